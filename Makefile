@@ -4,7 +4,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 LOCK := constraints.txt
 SOURCES := src broker client controller protocol tests bench deploy docgen examples setup.py
-BUILT_FROM := pyproject.toml setup.py protocol/records/_compiled.c constraints.txt
+BUILT_FROM := pyproject.toml setup.py $(wildcard protocol/*.c protocol/records/*.[ch]) constraints.txt
 INSTALL = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint $(LOCK)
 RESOLVE = $(BIN)/uv pip compile --quiet --all-extras --no-annotate --custom-compile-command 'make lock' pyproject.toml
 # pip does not compile an editable install.
@@ -17,10 +17,10 @@ export PATH := $(CURDIR)/.barnabas/helm/bin:$(PATH)
 PYTEST = $(BIN)/python -m pytest -q -ra --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(filter 1,$(NO_SKIPS)),--no-skips) $(OPTIONS)
 SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-worker-restart 0 --hung-after $(or $(HUNG),1200)
 
-KINDS := restored upgrades permissions clients streams connect sql journeys mirror lineages
-PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz interop hosts lowest newest)
+KINDS := restored upgrades permissions clients streams connect sql replays journeys mirror lineages
+PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts lowest newest)
 
-.PHONY: run demo help test test-long test-proofs interop hosts lint format check simulate mutants fuzz proofs
+.PHONY: run demo help test test-long test-proofs interop hosts lint format check simulate mutants fuzz copies proofs
 .PHONY: bench docs messages recordings lock kubernetes-programs azurite clean $(PROOFS) $(KINDS:%=simulate-%)
 
 run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port 19092"
@@ -72,8 +72,13 @@ $(KINDS:%=simulate-%): simulate-%:
 mutants: $(VENV)/installed-dev ## check that each deliberate bug breaks the promise that it names
 	$(SIDE_BY_SIDE) -m mutant $(or $(TESTS),tests)
 
-fuzz: $(VENV)/installed-dev ## give damaged batches to the compiled module; SEEDS=n FIRST=n; needs libasan
+fuzz: $(VENV)/installed-dev ## give damaged batches and messages to the compiled module; SEEDS=n FIRST=n; needs libasan
 	$(BIN)/python -m tests.support.protocol.record_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
+	$(BIN)/python -m tests.support.protocol.codec_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
+	$(BIN)/python -m tests.support.protocol.key_table_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
+
+copies: $(VENV)/installed-dev ## copy drawn tables through Connect, and compare; SEEDS=n FIRST=n; OPTIONS=--help
+	$(BIN)/python -m tests.support.connect.copies --first $(or $(FIRST),$$(date +%s)) --seeds $(or $(SEEDS),200) $(OPTIONS)
 
 $(PROOFS): export NO_SKIPS = 1
 proofs: ## run each proof-* target, also after one has failed; takes hours, and needs `.ci/run install`
@@ -95,6 +100,8 @@ proof-simulations: simulate $(KINDS:%=simulate-%) ## many seeds of every simulat
 proof-mutants: mutants ## every deliberate bug
 
 proof-fuzz: fuzz ## the compiled module under sanitizers
+
+proof-copies: copies ## many drawn tables through every converter and sink
 
 proof-interop: ## interop, with Apache Kafka itself in place of its recordings
 	SOAK=60 $(MAKE) interop OPTIONS=--ask-kafka
@@ -142,7 +149,7 @@ kubernetes-programs: .barnabas/kubernetes/bin/kube-apiserver ## install a contro
 
 clean: ## delete the environment, all that was built or fetched, and the data of `make run`
 	rm -rf $(VENV) .barnabas .cache build dist *.egg-info src/*.egg-info .mypy_cache .ruff_cache .hypothesis .import_linter_cache
-	rm -f protocol/records/*.so
+	rm -f protocol/*.so protocol/records/*.so
 	find . -name __pycache__ -prune -exec rm -rf {} +
 
 $(VENV)/bin/python:
@@ -162,7 +169,7 @@ $(VENV)/installed-all: $(BUILT_FROM) | $(VENV)/bin/python
 # Tests import only a small part of these packages, and Python compiles that part when they do.
 # The compiled module is optional, so an old one would hide an error in its source.
 $(VENV)/installed-dev: $(BUILT_FROM) | $(VENV)/bin/python
-	rm -f protocol/records/*.so
+	rm -f protocol/*.so protocol/records/*.so
 	$(INSTALL) --no-compile --editable '.[dev]'
 	$(COMPILE)
 	touch $@ $(VENV)/installed $(VENV)/installed-all

@@ -1,4 +1,4 @@
-"""Finds the packages, and builds the one compiled module. All other settings are in pyproject.toml."""
+"""Finds the packages, and builds the compiled module. All other settings are in pyproject.toml."""
 
 import sysconfig
 from pathlib import Path
@@ -22,11 +22,13 @@ setup(
     package_dir={"": "src", **unlinked},
     ext_modules=[
         Extension(
-            "barnabas.protocol.records._compiled",
-            ["protocol/records/_compiled.c"],
+            f"barnabas.{part.replace('/', '.')}",
+            [f"{part}.c"],
+            depends=["protocol/records/_reader.h"],
             py_limited_api=True,
-            optional=True,  # without a compiler, protocol/records/pure_python.py does the work
+            optional=True,  # without a compiler, its twin in Python does the work
         )
+        for part in ("protocol/_codec", "protocol/records/_compiled", "protocol/records/_key_table")
     ],
     options={"bdist_wheel": {"py_limited_api": "cp311"}} if has_stable_abi else {},
 )

@@ -24,9 +24,9 @@ MOST_WITHOUT_JIT = 8.0
 T = TypeVar("T")
 
 
-def rounds(players: Sequence[T]) -> Iterator[T]:
+def rounds(players: Sequence[T], count: int | None = None) -> Iterator[T]:
     """Everybody once in each round. Each round begins with the next player, so that nobody is always first."""
-    for number in range(ROUNDS):
+    for number in range(count or ROUNDS):
         first = number % len(players)
         yield from (*players[first:], *players[:first])
 

@@ -12,6 +12,7 @@ from typing import Protocol
 
 import trio
 
+from barnabas.net import polling
 from barnabas.runtime.environment import Threads, in_thread
 from barnabas.storage.disk.disk import StorageError
 
@@ -42,6 +43,8 @@ class EventLoopBackground:
         self._limiter = trio.CapacityLimiter(at_once)
         self._calls: deque[Callable[[], None]] = deque()
         self._parked: trio.lowlevel.Task | None = None
+        self._poller: polling.Poller | None = None
+        self._failure: Exception | None = None
 
     def configure(self, at_once: int) -> None:
         """Allow this many pieces of work to run in threads at the same time."""
@@ -49,6 +52,20 @@ class EventLoopBackground:
 
     def soon(self, call: Callable[[], None]) -> None:
         self._calls.append(call)
+        if self._poller is not None and self._poller.is_serving and self._parked is not None:
+            self._poller.afterwards.append(self._make_calls)
+        else:
+            self._wake()
+
+    def _make_calls(self) -> None:
+        try:
+            while self._calls and self._failure is None:
+                self._calls.popleft()()
+        except Exception as error:  # noqa: BLE001 - `run` raises it
+            self._failure = error
+            self._wake()
+
+    def _wake(self) -> None:
         if self._parked is not None:
             trio.lowlevel.reschedule(self._parked)
             self._parked = None
@@ -60,10 +77,11 @@ class EventLoopBackground:
 
     async def run(self) -> None:
         """Make the calls that `soon` got, for ever. An exception in one of them is a bug, and ends this task."""
-        calls = self._calls
+        self._poller = polling.current.get()
         while True:
-            while calls:
-                calls.popleft()()
+            self._make_calls()
+            if self._failure is not None:
+                raise self._failure
             self._parked = trio.lowlevel.current_task()
             await trio.lowlevel.wait_task_rescheduled(self._abort)
 

@@ -55,7 +55,7 @@ class BrokerParts(BrokerContext):
         self.cleaner: Final = wire_cleanup(self)
         self.log_dirs: Final = LogDirs(self)
         self.audit: Final = audit_log(settings, self.environment, "broker", self.image)
-        self.forwarder: Final = Forwarder(self.controller, lambda: self.rng.randbytes(16))
+        self.forwarder: Final = Forwarder(self.controller, self.cache.wait_until, lambda: self.rng.randbytes(16))
         self.topic_creation: Final = AutoTopicCreation(self.forwarder, self.spawn, settings, self.cache, self.audit)
         self.share_state: Final = ShareStateParts(self, self.topic_creation)
         self.groups: Final = wire_groups(self)

@@ -1,7 +1,8 @@
-"""How long clients wait before they try again."""
+"""How long clients wait before they try or look again."""
 
 from __future__ import annotations
 
+from math import floor
 from typing import Final
 
 _FIRST: Final = 0.05
@@ -15,3 +16,11 @@ def retry_pause(retries: int, jitter: float) -> float:
     The wait doubles each time, up to a limit. `jitter`, from 0 to 1, varies it at random.
     """
     return min(_FIRST * 2.0 ** min(retries, _DOUBLINGS), _MOST) * (0.8 + 0.4 * jitter)
+
+
+def next_round(now: float, interval: float) -> float:
+    """When a regular chore is due again. Intervals of whole seconds end on a whole second, and so a little early.
+
+    All chores of a process then share one wake-up, which costs more than most of them do.
+    """
+    return floor(now) + interval if interval >= 1 and interval % 1 == 0 else now + interval

@@ -6,7 +6,17 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
 
-from docgen import DOCS, commands, navigation, python_api, settings, sql_functions, sql_settings
+from docgen import (
+    DOCS,
+    commands,
+    java_settings,
+    navigation,
+    python_api,
+    settings,
+    sql_functions,
+    sql_settings,
+    type_table,
+)
 
 GENERATED: Final[Mapping[Path, Callable[[], str]]] = {
     DOCS / "reference" / "commands.md": commands.page,
@@ -14,6 +24,8 @@ GENERATED: Final[Mapping[Path, Callable[[], str]]] = {
     DOCS / "reference" / "topic-settings.md": settings.topic_page,
     DOCS / "reference" / "group-settings.md": settings.group_page,
     DOCS / "reference" / "sql-settings.md": sql_settings.page,
+    DOCS / "reference" / "java-connector-settings.md": java_settings.page,
+    DOCS / "reference" / "types.md": type_table.page,
     **{DOCS / "reference" / "python" / each.file: each.text for each in python_api.PAGES},
     DOCS / "sql" / "functions.md": sql_functions.page,
     navigation.CONFIG: navigation.config,

@@ -13,7 +13,7 @@ from docgen import markdown
 from docgen.markdown import code
 
 _INTRODUCTION = """\
-[`barnabas sql server`](../sql/rest.md#start-a-server) takes these settings from its file or from `--override`. They
+[`barnabas sql server`](../sql/server.md) takes these settings from its file or from `--override`. They
 have ksqlDB's names where ksqlDB has them. The server refuses every other name, so no setting is ignored."""
 
 _FAMILIES = [

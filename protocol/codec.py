@@ -1,26 +1,49 @@
 """Encoding and decoding of messages.
 
-For each message and version, a function is compiled on first use and cached (see `decoder` and `encoder`). Whatever the
-input, decoding raises only MalformedMessage. It allocates in proportion to the actual bytes, not to the lengths that
-they declare. Encoding raises LocalProtocolError for values that do not fit.
+Whatever the input, decoding raises only MalformedMessage. It allocates in proportion to the actual bytes, not to the
+lengths that they declare. Encoding raises LocalProtocolError for values that do not fit.
+
+`_codec.c` does the work, by a table for each message and version (`tables`). Its twin is a pair of Python functions for
+each (`decoder` and `encoder`). All are made on first use. The twin runs if there is no compiled module, and for a
+message that the module refuses: only the twin explains mistakes, so both raise the same errors.
 """
 
 from __future__ import annotations
 
 import struct
-from typing import TypeVar
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from barnabas.protocol.decoder import compile_decoder
 from barnabas.protocol.encoder import compile_encoder
 from barnabas.protocol.errors import LocalProtocolError, MalformedMessage
 from barnabas.protocol.message import Message
+from barnabas.protocol.records.loops import COMPILED_CODEC
 from barnabas.protocol.source import Compiled
+from barnabas.protocol.tables import root_row
 from barnabas.protocol.types import Buffer, FileSlice, Part
 
-M = TypeVar("M", bound=Message)
+if TYPE_CHECKING or COMPILED_CODEC:
+    from barnabas.protocol import _codec  # pyright: ignore[reportMissingModuleSource]
 
-_decoders: dict[tuple[type[Message], int], Compiled] = {}
-_encoders: dict[tuple[type[Message], int], Compiled] = {}
+M = TypeVar("M", bound=Message)
+_T = TypeVar("_T")
+
+MAX_FRAME_BYTES: Final = 0x7FFFFFFF
+_LENGTH: Final = struct.Struct(">i")
+
+
+class _OnFirstUse(dict[tuple[type[Message], int], _T]):
+    def __init__(self, make: Callable[[type[Message], int], _T]) -> None:
+        self._make = make
+
+    def __missing__(self, key: tuple[type[Message], int]) -> _T:
+        return self.setdefault(key, self._make(*key))
+
+
+_tables: Final = _OnFirstUse(lambda cls, version: _codec.table(root_row(cls, version)))
+_decoders: Final = _OnFirstUse(compile_decoder)
+_encoders: Final = _OnFirstUse(compile_encoder)
 
 
 def decode(cls: type[M], version: int, data: Buffer, offset: int = 0) -> tuple[M, int]:
@@ -29,10 +52,9 @@ def decode(cls: type[M], version: int, data: Buffer, offset: int = 0) -> tuple[M
     `records` fields are views of `data`, and are writable if `data` is. Bytes after the message are not an error.
     Raises MalformedMessage, and LocalProtocolError if there is no such version.
     """
-    try:
-        decoder = _decoders[cls, version]
-    except KeyError:
-        decoder = _decoders[cls, version] = compile_decoder(cls, version)
+    if COMPILED_CODEC and (found := _codec.decode(_tables[cls, version], data, offset)):
+        return found
+    decoder = _decoders[cls, version]
     view = data if type(data) is memoryview else memoryview(data)
     try:
         message, end = decoder.run(view, offset, len(view))
@@ -43,40 +65,44 @@ def decode(cls: type[M], version: int, data: Buffer, offset: int = 0) -> tuple[M
 
 def encode(message: Message, version: int) -> bytes:
     """The bytes of `message` at `version`. Raises LocalProtocolError for a value or version that does not fit."""
-    parts = encode_parts(message, version)
+    if COMPILED_CODEC and (data := _codec.encode(_tables[type(message), version], message)) is not None:
+        return data
+    parts = _parts(message, version, bytearray())
     for part in parts:
         if isinstance(part, FileSlice):
             raise LocalProtocolError(f"{message.NAME} holds a file's slice: send its parts instead")
     return b"".join(parts)  # type: ignore[arg-type]
 
 
-def encode_parts(message: Message, version: int) -> list[Part]:
-    """`message` in pieces, in order; each `records` field that is not empty is a part of its own, uncopied."""
-    parts: list[Part] = []
-    encode_into(message, version, bytearray(), parts)
+def encode_frame(message: Message, version: int, header: bytes) -> list[Part]:
+    """A length, `header` and `message`, in parts. Each `records` field that is not empty is a part, uncopied."""
+    if COMPILED_CODEC and (frame := _codec.frame(_tables[type(message), version], message, header)):
+        return frame
+    first = bytearray(_LENGTH.size) + header
+    parts = _parts(message, version, first)
+    size = sum(map(len, parts)) - _LENGTH.size
+    if size > MAX_FRAME_BYTES:
+        raise LocalProtocolError(f"{message.NAME} of {size} bytes does not fit a frame")
+    _LENGTH.pack_into(first, 0, size)
     return parts
 
 
-def encode_into(message: Message, version: int, out: bytearray, parts: list[Part]) -> None:
-    """Append `message` to `out`. Then append `out`, and any parts that follow it, to `parts`."""
-    key = type(message), version
+def prepare(cls: type[Message], version: int) -> None:
+    """Make the table or the functions now, so that the first message of its kind does not wait."""
+    for made in (_tables,) if COMPILED_CODEC else (_decoders, _encoders):
+        _ = made[cls, version]
+
+
+def _parts(message: Message, version: int, first: bytearray) -> list[Part]:
+    """Append `message` to `first`. Returns that and the parts that follow it."""
+    encoder = _encoders[type(message), version]
+    parts: list[Part] = []
     try:
-        encoder = _encoders[key]
-    except KeyError:
-        encoder = _encoders[key] = compile_encoder(*key)
-    try:
-        encoder.run(message, out, parts)
+        encoder.run(message, first, parts)
     except (struct.error, AttributeError, TypeError, ValueError, OverflowError) as error:
         _, path = encoder.where(error)
         raise LocalProtocolError(f"{path} at version {version}: {error}") from error
-
-
-def prepare(cls: type[Message], version: int) -> None:
-    """Compile both functions now, so that the first message of its kind does not wait (about a millisecond)."""
-    if (cls, version) not in _decoders:
-        _decoders[cls, version] = compile_decoder(cls, version)
-    if (cls, version) not in _encoders:
-        _encoders[cls, version] = compile_encoder(cls, version)
+    return parts
 
 
 def _malformed(decoder: Compiled, error: Exception, size: int) -> MalformedMessage:

@@ -8,6 +8,7 @@ invariant.
 from __future__ import annotations
 
 from enum import IntEnum
+from typing import TypeVar
 
 
 class ErrorCode(IntEnum):
@@ -193,6 +194,15 @@ class ErrorCode(IntEnum):
 
 _LONGEST_MESSAGE = 8000
 """Characters. A message may repeat names from the request, and must still fit into a string of 32,767 bytes."""
+
+
+_E = TypeVar("_E", bound=BaseException)
+
+
+def without_frames(error: _E) -> _E:
+    """For an error that is kept. Its traceback, and those of the errors that led to it, would keep files open."""
+    error.__context__ = error.__cause__ = None
+    return error.with_traceback(None)
 
 
 class WireError(Exception):

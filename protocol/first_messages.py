@@ -1,6 +1,6 @@
-"""The messages of every start. A process that forks nodes compiles their codecs once, for all of them.
+"""The messages of every start. A process that forks nodes prepares their codecs once, for all of them.
 
-That saves each node about 50 ms of CPU.
+Without the compiled module, that saves each node about 50 ms of CPU.
 """
 
 from __future__ import annotations

@@ -8,21 +8,33 @@ versions. ApiVersions responses always use v0, so that a client can read them wi
 from __future__ import annotations
 
 import struct
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
-from barnabas.protocol.codec import encode_into
+from barnabas.protocol.codec import encode_frame
 from barnabas.protocol.decoder import skip_tags
 from barnabas.protocol.errors import LocalProtocolError, MalformedMessage
-from barnabas.protocol.message import RequestMessage, ResponseMessage
+from barnabas.protocol.message import MAX_VERSION, RequestMessage, ResponseMessage
+from barnabas.protocol.records.loops import COMPILED_CODEC
 from barnabas.protocol.types import MAX_STRING_BYTES, Buffer, Part
 
+if TYPE_CHECKING or COMPILED_CODEC:
+    from barnabas.protocol import _codec  # pyright: ignore[reportMissingModuleSource]
+
 _REQUEST = struct.Struct(">hhih")
-_REQUEST_FRAME = struct.Struct(">ihhih")
-_RESPONSE_FRAME = struct.Struct(">ii")
 _INT32 = struct.Struct(">i")
-MAX_FRAME_BYTES = 0x7FFFFFFF
+_NO_TAGS = b"\0"
+_NEVER = MAX_VERSION + 1
+REQUEST_TAGS_FROM = {
+    key: _NEVER if api.request_flexible_from is None else api.request_flexible_from for key, api in API_VERSIONS.items()
+}
+"""For each API, the first version whose header ends in tagged fields."""
+_RESPONSE_TAGS_FROM = {
+    key: _NEVER if api.response_flexible_from is None or key == ApiKey.API_VERSIONS else api.response_flexible_from
+    for key, api in API_VERSIONS.items()
+}
 
 
 class RequestHeader(msgspec.Struct, gc=False):
@@ -43,12 +55,13 @@ def decode_request_header(frame: Buffer) -> tuple[RequestHeader, int]:
     The version is not checked here, because ApiVersions is answered at any version. The client id need not be valid
     UTF-8, because Kafka accepts any bytes there.
     """
+    if COMPILED_CODEC and (found := _codec.request_header(frame, REQUEST_TAGS_FROM, RequestHeader)):
+        return found
     try:
         key, version, correlation_id, length = _REQUEST.unpack_from(frame)
     except struct.error:
         raise MalformedMessage(f"ends too early, {len(frame)} bytes long", 0, "RequestHeader") from None
-    api = API_VERSIONS.get(key)
-    if api is None:
+    if key not in REQUEST_TAGS_FROM:
         raise MalformedMessage(f"unknown API key {key}", 0, "RequestHeader.request_api_key")
     offset = _REQUEST.size
     client_id = None
@@ -59,54 +72,41 @@ def decode_request_header(frame: Buffer) -> tuple[RequestHeader, int]:
             raise MalformedMessage(reason, offset, "RequestHeader.client_id")
         client_id = str(frame[offset:end], "utf-8", "replace")
         offset = end
-    if api.request_flexible_from is not None and version >= api.request_flexible_from:
+    if version >= REQUEST_TAGS_FROM[key]:
         offset = _skip_tags(frame, offset, "RequestHeader")
     return RequestHeader(key, version, correlation_id, client_id), offset
 
 
 def decode_response_header(api_key: int, version: int, frame: Buffer) -> tuple[int, int]:
     """The correlation id of a response to a request of this API and version, and the offset of its body."""
+    has_tags = version >= _RESPONSE_TAGS_FROM[api_key]
+    if COMPILED_CODEC and (found := _codec.response_header(frame, has_tags)):
+        return found
     try:
         (correlation_id,) = _INT32.unpack_from(frame)
     except struct.error:
         raise MalformedMessage(f"ends too early, {len(frame)} bytes long", 0, "ResponseHeader") from None
-    flexible_from = API_VERSIONS[api_key].response_flexible_from
-    if flexible_from is None or version < flexible_from or api_key == ApiKey.API_VERSIONS:
-        return correlation_id, _INT32.size
-    return correlation_id, _skip_tags(frame, _INT32.size, "ResponseHeader")
+    return correlation_id, _skip_tags(frame, _INT32.size, "ResponseHeader") if has_tags else _INT32.size
 
 
 def encode_request(correlation_id: int, client_id: str | None, message: RequestMessage, version: int) -> list[Part]:
-    """The whole frame of a request, its length included, in parts. See `codec.encode_parts`."""
+    """The whole frame of a request, its length included, in parts. See `codec.encode_frame`."""
     client = b"" if client_id is None else client_id.encode("utf-8", "replace")
     if len(client) > MAX_STRING_BYTES:
         raise LocalProtocolError(f"client id of {len(client)} bytes")
     length = -1 if client_id is None else len(client)
-    out = bytearray(_REQUEST_FRAME.pack(0, message.API_KEY, version, correlation_id, length))
-    out += client
+    header = _REQUEST.pack(message.API_KEY, version, correlation_id, length) + client
     if message.FLEXIBLE_FROM is not None and version >= message.FLEXIBLE_FROM:
-        out.append(0)
-    return _frame(message, version, out)
+        header += _NO_TAGS
+    return encode_frame(message, version, header)
 
 
 def encode_response(correlation_id: int, message: ResponseMessage, version: int) -> list[Part]:
-    """The whole frame of a response, its length included, in parts. See `codec.encode_parts`."""
-    out = bytearray(_RESPONSE_FRAME.pack(0, correlation_id))
-    flexible_from = message.FLEXIBLE_FROM
-    if flexible_from is not None and version >= flexible_from and message.API_KEY != ApiKey.API_VERSIONS:
-        out.append(0)
-    return _frame(message, version, out)
-
-
-def _frame(message: RequestMessage | ResponseMessage, version: int, out: bytearray) -> list[Part]:
-    """The parts of a frame whose length and header are in `out`. Fills in the length."""
-    parts: list[Part] = []
-    encode_into(message, version, out, parts)
-    size = sum(map(len, parts)) - _INT32.size
-    if size > MAX_FRAME_BYTES:
-        raise LocalProtocolError(f"{message.NAME} of {size} bytes does not fit a frame")
-    _INT32.pack_into(out, 0, size)
-    return parts
+    """The whole frame of a response, its length included, in parts. See `codec.encode_frame`."""
+    header = _INT32.pack(correlation_id)
+    if version >= _RESPONSE_TAGS_FROM.get(message.API_KEY, _NEVER):
+        header += _NO_TAGS
+    return encode_frame(message, version, header)
 
 
 def _skip_tags(frame: Buffer, offset: int, path: str) -> int:

@@ -1,7 +1,7 @@
 """The bases of the generated message classes.
 
 A message class is a `msgspec.Struct`: its attributes are the fields of all versions of the message, and `FIELDS` holds
-the facts from which `codec` compiles a function for each version. An array is a list. A message keeps the list that it
+the facts from which `codec` knows the layout of each version. An array is a list. A message keeps the list that it
 is given, so pass a copy if either of them changes later.
 """
 

@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 import os
+import re
+import shutil
 import statistics
 import tempfile
 import threading
 import time
 from collections import Counter
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
 
 from bench.report.results import Figures
 from bench.servers.contenders import Contender
@@ -27,7 +33,8 @@ LAST_ATTACKS = 16
 """Enough that every source file and partition is likely to end with one."""
 
 
-def pipeline(_: Contender, figures: Figures) -> None:
+@contextmanager
+def _metered() -> Iterator[Meter]:
     from tests.support.security_events import Alert, Generator, running
 
     with (
@@ -38,7 +45,26 @@ def pipeline(_: Contender, figures: Figures) -> None:
         parts.start_streams(key="address", port_names=True)
         parts.start_workers(concurrency=8)
         alerts.assign({("alerts", 0): "earliest"})
-        meter = Meter(parts, Generator(seed=1), alerts)
+        yield Meter(parts, Generator(seed=1), alerts)
+
+
+def with_default_intervals(contender: Contender) -> Figures:
+    """The usual load, on a copy of the example that lacks the lines which set its intervals."""
+    from tests.support.security_events import EXAMPLE, module
+
+    python = SimpleNamespace(executable=str(Path(contender.run[0]).with_name("python")))
+    with tempfile.TemporaryDirectory(prefix="bench-") as folder:
+        copy = shutil.copytree(EXAMPLE, Path(folder) / "example")
+        for file in (copy / "platform.yaml", copy / "rules.sql", copy / "stream.py"):
+            file.write_text(re.sub(r".*(commit.interval|transaction\.boundary).*\n", "", file.read_text()))
+        with mock.patch.multiple(module("pipeline"), HERE=copy, sys=python), _metered() as meter:
+            meter.backlog(BACKLOG // 50)  # warms up
+            figures, delays = meter.turn(RATES["usual load"], 2 * TURN_SECONDS)
+    return figures | {"event to alert, p50, ms": 1000 * statistics.median(delays)}
+
+
+def pipeline(_: Contender, figures: Figures) -> None:
+    with _metered() as meter:
         meter.backlog(BACKLOG // 10)  # warms up
         turns = [{name: meter.turn(rate) for name, rate in RATES.items()} for _ in range(TURNS)]
         for name in RATES:
@@ -64,7 +90,7 @@ class Meter:
         self._seen: Counter[tuple[str, str]] = Counter()
         self._delays: list[float] = []
 
-    def turn(self, rate: int) -> tuple[Figures, list[float]]:
+    def turn(self, rate: int, at_least: float = TURN_SECONDS) -> tuple[Figures, list[float]]:
         """It lasts until the last alert, so the rate falls if the pipeline cannot keep up."""
         feed, stop, processes = self._parts.feed, threading.Event(), _processes()
         began, sent, cpu = time.monotonic(), feed.sent.total(), sum(map(cpu_of, processes))
@@ -72,7 +98,7 @@ class Meter:
         with ThreadPoolExecutor(1) as pool:
             feeding = pool.submit(feed.run, self._generator, rate, ATTACK_EVERY, stop)
             try:
-                while time.monotonic() < began + TURN_SECONDS:
+                while time.monotonic() < began + at_least:
                     self._receive()
             finally:
                 stop.set()

@@ -6,7 +6,8 @@ import dataclasses
 import itertools
 import statistics
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
 from typing import Final
 
@@ -26,13 +27,13 @@ from bench.workloads.driver import ClientFailure
 
 _USERS: Final = range(1000)
 _QUERIES: Final = 20
-_IDLE_SECONDS: Final = 5.0
+_IDLE_SECONDS: Final = 10.0
 
 
 def compare(contenders: Sequence[Contender], column: Callable[[str], Figures], size: streams.Size) -> None:
     """The first contender is the broker and the server."""
     ours = contenders[0]
-    server = Library(SQL_SERVER, (ours.run[0], "sql", "server"), ours.environment)
+    server = _server_of(ours)
     others = [dataclasses.replace(libraries.barnabas(ours), name=BY_HAND)]
     others += [libraries.kafka_streams() for each in contenders if each.name == KAFKA]
     with started(ours, 1, streams.BROKER_SETTINGS) as cluster:
@@ -42,15 +43,26 @@ def compare(contenders: Sequence[Contender], column: Callable[[str], Figures], s
                 query.settings["ksql.streams.statestore.cache.max.bytes"] = 48 << 20  # as the others have
                 trials = [Trial(cluster, each, work.kind, streams.COMMIT_MS) for each in others]
                 streams.compare_cpu([query, *trials], work, size, column)
-        column(SQL_SERVER).update(_serving(cluster, server))
+        with _serving(cluster, server) as trial:
+            column(SQL_SERVER).update(_pull_queries(trial) | _idling(trial))
 
 
-def _serving(cluster: Cluster, server: Library) -> Figures:
+def idle_queries(contender: Contender) -> Figures:
+    with started(contender, 1, streams.BROKER_SETTINGS) as cluster, _serving(cluster, _server_of(contender)) as trial:
+        return _idling(trial) | {"their broker: % of a core": cluster.idle_cpu(_IDLE_SECONDS)}
+
+
+def _server_of(contender: Contender) -> Library:
+    return Library(SQL_SERVER, (contender.run[0], "sql", "server"), contender.environment)
+
+
+@contextmanager
+def _serving(cluster: Cluster, server: Library) -> Iterator[SqlTrial]:
     with SqlTrial(cluster, server, "totals", streams.DEFAULT_COMMIT_MS) as trial:
         trial.start()
         trial.send(orders.one_each(_USERS))
         trial.catch_up()
-        return _pull_queries(trial) | _idling(trial)
+        yield trial
 
 
 def _pull_queries(trial: SqlTrial) -> Figures:

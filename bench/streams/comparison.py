@@ -114,7 +114,7 @@ def compare_cpu(trials: Sequence[Trial], work: Work, size: Size, column: Callabl
                 column(JAVA_STREAMS)[f"{work.title}: {steady} after, s"] = warmed.seconds
             else:
                 trial.turn(orders.one_each(_PROBE) if trial.library.name == QUIX else blocks, 1)
-        order = list(turns.rounds(trials))[: size.rounds * len(trials)]
+        order = turns.rounds(trials, size.rounds)
         costs = [(trial, trial.turn(blocks, count(trial)).cost) for trial in order]
         for trial in trials:
             figures, peak = column(trial.library.name), trial.peak_rss()
@@ -170,7 +170,11 @@ def latency(cluster: Cluster, library: Library, size: Size) -> Figures:
         trial.turn(orders.random_blocks(1000), 1)
         while time.monotonic() < warm_at:
             trial.turn(orders.random_blocks(1000), 2)
-        cuts = statistics.quantiles(_paced(trial, size.paced_records), n=100)
+        return latency_of(trial, size)
+
+
+def latency_of(trial: Trial, size: Size) -> Figures:
+    cuts = statistics.quantiles(_paced(trial, size.paced_records), n=100)
     return {"input to committed output: p50, ms": cuts[49], "input to committed output: p99, ms": cuts[98]}
 
 

@@ -5,6 +5,7 @@ python -m bench.streams.with_barnabas filter|join|per-commit|final NAME BOOTSTRA
 
 from __future__ import annotations
 
+import os
 import sys
 
 import msgspec
@@ -45,6 +46,8 @@ class Sum(msgspec.Struct):
 def main(kind: str, name: str, bootstrap: str, state_dir: str, commit_ms: str) -> None:
     app = App(name, bootstrap, state_dir=state_dir, commit_interval=int(commit_ms) / 1000)
     orders, out = app.stream(f"{name}-orders", key=str, value=Order), f"{name}-out"
+    if os.environ.get("MOVED"):
+        orders = orders.repartition(name="moved")
     if kind == "filter":
         large = orders.filter(lambda order: order.amount >= 500)
         large.map(lambda order: Sale(order.id, order.user, order.amount * order.price, order.country.upper())).to(out)

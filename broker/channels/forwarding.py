@@ -4,18 +4,22 @@ The envelope contains the client's whole request with its header, principal and 
 back in the same way, and the client gets it with its own correlation id. If the envelope or the answer in it says
 NOT_CONTROLLER, that controller is no longer active, and the request is sent again. Its id shows the controllers that it
 is the same request, so that it is carried out only once (`metadata.answered`).
+
+The answer waits until this broker has the change, so that the client finds it with its next request.
 """
 
 from __future__ import annotations
 
 import ipaddress
 import os
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 import msgspec
+import trio
 
 from barnabas.broker.channels.controller_channel import ControllerChannel, ControllerUnavailable
+from barnabas.metadata.image import MetadataImage
 from barnabas.protocol import codec, framing
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.error_replies import errors_of
@@ -33,6 +37,8 @@ _PATIENCE: Final = 22.0
 """Clients wait for 30 seconds by default."""
 _LONGEST_PATIENCE: Final = 52.0
 _RESERVE: Final = 8.0
+_CATCHING_UP: Final = 2.0
+"""After this many seconds, a broker that lags answers all the same. The change is committed."""
 
 
 class Origin(msgspec.Struct, frozen=True):
@@ -60,9 +66,15 @@ class Origin(msgspec.Struct, frozen=True):
 class Forwarder:
     """See the module."""
 
-    def __init__(self, channel: ControllerChannel, new_id: Callable[[], bytes] = lambda: os.urandom(16)) -> None:
-        """`new_id` returns 16 random bytes."""
+    def __init__(
+        self,
+        channel: ControllerChannel,
+        wait_until: Callable[[Callable[[MetadataImage], bool]], Awaitable[None]],
+        new_id: Callable[[], bytes] = lambda: os.urandom(16),
+    ) -> None:
+        """`wait_until` waits for an image of this broker. `new_id` returns 16 random bytes."""
         self._channel = channel
+        self._wait_until = wait_until
         self._new_id = new_id
 
     async def forward(self, origin: Origin, message: RequestMessage, version: int) -> ResponseMessage:
@@ -83,13 +95,16 @@ class Forwarder:
             answers[:] = [_unwrap(response, message.API_KEY, version)] if response.error_code == 0 else []
             return not answers or ErrorCode.NOT_CONTROLLER not in set(errors_of(answers[0]))
 
-        response = await self._channel.send(envelope, is_final=is_final, patience=patience_of(message))
+        patience = patience_of(message)
+        response = await self._channel.send(envelope, is_final=is_final, patience=patience)
         assert isinstance(response, EnvelopeResponse)
         if not answers:
             error = ErrorCode.of(response.error_code)
             if error is ErrorCode.UNSUPPORTED_VERSION:
                 raise UnsupportedByController(f"the controller does not serve {message.API_KEY.name} v{version}")
             raise ControllerUnavailable(f"the controller refused the forwarded request: {error.name}")
+        with trio.move_on_after(min(_CATCHING_UP, patience / 2)):
+            await self._wait_until(lambda image: image.offset >= response.metadata_offset)
         return answers[0]
 
 

@@ -61,6 +61,10 @@ class PeerChannels:
             known[1].close("the broker was fenced, or has restarted")
 
     async def _connected(self, broker_id: int) -> ClientConnection:
+        known = self._connections.get(broker_id)
+        is_open = known is not None and known[0] == self._address_of(broker_id) and not known[1].closed
+        if known is not None and is_open and not self._connecting[broker_id].locked():
+            return known[1]  # the lock would cost each request a turn of the event loop
         async with self._connecting.setdefault(broker_id, trio.Lock()):
             address = self._address_of(broker_id)
             if address is None:

@@ -125,9 +125,7 @@ class LogCleaner:
         self._under_way[replica_log] = trio.Event()
         try:
             replica_log.roll(manager.wall_clock_ms())
-            synced = trio.Event()
-            manager.flusher.sync_then(partition, synced.set)
-            await synced.wait()
+            await self._sync(partition)
             dirt = self._survey(partition)
             if dirt is not None:
                 await self._clean(partition, dirt, 0)
@@ -135,6 +133,12 @@ class LogCleaner:
             manager.storage_failed(error)
         finally:
             self._under_way.pop(replica_log).set()
+
+    async def _sync(self, partition: Partition) -> None:
+        synced = trio.Event()
+        self._manager.flusher.sync_then(partition, synced.set)
+        if not synced.is_set():
+            await synced.wait()
 
     # Choosing a log
 
@@ -190,6 +194,9 @@ class LogCleaner:
         started = manager.clock()
         map_bytes = self._config.map_bytes // max(self._config.tasks, 1)
         cleaning = Cleaning(replica_log, dirt, map_bytes=map_bytes, now_ms=manager.wall_clock_ms())
+        await self._sync(partition)  # the round relies on markers that may lie after its end
+        if partition.error or cleaning.is_stale:
+            return False
         try:
             await self._take_steps(cleaning)
         except CleaningAborted as aborted:

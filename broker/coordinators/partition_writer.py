@@ -8,15 +8,15 @@ or a fenced producer. After that, only the disk can fail.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.partitions.acknowledgements import ACKS_ALL
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, WireError
-from barnabas.protocol.records.batch import NO_SEQUENCE, EndTxnMarker, RecordBatch
-from barnabas.protocol.records.builder import BatchBuilder, build_end_txn_marker
+from barnabas.protocol.records.batch import BATCH_OVERHEAD, NO_SEQUENCE, EndTxnMarker, RecordBatch
+from barnabas.protocol.records.builder import build_end_txn_marker, build_from_columns
 from barnabas.protocol.records.compression import Compression
-from barnabas.replicated.records import CoordinatorRecord, Record, RecordCodec, TransactionEnd
+from barnabas.replicated.records import NO_PRODUCER, CoordinatorRecord, RecordCodec, TransactionEnd
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class PartitionEnd:
         if role.leader_epoch != self._leader_epoch:
             raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         now_ms = self._replicas.wall_clock_ms()
-        batches = [(RecordBatch(data), marker) for data, marker in self._build(records, now_ms, atomic=atomic)]
+        batches = self._build(records, now_ms, atomic=atomic)
         if atomic and len(batches) != 1:
             raise LocalProtocolError("records of several producers, or markers, cannot be one batch")
         size = 0
@@ -69,41 +69,54 @@ class PartitionEnd:
 
     def _build(
         self, records: Sequence[CoordinatorRecord], now_ms: int, *, atomic: bool
-    ) -> Iterator[tuple[bytearray, TransactionEnd | None]]:
+    ) -> list[tuple[RecordBatch, TransactionEnd | None]]:
         """The batches in order. For markers also their content."""
-        limit = self._partition.rules.max_message_bytes
-        builder: BatchBuilder | None = None
+        batches: list[tuple[RecordBatch, TransactionEnd | None]] = []
+        keys: list[bytes] = []
+        values: list[bytes | None] = []
+        producer, room = (NO_PRODUCER, NO_PRODUCER), 0
         for record in records:
             if isinstance(record, TransactionEnd):
-                if builder is not None:
-                    yield builder.build(), None
-                    builder = None
-                yield _marker(record, now_ms), record
+                if keys:
+                    batches.append((self._batch(keys, values, producer, now_ms), None))
+                    keys, values = [], []
+                batches.append((RecordBatch(_marker(record, now_ms)), record))
                 continue
             key, value = self._codec.encode(record)
             size = len(key) + len(value or b"") + _RECORD_OVERHEAD
-            if builder is not None and (
-                (record.producer_id, record.producer_epoch) != (builder.producer_id, builder.producer_epoch)
-                or (not atomic and builder.size + size > limit)
-            ):
-                yield builder.build(), None
-                builder = None
-            if builder is None:
-                builder = self._builder(record, now_ms)
-            builder.append(now_ms, key, value)
-        if builder is not None:
-            yield builder.build(), None
+            if keys and ((record.producer_id, record.producer_epoch) != producer or (size > room and not atomic)):
+                batches.append((self._batch(keys, values, producer, now_ms), None))
+                keys, values = [], []
+            if not keys:
+                producer = record.producer_id, record.producer_epoch
+                room = self._partition.rules.max_message_bytes - BATCH_OVERHEAD
+            keys.append(key)
+            values.append(value)
+            room -= size
+        if keys:
+            batches.append((self._batch(keys, values, producer, now_ms), None))
+        return batches
 
-    def _builder(self, first: Record, now_ms: int) -> BatchBuilder:
-        transactional = first.producer_id >= 0
-        return BatchBuilder(
+    def _batch(
+        self, keys: list[bytes], values: list[bytes | None], producer: tuple[int, int], now_ms: int
+    ) -> RecordBatch:
+        producer_id, producer_epoch = producer
+        count, transactional = len(keys), producer_id >= 0
+        data = build_from_columns(
+            (now_ms,) * count,
+            keys,
+            values,
+            ((),) * count,
             self._compression,
-            producer_id=first.producer_id,
-            producer_epoch=first.producer_epoch,
+            producer_id=producer_id,
+            producer_epoch=producer_epoch,
             base_sequence=0 if transactional else NO_SEQUENCE,
             transactional=transactional,
-            log_append_time_ms=now_ms if self._partition.rules.log_append_time else None,
         )
+        batch = RecordBatch(data)
+        if self._partition.rules.log_append_time:
+            batch.stamp(now_ms, log_append_time=True)
+        return batch
 
     def _check(self, batch: RecordBatch, marker: TransactionEnd | None) -> None:
         partition = self._partition

@@ -126,46 +126,24 @@ class _Look(msgspec.Struct):
     """Set if the records come from the bucket."""
 
 
-class PendingFetch:
-    """See the module's text. `reply` is called once, with an answer that has its records."""
+class PendingFetch(msgspec.Struct, eq=False):
+    """See the module's text. The reply is called once, with an answer that has its records."""
 
-    __slots__ = (
-        "_answered",
-        "_bytes",
-        "_context",
-        "_downloads",
-        "_held_back",
-        "_host",
-        "_limited",
-        "_looks",
-        "_lost",
-        "_overtime",
-        "_params",
-        "_queued",
-        "_reply",
-        "_urgent",
-        "deadline",
-        "done",
-    )
-
-    def __init__(
-        self, host: FetchHost, context: FetchContext, params: FetchParams, reply: Callable[[FetchResponse], None]
-    ) -> None:
-        self._host: Final = host
-        self._context: Final = context
-        self._params: Final = params
-        self._reply: Callable[[FetchResponse], None] | None = reply
-        self._looks: list[_Look] = []
-        self._bytes = 0
-        self._limited = 0  # bytes that count against a throttle
-        self._held_back = 0  # partitions that a throttle left without records
-        self._downloads = False  # whether a partition waits for the bucket
-        self._overtime = False
-        self._urgent = False
-        self._lost = 0
-        self._queued = False
-        self.done = False
-        self.deadline = 0.0
+    _host: FetchHost
+    _context: FetchContext
+    _params: FetchParams
+    _reply: Callable[[FetchResponse], None] | None
+    _looks: list[_Look] = msgspec.field(default_factory=list)
+    _bytes: int = 0
+    _limited: int = 0  # bytes that count against a throttle
+    _held_back: int = 0  # partitions that a throttle left without records
+    _downloads: bool = False  # whether a partition waits for the bucket
+    _overtime: bool = False
+    _urgent: bool = False
+    _lost: int = 0
+    _queued: bool = False
+    done: bool = False
+    deadline: float = 0.0
 
     # Waiting
 
@@ -256,8 +234,9 @@ class PendingFetch:
                 if partition is None or partition.error:
                     asked.partition = None
                     asked.partition = partition = self._host.find(asked.topic, asked.index)
-                self._look_at(partition, asked, look, min(asked.max_bytes, left), first)
-                if allowed is not None and look.records is not None:
+                room = asked.max_bytes if asked.max_bytes < left else left
+                self._look_at(partition, asked, look, room, first)
+                if allowed is not None and look.records is not None and _may_be_cut(look, look.records, room):
                     look.records = whole_batches(look.records)
             except WireError as error:
                 self._refuse(look, error.code)
@@ -266,7 +245,7 @@ class PendingFetch:
                 self._refuse(look, ErrorCode.KAFKA_STORAGE_ERROR)
             if look.records is not None:
                 first = False
-                left = max(0, left - look.records.size)
+                left = left - look.records.size if left > look.records.size else 0
         self._bytes = most - left if left else sum(look.records.size for look in self._looks if look.records)
         if allowed is not None and self._bytes >= allowed // 2:
             self._urgent = True  # the quota may never allow `min_bytes`, and whole batches seldom fill it exactly
@@ -471,10 +450,11 @@ class PendingFetch:
                 self._host.storage_failed(error)
             data.error_code, data.aborted_transactions = ErrorCode.KAFKA_STORAGE_ERROR, None
             return None
-        data.aborted_transactions = [
-            FetchResponse.AbortedTransaction(producer_id=each.producer_id, first_offset=each.first_offset)
-            for each in aborted or ()
-        ]
+        if aborted:
+            data.aborted_transactions = [
+                FetchResponse.AbortedTransaction(producer_id=each.producer_id, first_offset=each.first_offset)
+                for each in aborted
+            ]
         return records
 
     def _take(self, data: PartitionData, records: LogSlice) -> bool:
@@ -498,6 +478,11 @@ class PendingFetch:
         reply, self._reply = self._reply, None
         if reply is not None:
             reply(response)
+
+
+def _may_be_cut(look: _Look, records: LogSlice, room: int) -> bool:
+    """Only the limit cuts a batch of the local log. A range of the bucket may end anywhere."""
+    return records.size >= room or look.aborted is not None
 
 
 def _topic_answer(topic: TopicKey) -> FetchResponse.FetchableTopicResponse:

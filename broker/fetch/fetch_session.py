@@ -22,6 +22,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, Protocol
 
+import msgspec
 from pyroaring import BitMap
 
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -82,39 +83,26 @@ class Told(Protocol):
     log_start_offset: int
 
 
-class SessionPartition:
+class SessionPartition(msgspec.Struct, eq=False):
     """One partition of one session: what the client asked for, and the last answer."""
 
-    __slots__ = (
-        "current_leader_epoch",
-        "fetch_offset",
-        "has_changed",
-        "index",
-        "last_fetched_epoch",
-        "log_start_offset",
-        "max_bytes",
-        "named",
-        "partition",
-        "place",
-        "session",
-        "told_high_watermark",
-        "told_log_start_offset",
-        "topic",
-    )
-
-    def __init__(self, session: FetchSession, topic: TopicKey, wanted: WantedPartition, place: int) -> None:
-        self.session: Final = session
-        self.topic: Final = topic
-        self.index: Final = wanted.partition
-        self.place = place
-        self.fetch_offset = -1
-        self.told_high_watermark = -1
-        self.told_log_start_offset = -1
-        self.partition: Partition | None = None
-        """The partition on this broker when it was last looked up. None: look it up."""
-        self.has_changed = False
-        """Whether the partition has changed since it was last checked."""
-        self.update(wanted)
+    session: FetchSession
+    topic: TopicKey
+    index: int
+    place: int
+    fetch_offset: int = -1
+    max_bytes: int = 0
+    current_leader_epoch: int = -1
+    last_fetched_epoch: int = -1
+    log_start_offset: int = -1
+    told_high_watermark: int = -1
+    told_log_start_offset: int = -1
+    partition: Partition | None = None
+    """The partition on this broker when it was last looked up. None: look it up."""
+    has_changed: bool = False
+    """Whether the partition has changed since it was last checked."""
+    named: bool = True
+    """Whether the latest request named this partition, and no fetch has checked it since."""
 
     def update(self, wanted: WantedPartition) -> None:
         """Adopt the request's parameters."""
@@ -127,11 +115,10 @@ class SessionPartition:
         self.fetch_offset = wanted.fetch_offset
         self.max_bytes = wanted.partition_max_bytes
         # A negative epoch means that the client does not know it.
-        self.current_leader_epoch = max(wanted.current_leader_epoch, -1)
-        self.last_fetched_epoch = max(wanted.last_fetched_epoch, -1)
+        self.current_leader_epoch = wanted.current_leader_epoch if wanted.current_leader_epoch >= 0 else -1
+        self.last_fetched_epoch = wanted.last_fetched_epoch if wanted.last_fetched_epoch >= 0 else -1
         self.log_start_offset = wanted.log_start_offset
         self.named = True
-        """Whether the latest request named this partition, and no fetch has checked it since."""
 
     def changed_now(self) -> None:
         """The partition has changed. A waiting fetch must check it."""
@@ -164,46 +151,28 @@ class SessionPartition:
         return f"<{self.topic!r}-{self.index} from {self.fetch_offset}>"
 
 
-class FetchSession:
+class FetchSession(msgspec.Struct, eq=False, kw_only=True):
     """The partitions of one session, or of one fetch without a session. See the module's text."""
 
-    __slots__ = (
-        "_by_place",
-        "_next_place",
-        "acls",
-        "cached_size",
-        "created_at",
-        "epoch",
-        "fetcher_epoch",
-        "id",
-        "last_used_at",
-        "news",
-        "owner",
-        "partitions",
-        "privileged",
-        "uses_topic_ids",
-        "waiter",
-    )
-
-    def __init__(self, *, privileged: bool, uses_topic_ids: bool, owner: str | None = None) -> None:
-        self.id = NO_SESSION
-        self.epoch = next_epoch(INITIAL_EPOCH)
-        self.privileged: Final = privileged
-        """Whether the client is a follower."""
-        self.uses_topic_ids: Final = uses_topic_ids
-        self.owner: Final = owner
-        """The user who opened it. None if permissions are not checked."""
-        self.fetcher_epoch = -1
-        """The broker epoch of the follower."""
-        self.acls: object = None
-        """The ACLs of the last fetch. If they change, every partition is checked again."""
-        self.created_at = self.last_used_at = 0.0
-        self.cached_size = 0
-        self.partitions: dict[PartitionKey, SessionPartition] = {}
-        self.news = BitMap()
-        self.waiter: Waiter | None = None
-        self._by_place: dict[int, SessionPartition] = {}
-        self._next_place = 0
+    privileged: bool
+    """Whether the client is a follower."""
+    uses_topic_ids: bool
+    owner: str | None = None
+    """The user who opened it. None if permissions are not checked."""
+    id: int = NO_SESSION
+    epoch: int = next_epoch(INITIAL_EPOCH)
+    fetcher_epoch: int = -1
+    """The broker epoch of the follower."""
+    acls: object = None
+    """The ACLs of the last fetch. If they change, every partition is checked again."""
+    created_at: float = 0.0
+    last_used_at: float = 0.0
+    cached_size: int = 0
+    partitions: dict[PartitionKey, SessionPartition] = msgspec.field(default_factory=dict)
+    news: BitMap = msgspec.field(default_factory=BitMap)
+    waiter: Waiter | None = None
+    _by_place: dict[int, SessionPartition] = msgspec.field(default_factory=dict)
+    _next_place: int = 0
 
     def __str__(self) -> str:
         return f"session {self.id} epoch {self.epoch}: {len(self.news)} of {len(self.partitions)} partitions have news"
@@ -212,11 +181,10 @@ class FetchSession:
         """A request names this partition: add it, or update its position. The next fetch always checks it."""
         partition = self.partitions.get((topic, wanted.partition))
         if partition is None:
-            partition = SessionPartition(self, topic, wanted, self._new_place())
+            partition = SessionPartition(self, topic, wanted.partition, self._new_place())
             self.partitions[topic, wanted.partition] = partition
             self._by_place[partition.place] = partition
-        else:
-            partition.update(wanted)
+        partition.update(wanted)
         self.news.add(partition.place)
 
     def forget(self, topic: TopicKey, index: int) -> None:
@@ -235,8 +203,9 @@ class FetchSession:
 
     def to_look_at(self) -> list[SessionPartition]:
         """The partitions to check, the longest waiting first. The set may change while the caller iterates."""
-        by_place = self._by_place
-        return [by_place[place] for place in self.news]
+        if len(self.news) == 1:  # an iterator over a bitmap is costly to make
+            return [self._by_place[self.news.min()]]
+        return [*map(self._by_place.__getitem__, self.news)]
 
     def tell(
         self,
@@ -254,7 +223,7 @@ class FetchSession:
         is left to report until the partition changes. After an incremental answer with records the partition moves
         behind the others.
         """
-        error = told.error_code != ErrorCode.NONE
+        error = bool(told.error_code)
         include = (
             urgent
             or error
@@ -278,6 +247,11 @@ class FetchSession:
         for partition in self.partitions.values():
             partition.let_go()
         self.news.clear()
+
+    def clear(self) -> None:
+        """Its partitions refer to it, so only the garbage collector could free them otherwise."""
+        self.partitions.clear()
+        self._by_place.clear()
 
     def _move_to_end(self, partition: SessionPartition) -> None:
         del self._by_place[partition.place]
@@ -310,16 +284,13 @@ class FetchSession:
         self._next_place = len(in_order)
 
 
-class FetchContext:
+class FetchContext(msgspec.Struct, eq=False):
     """The session of one fetch request, and what its answer must say about the session."""
 
-    __slots__ = ("_cache", "_keeps", "request_epoch", "session")
-
-    def __init__(self, cache: FetchSessionCache, session: FetchSession, request_epoch: int, *, keeps: bool) -> None:
-        self._cache = cache
-        self._keeps = keeps
-        self.session: Final = session
-        self.request_epoch: Final = request_epoch
+    cache: FetchSessionCache
+    session: FetchSession
+    request_epoch: int
+    keeps: bool
 
     @property
     def is_incremental(self) -> bool:
@@ -337,10 +308,11 @@ class FetchContext:
     def finish(self, now: float) -> int:
         """The answer is complete: keep the session if there is room. Returns the session id for the answer."""
         session = self.session
-        if self._keeps:
-            self._cache.maybe_keep(session, now)
+        if self.keeps:
+            self.cache.maybe_keep(session, now)
         if session.id == NO_SESSION:
             session.let_go()
+            session.clear()
         return session.id
 
 

@@ -23,7 +23,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.records.batch import COMPRESSION_MASK, RecordBatch
 from barnabas.protocol.records.compression import COMPRESSOR, DECOMPRESSORS
 from barnabas.protocol.records.loops import COMPILED
@@ -89,6 +89,6 @@ class RecordChecks:
             async with self._one_at_a_time:
                 return await self._threads(validate)
         except WireError as error:
-            return error.with_traceback(None)  # the traceback would keep the decompressor's memory
+            return without_frames(error)  # the traceback would keep the decompressor's memory
         except MemoryError:
             return WireError(ErrorCode.KAFKA_STORAGE_ERROR, "The broker has no memory to check the batch: try again")

@@ -181,7 +181,7 @@ class ReplicaFetcher:
 
     def end_delays(self, now: float) -> None:
         """Resume fetching the partitions whose delay has expired."""
-        while (until := self.next_deadline()) is not None and until <= now:
+        while self._delayed and (until := self.next_deadline()) is not None and until <= now:
             key = heappop(self._delayed)[1]
             self._partitions[key].delayed_until = None
             self._changed[key] = None
@@ -300,7 +300,7 @@ class ReplicaFetcher:
             session_id=self._session_id,
             session_epoch=self._session_epoch,
             topics=self._topics_of(wanted),
-            forgotten_topics_data=self._forgotten_topics(),
+            forgotten_topics_data=self._forgotten_topics() if self._forgotten else [],
         )
         self._in_flight.append((self._requests_made, self._session_epoch))
         if not is_full:
@@ -348,9 +348,8 @@ class ReplicaFetcher:
     def handle_response(self, response: FetchResponse, now: float) -> list[Outcome]:
         """Handle the answer to the oldest request that is under way. Apply the outcomes in order."""
         request_number, request_epoch = self._in_flight.popleft()
-        error = ErrorCode.of(response.error_code)
-        if error != ErrorCode.NONE:
-            close_old = error != ErrorCode.FETCH_SESSION_ID_NOT_FOUND
+        if response.error_code:
+            close_old = response.error_code != ErrorCode.FETCH_SESSION_ID_NOT_FOUND
             self._start_over(self._session_id if close_old else NO_SESSION)
             return []
         if request_epoch == INITIAL_EPOCH:
@@ -380,12 +379,12 @@ class ReplicaFetcher:
         partition = self._partitions.get(key)
         if partition is None or not partition.is_answered_by(request_number) or partition.delayed_until is not None:
             return None
-        error = ErrorCode.of(answer.error_code)
-        if error == ErrorCode.NONE:
+        if not answer.error_code:
             if answer.diverging_epoch.epoch != _UNKNOWN or answer.diverging_epoch.end_offset != _UNKNOWN:
                 return Diverged(key, answer.diverging_epoch.epoch, answer.diverging_epoch.end_offset)
             records = answer.records if isinstance(answer.records, memoryview) else None
             return Fetched(key, records, answer.high_watermark, answer.log_start_offset)
+        error = ErrorCode.of(answer.error_code)
         if error == ErrorCode.OFFSET_OUT_OF_RANGE:
             return OutOfRange(key, partition.leader_epoch)
         if error == ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE:

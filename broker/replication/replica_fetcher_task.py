@@ -3,9 +3,9 @@
 Replicas that are not in sync use a second task and connection, with small answers. They may have gigabytes to copy,
 while producers are waiting for the in-sync replicas.
 
-The task drives a `ReplicaFetcher`: it sends the core's requests, applies the outcomes to the logs, and sends the next
-fetch at once. With `flush.messages=1` it first waits until the new records are synced, because the next fetch tells the
-leader that this broker has them.
+A `LeaderFetcher` drives a `ReplicaFetcher`. When an answer arrives, it applies the outcomes to the logs, and sends the
+next fetch at once. Its task wakes only for chores that must wait. With `flush.messages=1` one of them is to sync the
+new records, because the next fetch tells the leader that this broker has them.
 
 A fetcher without partitions does not wait long for its last answer. A leader whose host has vanished never closes the
 connection. If it came back and led again, its followers would otherwise still be waiting there.
@@ -15,10 +15,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final
 
 import trio
 from msgspec.structs import replace
@@ -44,7 +44,7 @@ from barnabas.broker.replication.replica_fetcher import (
     OutOfRange,
     ReplicaFetcher,
 )
-from barnabas.client.network.connection import ClientConnection, ConnectionLost, Reply
+from barnabas.client.network.connection import ClientConnection, ConnectionLost
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.runtime.logging import get_logger
@@ -151,7 +151,10 @@ class LeaderFetcher:
         self._core = ReplicaFetcher(fetchers.manager.config.broker_id, limits)
         self._partitions: dict[Key, Partition] = {}
         self._connection: ClientConnection | None = None
-        self._replies: deque[Reply] = deque()
+        self._answers: deque[ResponseMessage | ConnectionLost] = deque()
+        self._chores: deque[Callable[[], Awaitable[None]]] = deque()
+        """Until the task has done these, no answer is handled."""
+        self._failure: Exception | None = None
         self._changed = trio.Event()
         self._attempt = trio.CancelScope()
         self._troubles: set[tuple[str, str]] = set()
@@ -233,23 +236,58 @@ class LeaderFetcher:
         connection, self._connection = self._connection, None
         if connection is not None:
             connection.close()
-        self._replies.clear()
+        self._answers.clear()
+        self._chores.clear()
+        self._failure = None
         self._core.disconnected()
 
     # Requests
 
     async def _fetch(self, connection: ClientConnection) -> None:
-        while self._partitions:
-            self._changed = trio.Event()
-            self._hold_back()
-            await self._sync()
-            request = self._core.next_fetch(self._fetchers.broker_epoch(), trio.current_time())
-            if request is None:
-                await self._wait_for_change()
+        core, may_nudge = self._core, True
+        while self._failure is None:
+            if self._chores:
+                await self._chores[0]()
+                self._chores.popleft()
                 continue
-            self._replies.append(connection.send(request))
-            while self._replies:
-                await self._handle(await self._next_response(), connection)
+            self._changed = trio.Event()
+            self._go_on(connection)
+            if not self._partitions and not core.in_flight:
+                return
+            if not self._chores:
+                deadline = core.next_deadline() if may_nudge and core.in_flight < 2 else None
+                with trio.move_on_at(inf if deadline is None else deadline) as delay:
+                    await self._changed.wait()
+                may_nudge = not (delay.cancelled_caught and core.in_flight) or self._nudge()
+        raise self._failure
+
+    def _answered(self, answer: ResponseMessage | ConnectionLost) -> None:
+        self._answers.append(answer)
+        if self._connection is not None and self._failure is None and not isinstance(answer, ConnectionLost):
+            try:
+                self._go_on(self._connection)
+            except Exception as error:  # noqa: BLE001 - `_fetch` raises it
+                self._failure = error
+            else:
+                if self._core.in_flight and not self._chores and self._core.next_deadline() is None:
+                    return
+        self._changed.set()
+
+    def _go_on(self, connection: ClientConnection) -> None:
+        """Handle the answers and send the next fetch, as far as that needs no waiting."""
+        while self._answers and not self._chores:
+            answer = self._answers.popleft()
+            if isinstance(answer, ConnectionLost):
+                raise answer
+            assert isinstance(answer, FetchResponse)
+            self._handle(answer, connection)
+        if self._chores or self._core.in_flight or not self._partitions:
+            return
+        self._hold_back()
+        if any(self._unsynced()):
+            self._chores.append(self._sync)
+        elif (request := self._core.next_fetch(self._fetchers.broker_epoch(), self._manager.clock())) is not None:
+            connection.send(request).then(self._answered)
 
     def _unsynced(self) -> Iterator[Partition]:
         """The partitions whose positions the next fetch reports, but whose logs are not synced yet."""
@@ -265,43 +303,26 @@ class LeaderFetcher:
                 self._manager.flusher.sync_then(partition, synced.set)
                 await synced.wait()
 
-    async def _wait_for_change(self) -> None:
-        deadline = self._core.next_deadline()
-        with trio.move_on_at(inf if deadline is None else deadline):
-            await self._changed.wait()
-
     def _nudge(self) -> bool:
         """Tell the leader about partitions that were added after the fetch that waits there.
 
         Returns whether there were any.
         """
-        if self._connection is None or self._connection.closed or len(self._replies) != 1 or any(self._unsynced()):
+        if self._connection is None or self._connection.closed or self._core.in_flight != 1 or any(self._unsynced()):
             return False
         self._hold_back()
         request = self._core.nudge(self._fetchers.broker_epoch(), trio.current_time())
         if request is None:
             return False
-        self._replies.append(self._connection.send(request))
+        self._connection.send(request).then(self._answered)
         return True
-
-    async def _next_response(self) -> FetchResponse:
-        """The answer to the oldest request. If a partition's delay ends meanwhile, the leader is told at once."""
-        may_nudge = True
-        while True:
-            deadline = self._core.next_deadline() if may_nudge and len(self._replies) == 1 else None
-            with nullcontext() if deadline is None else trio.move_on_at(deadline):
-                response = await self._replies[0].wait()
-                self._replies.popleft()
-                return cast(FetchResponse, response)
-            may_nudge = self._nudge()
 
     # Answers
 
-    async def _handle(self, response: FetchResponse, connection: ClientConnection) -> None:
+    def _handle(self, response: FetchResponse, connection: ClientConnection) -> None:
         core, now_ms = self._core, self._manager.wall_clock_ms()
-        out_of_range: list[OutOfRange] = []
-        outcomes = core.handle_response(response, trio.current_time())
-        if outcomes and not any(isinstance(outcome, Failed) for outcome in outcomes):
+        outcomes = core.handle_response(response, self._manager.clock())
+        if self._troubles and outcomes and not any(isinstance(outcome, Failed) for outcome in outcomes):
             self._troubles.clear()
         for outcome in outcomes:
             partition = self._partitions.get(outcome.key)
@@ -310,16 +331,14 @@ class LeaderFetcher:
             elif partition is None:
                 continue  # lost with its disk while the previous outcome was applied
             elif isinstance(outcome, OutOfRange):
-                out_of_range.append(outcome)
+                self._chores.append(partial(self._start_anew, outcome, connection))
             elif isinstance(outcome, MovedToBucket):
                 self._skip_to_tail(partition)
             else:
                 self._carry_out(partition, outcome, now_ms)
         if response.error_code:
             self._tell("fetch refused", ErrorCode.of(response.error_code).name)
-            await trio.sleep(self._fetchers.limits.min_backoff)
-        for outcome in out_of_range:
-            await self._start_anew(outcome, connection)
+            self._chores.append(partial(trio.sleep, self._fetchers.limits.min_backoff))
 
     def _report(self, failed: Failed) -> None:
         if failed.error is ErrorCode.FENCED_LEADER_EPOCH:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.coordinators.coordinators import CoordinatorKind, Coordinators
 from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
-from barnabas.protocol.errors import WireError
+from barnabas.protocol.errors import WireError, without_frames
 from barnabas.protocol.records.compression import Compression
 from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.records import SHARE_STATES
@@ -44,7 +44,7 @@ class LocalShareStates:
         try:
             shard = self.coordinators.shard_at(self.partition_of(call.key))
         except WireError as error:
-            then(error.with_traceback(None))  # callers keep it, and its frames would hold their connection in a cycle
+            then(without_frames(error))  # callers keep it, and its frames would hold their connection in a cycle
         else:
             waiter = OnceWaiter(then, then)
             shard.submit(lambda machine, _, now_ms: machine.handle(call, waiter, now_ms), waiter)

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.shares.ledger import Claim
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.share_fetch import ShareFetchRequest, ShareFetchResponse
 from barnabas.storage.disk.disk import LogSlice, StorageError
 
@@ -107,7 +107,7 @@ class PendingShareFetch:
                 self._check_topic(key[0])
                 share = shares.serving(session, key, wanted)
             except WireError as error:
-                errors[key] = error.with_traceback(None)
+                errors[key] = without_frames(error)
                 is_last |= wanted.told != error.code
                 continue
             waiting[share] = wanted.turn
@@ -145,7 +145,7 @@ class PendingShareFetch:
             try:
                 slices = share.take(claim, room, is_first=not taken)
             except WireError as error:
-                errors[key] = error.with_traceback(None)
+                errors[key] = without_frames(error)
                 continue
             except StorageError as error:
                 self._shares.replicas.storage_failed(error)

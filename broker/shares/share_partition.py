@@ -21,7 +21,7 @@ from barnabas.broker.partitions.remote_logs import NotDownloaded
 from barnabas.broker.shares.ledger import Claim, Ledger, Rules, Write
 from barnabas.broker.shares.log_reader import LogReader, NotInMemory, extend
 from barnabas.metadata.log_cuts import Cut, cuts_after
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.replicated.share_state.values import NO_START_OFFSET, ShareKey, ShareState, StateWrite
 from barnabas.runtime.logging import get_logger
@@ -453,7 +453,7 @@ class SharePartition:
         """Drop all locks, and everything that is not durable yet."""
         if self.error is not None:
             return
-        self.error = error.with_traceback(None)  # its frames would keep segments open
+        self.error = without_frames(error)  # its frames would keep segments open
         self.partition.readers.unwatch(self)
         if self._timer is not None:
             self._timer.cancel()

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from barnabas.broker.partitions.used_buckets import UsedBucket
 from barnabas.broker.tiering.local_retention import gives_up_remote_records, replica_of
+from barnabas.broker.tiering.other_replicas import all_end_alike
 from barnabas.metadata.features import Release
 from barnabas.metadata.records import LeaderRecoveryState
 from barnabas.metadata.uploads import NO_UPLOADS, UNKNOWN_UPLOADS, Uploaded
@@ -14,6 +15,7 @@ from barnabas.storage.remote.names import HEAD
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.tiering.remote_log import RemoteLog
+    from barnabas.broker.tiering.resources import Resources
     from barnabas.metadata.image import MetadataImage
     from barnabas.storage.remote.head import Head
 
@@ -57,11 +59,13 @@ def is_all_reported(partition: Partition, image: MetadataImage) -> bool:
     return image.features.has_release(Release.FOURTH) and known_bucket(partition, image).uploaded != UNKNOWN_UPLOADS
 
 
-def may_lack_unreported(partition: Partition, head: Head, image: MetadataImage) -> bool:
+async def may_lack_unreported(resources: Resources, partition: Partition, head: Head) -> bool:
     """Whether a waiting leader may have lost records that an earlier release has uploaded to another bucket.
 
-    An unused head shows only that a leader has had this bucket before. That is enough for a log without signs of loss.
+    An unused head shows only that a leader has had this bucket before. That is enough for a log without signs of loss,
+    if the other replicas end where it ends.
     """
+    image = resources.context.image()
     log, state = partition.log, image.topics.partition(*partition.key)
     if state is None or state.bucket or not partition.awaits_bucket or is_all_reported(partition, image):
         return False
@@ -69,7 +73,9 @@ def may_lack_unreported(partition: Partition, head: Head, image: MetadataImage) 
     is_emptied = not log.log_end_offset and (is_unclean or len(state.replicas) == 1)
     if is_emptied or log.has_remote_part or log.log_end_offset == log.short_end:
         return _is_unused(head)
-    return is_unclean and not head.sequence
+    if not is_unclean or not _is_unused(head):
+        return False
+    return not head.sequence or not await all_end_alike(resources, partition, state.replicas)
 
 
 def needs_unused_head(partition: Partition, image: MetadataImage) -> bool:

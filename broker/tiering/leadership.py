@@ -45,6 +45,7 @@ from barnabas.broker.tiering.uploads import (
     upload_again,
 )
 from barnabas.metadata.features import Release
+from barnabas.protocol.errors import without_frames
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.errors import BucketError
 from barnabas.storage.log.leader_epochs import LeaderEpochs
@@ -192,9 +193,9 @@ class Leadership:
             if await upload_again(self._resources, self._remote, error.segment, error.keys):
                 logger.warning("a missing object was uploaded again", name=self._remote.name_of(error.keys[0]))
                 return True
-            self._failed_deletion = error.with_traceback(None)
+            self._failed_deletion = without_frames(error)
         except BucketError as error:
-            self._failed_deletion = error.with_traceback(None)
+            self._failed_deletion = without_frames(error)
         return False
 
     def report_bucket(self) -> None:
@@ -232,16 +233,17 @@ class Leadership:
             raise Fenced(self._remote.folder, head.leader_epoch, self.epoch)
         if partition.log.config.remote_storage_enable:
             check_head(self._remote, head, known)
-            self._check_unreported(head)
+            await self._check_unreported(head)
+            self._check()
             head = await Continuation(self._resources, self._remote, self._check).run(head, known.url)
         self._complete_epochs(head)
         self.stop_waiting()
         self.report_bucket()
         return head
 
-    def _check_unreported(self, head: Head) -> None:
+    async def _check_unreported(self, head: Head) -> None:
         url, resources = self._remote.bucket.url, self._resources
-        if url != resources.earlier_url and may_lack_unreported(self._partition, head, resources.context.image()):
+        if url != resources.earlier_url and await may_lack_unreported(resources, self._partition, head):
             raise WrongBucket(
                 f"{url} has no records of this partition, and the earlier release did not record where it uploaded:"
                 f" correct the URL, or if it is right, run `barnabas config alter broker default --set"
@@ -311,7 +313,7 @@ class Leadership:
             await self._remote.bucket.delete([self._remote.name_of(key) for key in keys])
         except BucketError as error:
             counters.delete_errors += segments
-            self._failed_deletion = error.with_traceback(None)
+            self._failed_deletion = without_frames(error)
             return False
         self._deleted = frozenset(head.doomed)
         return True

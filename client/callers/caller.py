@@ -7,17 +7,18 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
-from inspect import CO_VARARGS
+from inspect import CO_COROUTINE, CO_VARARGS
 from math import inf
 from types import FrameType, NoneType
 from typing import Any, Final, TypeVar
 
 import trio
 
-from barnabas.client.callers.frames import End, end_of_function
+from barnabas.client.callers.frames import GENERATORS, End, end_of_function
 from barnabas.client.callers.paths import RUNNERS, Trail, trail_of, will_raise_again
 
 T = TypeVar("T")
+_MOST_WALKS: Final = 100
 _acting: Final[ContextVar[tuple[trio.lowlevel.Task, Caller, bool] | None]] = ContextVar("caller", default=None)
 
 
@@ -97,13 +98,13 @@ class _MainThread(Caller):
         return End.FAILED if hasattr(sys, "last_value") and not threading.main_thread().is_alive() else End.NOT_YET
 
     def is_in_signal_handler(self) -> bool:
-        return any(map(_got_frame_below, _stack(self._top())))
+        return any(map(_got_frame_below, self._frames()))
 
     def waits_at(self) -> Trail:
-        return _trail_to_client(self._top())
+        return _trail_to_client(self._frames())
 
-    def _top(self) -> FrameType | None:
-        return sys._current_frames().get(threading.main_thread().ident or 0)
+    def _frames(self) -> list[FrameType]:
+        return _stack_of(threading.main_thread().ident or 0)
 
 
 def _got_frame_below(frame: FrameType) -> bool:
@@ -127,11 +128,11 @@ class _ThreadJob(Caller):
         )
 
     def end(self) -> End:
-        is_running = self._frame in _stack(sys._current_frames().get(self._thread))
+        is_running = self._frame in _stack_of(self._thread)
         return End.NOT_YET if is_running else end_of_function(self._frame)
 
     def waits_at(self) -> Trail:
-        return _trail_to_client(sys._current_frames().get(self._thread))
+        return _trail_to_client(_stack_of(self._thread))
 
     def is_in_doubt(self) -> bool:
         """If the job was only the read, nobody knows who works on its records."""
@@ -142,9 +143,18 @@ def _is_of_client(frame: FrameType) -> bool:
     return str(frame.f_globals.get("__name__")).startswith("barnabas.client.")
 
 
-def _trail_to_client(top: FrameType | None) -> Trail:
+def _trail_to_client(frames: list[FrameType]) -> Trail:
     """The thread may still be inside the code of trio that hands its call over."""
-    return trail_of(next(filter(_is_of_client, _stack(top)), None))
+    return trail_of(next(filter(_is_of_client, frames), None))
+
+
+def _stack_of(thread: int) -> list[FrameType]:
+    """The thread runs on meanwhile. A generator that yields forgets its caller, so such a walk must begin again."""
+    for _ in range(_MOST_WALKS):
+        frames = _stack(sys._getframe(1) if thread == threading.get_ident() else sys._current_frames().get(thread))
+        if not frames or not frames[-1].f_code.co_flags & (GENERATORS | CO_COROUTINE):
+            return frames
+    return []
 
 
 def _stack(frame: FrameType | None) -> list[FrameType]:

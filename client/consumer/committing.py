@@ -10,7 +10,7 @@ from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.callers.caller import is_interrupted
 from barnabas.client.callers.frames import End
 from barnabas.client.consumer.parts import ConsumerParts
-from barnabas.client.errors import ConfigurationError
+from barnabas.client.errors import ClientClosed, ConfigurationError
 from barnabas.client.positions import K, OffsetAndMetadata, Place, V
 
 if TYPE_CHECKING:
@@ -94,6 +94,8 @@ class Committing(ConsumerParts[K, V]):
         self._reading.handed_out.check(f"group {self._group().identity[0]}")
         hands = self._reading.hands
         if any(hands.starts(hands.vouched_for(self._caller()))):
+            if not self._reading.is_open:
+                raise ClientClosed("the consumer was closed before its records were finished")
             raise OthersUnfinished(
                 "another task, thread or loop has unfinished records, so the transaction would not match its offsets: "
                 "read and commit in one task (use handle, not run), or pass the offsets"

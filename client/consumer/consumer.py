@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 import re
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import AsyncExitStack
 from functools import partial
 from types import TracebackType
@@ -32,7 +32,7 @@ from barnabas.client.consumer.positioning import Positioning
 from barnabas.client.consumer.subscribing import Subscribing, Topics
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
 from barnabas.client.errors import ConfigurationError, RecordsDropped
-from barnabas.client.positions import K, V
+from barnabas.client.positions import K, Place, V
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import settings_of
 from barnabas.client.tracing import spans_for
@@ -200,7 +200,11 @@ class Consumer(
 
     def _rest_when_idle(self) -> None:
         """Fetch seldom while no records come. A broker still answers at once when one does."""
-        self._fetch_task.wait_at_rest_ms = int(1000 * min(_WAIT_AT_REST, self.cluster.request_timeout / 4))
+        self._fetch_task.wait_at_rest = min(_WAIT_AT_REST, self.cluster.request_timeout / 4)
+
+    def _report_resets(self, report: Callable[[Place, int, int], None]) -> None:
+        """`report` gets an offset that is not in the log, and the one at which reading resumes."""
+        self._fetch_task.on_reset = report
 
     def _release_records(self) -> None:
         """For a service that commits offsets of its own: a rebalance need not wait for the records that it has read."""

@@ -258,7 +258,7 @@ class BatchInHand(Generic[K, V]):
         fetching = self._fetching
         buffered = fetching.buffered
         found = fetching.next_batch(self._goes_on)
-        if fetching.buffered < buffered:
+        if fetching.waits_for_user and fetching.buffered < buffered:
             self._fetch_more()
         if found is not None:
             position, batch = found
@@ -305,7 +305,7 @@ class BatchInHand(Generic[K, V]):
         """None if the next records, if any, must be read one by one."""
         buffered = self._fetching.buffered
         found = None if self._column_reader is None else self._fetching.next_batches()
-        if self._fetching.buffered < buffered:
+        if self._fetching.waits_for_user and self._fetching.buffered < buffered:
             self._fetch_more()
         if self._column_reader is None or found is None:
             return None

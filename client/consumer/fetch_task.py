@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from math import ceil
 from typing import Final
 
 import msgspec
@@ -19,6 +20,7 @@ from barnabas.client.metadata import Node, nodes_of
 from barnabas.client.network.connection import ClientConnection, ConnectionLost
 from barnabas.client.offsets import ListedOffset, OffsetSpec, ask_for_offsets
 from barnabas.client.positions import UNKNOWN, EpochEnd
+from barnabas.client.retries import next_round
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.types import ZERO_UUID
@@ -54,9 +56,10 @@ class FetchTask:
         # connection everything else would wait for that, including a producer's acknowledgements.
         self._purpose: Final = cluster.own_purpose("fetch")
         self._work = trio.Event()
-        self.wait_at_rest_ms = 0
-        """If set, a broker that has had no news for some time may keep a fetch for this long."""
-        self._empty: Final[dict[int, tuple[list[Position], int]]] = {}
+        self.wait_at_rest = 0.0
+        """If set, a broker may keep a fetch for this many seconds while no other partition is likely to join it."""
+        self.on_reset: Callable[[Place, int, int], None] | None = None
+        self._empty: Final[dict[int, tuple[set[Position], int]]] = {}
         """By node: the partitions of its last fetch, and how often in a row they had no records."""
         self._resting: Final[dict[int, ClientConnection]] = {}
 
@@ -111,6 +114,9 @@ class FetchTask:
             redirected = self._learn_leaders(answers, response)
             now = trio.current_time()
             self._forget_leaders(self._fetching.fetched(node, positions, answers, now, redirected=redirected))
+            unheard = (answers.get(it.place) for it in positions if it.log_offsets[1] < 0)
+            if any(it is not None and not it.error_code and it.high_watermark < 0 for it in unheard):
+                session.lost()  # a session does not repeat the end of a partition that was assigned anew
         self._progress()
 
     async def _ask(
@@ -145,15 +151,19 @@ class FetchTask:
         positions: list[Position],
     ) -> FetchResponse:
         last, count = self._empty.pop(node.id, (None, 0))
-        count = count if last == positions else 0
-        if count >= _EMPTY_BEFORE_REST:
-            request.max_wait_ms, self._resting[node.id] = self.wait_at_rest_ms, connection
+        if last != set(positions):
+            count = 0
+        elif count >= _EMPTY_BEFORE_REST or not any(it.paused or it.attempts for it in self._fetching.positions):
+            now = trio.current_time()
+            request.max_wait_ms = max(request.max_wait_ms, ceil(1000 * (next_round(now, self.wait_at_rest) - now)))
+            self._resting[node.id] = connection
         try:
             response = await self._cluster.request(connection, request, FetchResponse, version)
         finally:
             self._resting.pop(node.id, None)
-        if self.wait_at_rest_ms and not any(p.records for topic in response.responses for p in topic.partitions):
-            self._empty[node.id] = positions, count + 1
+        if self.wait_at_rest and request.min_bytes <= 1:  # otherwise a longer wait would delay records
+            has_records = any(p.records for topic in response.responses for p in topic.partitions)
+            self._empty[node.id] = set(positions), 0 if has_records else count + 1
         return response
 
     def _wanted(self, positions: Iterable[Position]) -> dict[PartitionKey, Wanted]:
@@ -255,6 +265,8 @@ class FetchTask:
                 case ListedOffset(offset, _, leader_epoch):
                     if position.fetch_offset != UNKNOWN and self._fetching.reads(position):
                         _log.warning("%s is not in the log; resuming at %s, %d", position, reset_to, offset)
+                        if self.on_reset is not None:
+                            self.on_reset(position.place, position.fetch_offset, offset)
                     self._fetching.reset(position, offset, leader_epoch)
                 case ClientError() as error:
                     self._fetching.not_answered(position, error, trio.current_time())

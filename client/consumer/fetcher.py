@@ -101,6 +101,8 @@ class Fetching:
         """The number of records in the last batch that was returned."""
         self._failures: deque[ClientError] = deque()
         self.counts: Final = FetchCounts()
+        self.waits_for_user = False
+        """Whether the last `drain` has put work off until more of the fetched records are read."""
 
     # -- the user's side -----------------------------------------------------------------------------------------
 
@@ -237,27 +239,28 @@ class Fetching:
     def drain(self, view: ClusterView, now: float) -> Work:
         """The things to do now. They count as in progress from here on."""
         work = Work()
-        if self.is_full:
+        self.waits_for_user = self.is_full
+        if self.waits_for_user:
             return work
         for position in self._positions.values():
             if not self._idle(position) or position.retry_at > now:
                 continue
             position.asked_id = view.topic_id(position.topic)
             if position.is_replaced_by(position.asked_id):
-                if self._fetched.has_unread(position):
+                if self._must_wait(position):
                     continue
                 work.replaced.append(position)
                 if not self._start_over(position):
                     continue
             if position.reset:
-                if not self._fetched.has_unread(position):
+                if not self._must_wait(position):
                     self._begin(position, work.resets)
                 continue
             source = _source(position, view, now)
             if source is None:
                 self._begin(position, work.leaderless)
             elif self._is_to_check(position, view):
-                if not self._fetched.has_unread(position):
+                if not self._must_wait(position):
                     self._begin(position, work.checks.setdefault(source, []))
             elif source.id not in self._busy_nodes:
                 self._begin(position, work.fetches.setdefault(source, []))
@@ -266,6 +269,11 @@ class Fetching:
         self._busy_nodes.update(node.id for node in work.fetches)
         work.troubles = self._troubles(now)
         return work
+
+    def _must_wait(self, position: Position) -> bool:
+        has_unread = self._fetched.has_unread(position)
+        self.waits_for_user |= has_unread
+        return has_unread
 
     def _start_over(self, position: Position) -> bool:
         """Returns whether reading goes on."""

@@ -49,7 +49,7 @@ from barnabas.client.groups.member import AssignorCall, Generation, Member
 from barnabas.client.groups.session import GroupSession, TopicFilter
 from barnabas.client.offsets import ListedOffset, OffsetSpec, ask_for_offsets, list_offsets
 from barnabas.client.positions import UNKNOWN
-from barnabas.client.retries import retry_pause
+from barnabas.client.retries import next_round, retry_pause
 from barnabas.protocol.errors import ErrorCode
 
 _log: Final = logging.getLogger("barnabas.client")
@@ -212,6 +212,11 @@ class Membership:
         self._session.member.rejoin(reason)
         self._session.changed()
 
+    def beat_every(self, seconds: float) -> None:
+        """With the new protocol, the brokers decide instead."""
+        if self._session is not None and isinstance(self._session.member, ClassicMember):
+            self._session.member.heartbeat_interval = seconds
+
     def _check_not_closed(self) -> None:
         if self._is_closed:
             raise ClientClosed("the consumer is closed")
@@ -259,7 +264,7 @@ class Membership:
         seen, seen_at = self._reader.progress, trio.current_time()
         with self._watching:
             while True:
-                await trio.sleep(limit / _LOOKS)
+                await trio.sleep_until(next_round(trio.current_time(), limit / _LOOKS))
                 progress, now = self._reader.progress, trio.current_time()
                 is_member = session.is_subscribed or self._fetching.assigned
                 if progress is None or progress != seen or not is_member:

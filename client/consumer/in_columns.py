@@ -38,6 +38,14 @@ class InColumns(ConsumerParts[K, V]):
         """Like `next_columns`, but also returns None if no record arrives within `max_wait` seconds."""
         return await self._columns_within(max_records, max_wait)
 
+    def _fetched_columns(self, most: int) -> Columns[K, V] | None:
+        """For a service that reads bytes without an end, and lets other tasks run by itself."""
+        return self._reading.take_columns(most, self._ask(None))
+
+    async def _next_fetch(self, seconds: float = inf) -> bool:
+        """Wait for news, also those of a fetch without records. False if the time is up."""
+        return await self._reading.wait(self._reading.next_change(), seconds)
+
     async def _columns_within(self, most: int, wait: float, loop: Loop | None = None) -> Columns[K, V] | None:
         check_at_least(max_records=(most, 1), max_wait=(wait, 0))
         with suppress(StopAsyncIteration):

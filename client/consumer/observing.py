@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.columns import Columns
 from barnabas.client.consumer.parts import ConsumerParts
-from barnabas.client.positions import ConsumerRecord, K, Position, V
+from barnabas.client.positions import ConsumerRecord, K, Place, Position, V
 
 if TYPE_CHECKING:
     from barnabas.client.spans import Spans
@@ -54,6 +54,13 @@ class Observing(ConsumerParts[K, V]):
         from barnabas.client.statistics import PartitionStatistics  # noqa: PLC0415 - saves 5 ms at start
 
         offset, start, high, stable = (None if at < 0 else at for at in (position.offset, *position.log_offsets))
+        return PartitionStatistics(offset, start, high, stable, self._lag_of(position), position.paused)
+
+    def _lags_and_positions(self) -> dict[Place, tuple[int | None, int | None]]:
+        """A cheap part of `statistics`."""
+        return {it.place: (self._lag_of(it), None if it.offset < 0 else it.offset) for it in self._fetching.positions}
+
+    def _lag_of(self, position: Position) -> int | None:
+        _, high, stable = position.log_offsets
         end = stable if self._read_committed else high
-        lag = None if offset is None or end is None else max(end - offset, 0)
-        return PartitionStatistics(offset, start, high, stable, lag, position.paused)
+        return None if position.offset < 0 or end < 0 else max(end - position.offset, 0)

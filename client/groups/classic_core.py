@@ -31,7 +31,7 @@ import msgspec
 
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.groups.member import Fail, Generation, Send
-from barnabas.client.retries import retry_pause
+from barnabas.client.retries import next_round, retry_pause
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
@@ -97,6 +97,8 @@ class ClassicCore(ABC):
         self._not_before = 0.0
         self._next_heartbeat = 0.0
         self._heard_at = 0.0
+        self.heartbeat_interval = session.heartbeat_interval
+        """A change counts from the next heartbeat that succeeds."""
 
     def __str__(self) -> str:
         return f"{self._member_id or 'new member'} of {self._group}, {self._stage.value}, g{self._generation}"
@@ -249,7 +251,7 @@ class ClassicCore(ABC):
     def _heard(self, now: float) -> None:
         """The coordinator has renewed the session."""
         self._attempts = 0
-        self._heard_at, self._next_heartbeat = now, now + self._session.heartbeat_interval
+        self._heard_at, self._next_heartbeat = now, next_round(now, self.heartbeat_interval)
 
     def _failed(self, code: ErrorCode, now: float) -> bool:
         """Whether to look for the coordinator again."""

@@ -65,8 +65,9 @@ class Requests:
 
     async def _keep_pace(self) -> None:
         """Pause between requests, whatever the coordinator answers."""
-        earliest = self._sent[0] + _IN_SECONDS if len(self._sent) == _MOST_REQUESTS else 0.0
-        await trio.sleep_until(max(earliest, trio.current_time()))
+        await trio.lowlevel.checkpoint_if_cancelled()
+        if len(self._sent) == _MOST_REQUESTS and (earliest := self._sent[0] + _IN_SECONDS) > trio.current_time():
+            await trio.sleep_until(earliest)
         self._sent.append(trio.current_time())
 
     async def leave(self, patience: float) -> None:

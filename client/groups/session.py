@@ -29,6 +29,7 @@ from barnabas.client.groups.member import (
 )
 from barnabas.client.groups.requests import Requests
 from barnabas.client.metadata import ClusterView
+from barnabas.client.retries import next_round
 
 TopicFilter = Callable[[str], bool]
 """Chooses a consumer's topics by their names."""
@@ -205,7 +206,8 @@ class GroupSession:
                     await trio.sleep_forever()
                 missing = await self._look_for_topics(missing)
                 self.changed()
-                await trio.sleep(min(self._metadata_max_age, _LOOK_FOR_MISSING if missing else _LOOK_AGAIN))
+                pause = min(self._metadata_max_age, _LOOK_FOR_MISSING if missing else _LOOK_AGAIN)
+                await trio.sleep_until(next_round(trio.current_time(), pause))
 
     async def _look_for_topics(self, were_missing: frozenset[str]) -> frozenset[str]:
         """Returns the names that do not exist."""

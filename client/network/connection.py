@@ -36,6 +36,7 @@ DEFAULT_CONNECT_TIMEOUT: Final = 10.0
 _MAX_FRAME_BYTES: Final = 0x7FFFFFFF
 _LENGTH_BYTES: Final = 4
 _BEFORE_YIELD: Final = 64
+_BEFORE_YIELD_BYTES: Final = 4 * 1024 * 1024
 _SOFTWARE_NAME: Final = "barnabas"
 _LINE_ENDS: Final = int.from_bytes(b"\r\n\r\n", "big")
 """If the first request has this correlation id, an HTTP server reads it as the end of a request, and responds."""
@@ -101,7 +102,7 @@ class Reply:
         return result
 
     def then(self, callback: Callable[[ResponseMessage | ConnectionLost], None]) -> None:
-        """In place of `wait`, which needs a task: call this with the result. It must not raise or send."""
+        """In place of `wait`, which needs a task: call this with the result. It must not raise."""
         if self._result is None:
             self._callback = callback
         else:
@@ -150,6 +151,7 @@ class ClientConnection:
         self._traffic: Final = traffic
         if traffic is not None:
             traffic.opened += 1
+        self._clock: Final = trio.lowlevel.current_clock().current_time
         self._retired = False
         self._answered = False
         self.request_timeout = request_timeout
@@ -197,7 +199,7 @@ class ClientConnection:
     ) -> Reply:
         """Send a request now, in the order of the calls. The caller may wait for the response later, or never."""
         self._check_open()
-        sent_at = max(trio.current_time(), self._muted_until)
+        sent_at = max(self._clock(), self._muted_until)
         deadline = sent_at + (self.request_timeout if request_timeout is None else request_timeout)
         opened, parts = self._core.send(message, version, deadline)
         reply = self._replies[opened] = Reply(opened, sent_at)
@@ -301,7 +303,7 @@ class ClientConnection:
                 # New requests can only make the deadline earlier. When it passes, compute the next one.
                 with trio.CancelScope(deadline=self._core.next_deadline()) as self._deadline:
                     await self._receive()
-                if late := self._core.overdue(trio.current_time()):
+                if late := self._core.overdue(self._clock()):
                     silent = late.api_key == ApiKey.API_VERSIONS and not self._answered
                     self._end(RequestTimedOut(self.address, _SILENT if silent else f"{late} was not answered in time"))
         except FrameTooLarge as error:
@@ -317,39 +319,46 @@ class ClientConnection:
             self.close("its nursery ended")
 
     async def _receive(self) -> None:
-        frames, transport, core, replies = self._frames, self._transport, self._core, self._replies
-        received, traffic = 0, self._traffic
         while not self.closed:
+            if self._work():
+                await self._transport.serve(self._work)
+            await trio.lowlevel.checkpoint()
+
+    def _work(self) -> bool:
+        """Read and pass on responses. Returns True if the socket is empty, and False to let other tasks run first."""
+        frames, transport, core, replies = self._frames, self._transport, self._core, self._replies
+        received, size, traffic = 0, 0, self._traffic
+        while not self.closed and received < _BEFORE_YIELD and size < _BEFORE_YIELD_BYTES:
             if frames.frames:
                 request, response = core.receive(frame := frames.frames.popleft())
                 self._answered = True
                 if throttle_ms := getattr(response, "throttle_time_ms", 0):
                     pause = min(throttle_ms / 1000, _LONGEST_PAUSE)
-                    self._muted_until = max(self._muted_until, trio.current_time() + pause)
+                    self._muted_until = max(self._muted_until, self._clock() + pause)
                     if traffic is not None:
                         traffic.throttled += pause
                 reply = replies.pop(request)
                 if traffic is not None:
-                    traffic.answered(request.api_key, _LENGTH_BYTES + len(frame), trio.current_time() - reply.sent_at)
+                    traffic.answered(request.api_key, _LENGTH_BYTES + len(frame), self._clock() - reply.sent_at)
                 reply.finish(response)
                 del frame, response, reply  # a large answer must not stay in memory while the next one arrives
                 if self._retired:
                     self._close_if_retired()
                 received += 1
-                if received >= _BEFORE_YIELD:
-                    received = 0
-                    await trio.lowlevel.checkpoint()
                 continue
+            if frames.drained:
+                frames.drained = False
+                return True
             try:
                 count = frames.receive_nowait(transport)
             except BlockingIOError:
-                received = 0
-                await transport.wait_readable()
-                continue
+                return True
+            size += count
             if not count:
                 raise RemoteProtocolError(
                     _HUNG_UP if self._answered else f"{_HUNG_UP} without any answer: {_OTHER_SECURITY}"
                 )
+        return False
 
     # -- out -----------------------------------------------------------------------------------------------------
 
@@ -357,7 +366,7 @@ class ClientConnection:
         self._queue.extend(parts)
         if self._writing:
             return
-        if self._muted_until > trio.current_time():
+        if self._muted_until and self._muted_until > self._clock():
             self._writing = True
             self._nursery.start_soon(self._write_rest)
             return
@@ -380,13 +389,13 @@ class ClientConnection:
             self._sent += count
             if self._traffic is not None:
                 self._traffic.bytes_sent += count
-            if count < sum(map(len, parts)):
+            if queue.size and count < sum(map(len, parts)):
                 return
 
     async def _write_rest(self) -> None:
         try:
             while self._queue.size and not self.closed:
-                if self._muted_until > trio.current_time():
+                if self._muted_until > self._clock():
                     await trio.sleep_until(self._muted_until)
                     continue
                 await self._transport.wait_writable()

@@ -48,8 +48,15 @@ def _token(value: Any, name: str) -> Any:
     raise wrong(type(value), name, "text, or a function that returns text")
 
 
+def _bare_bytes(value: Any, name: str) -> Any:
+    if value not in ("plain", "with_length"):
+        raise wrong(value, name, '"plain" or "with_length"')
+    return value
+
+
 RULES: Final[Mapping[str, Rule]] = {
     "url": _urls,
+    "bare_bytes": _bare_bytes,
     "bearer_auth_token": _token,
     "SchemaRegistry | str": _registry,
     "Schema": _schema,

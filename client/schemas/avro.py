@@ -1,31 +1,29 @@
-"""Values and bytes in Avro, with fastavro."""
+"""Avro's values. Compiled code does the usual work. fastavro writes unusual values, and resolves schemas."""
 
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
+from functools import cached_property
 from io import BytesIO
 from typing import Any, Final
 
 from fastavro import schemaless_reader, schemaless_writer
 
-from barnabas.client.schemas.avro_bounds import checked_size, is_unbounded
-from barnabas.client.schemas.avro_careful import CarefulReader
-from barnabas.client.schemas.avro_json import from_json, to_json
-from barnabas.client.schemas.avro_tables import FIELD, tables
-from barnabas.client.schemas.avro_values import Checks
 from barnabas.client.schemas.schema import Schema, WithReferences
 from barnabas.client.schemas.typed.avro_derived import avro_schema
 from barnabas.client.schemas.typed.avro_pairing import pair
+from barnabas.client.schemas.typed.avro_values import Checks
 from barnabas.client.schemas.typed.misfit import BAD_VALUE, check_arrival
 from barnabas.client.schemas.typed.shapes import Shapes
 from barnabas.client.schemas.typed.tree import tree_of
-from barnabas.protocol.schema_languages.avro_parser import parse_avro
-from barnabas.protocol.schema_languages.avro_types import AvroType
-
-_DEEPEST: Final = 2000
-"""Records and collections inside each other. fastavro needs more than a kilobyte of the C stack for each."""
-_MOST_VALUES: Final = 1_000_000
-_MORE_FOR_A_BYTE: Final = 16
+from barnabas.schemas.avro import reading, writing
+from barnabas.schemas.avro.as_json import from_json, json_conversion, to_json
+from barnabas.schemas.avro.bare import BareBytes, Form
+from barnabas.schemas.avro.bounds import check_bounds, is_unbounded
+from barnabas.schemas.avro.parser import parse_avro
+from barnabas.schemas.avro.tables import FIELD, tables, to_object
+from barnabas.schemas.avro.types import AvroType
 
 
 def schema_of(hint: Any) -> Schema:
@@ -36,14 +34,21 @@ def schema_of(hint: Any) -> Schema:
 class AvroFormat:
     """See `barnabas.client.schemas.formats.Format`."""
 
-    def __init__(self, written: WithReferences, hint: Any = None, reader: WithReferences | None = None) -> None:
+    def __init__(
+        self,
+        written: WithReferences,
+        hint: Any = None,
+        reader: WithReferences | None = None,
+        bare_bytes: Form | None = None,
+    ) -> None:
         type = _parse(written)
+        self._type: Final = type
+        self._bare: Final = BareBytes(type, bare_bytes) if type.kind == "bytes" else None
         wanted = None if reader is None else _parse(reader)
         self._shapes: Final = None if hint is None else _shapes(hint, type, wanted)
         self._has_names: Final = self._shapes is not None and self._shapes.has_names
         self.name: Final = type.name or None
-        self._is_bytes: Final = type.kind == "bytes" and not type.properties
-        self._unbounded: Final = type if is_unbounded(type) else None
+        self._is_unbounded: Final = is_unbounded(type)
         self._is_inside: Final = reader is not None or type.kind != "record"  # fastavro resolves names only in records
         try:
             self._schema: Final = tables(type, inside=self._is_inside)
@@ -69,60 +74,71 @@ class AvroFormat:
         try:
             plain = value if shapes is None else shapes.out(value)
             conversions = self._checks.conversions
-            checked = self._check(plain)
-            if self._is_bytes:
-                return bytes(checked)  # without a length, as other clients do it
-            stream = BytesIO()
-            schemaless_writer(stream, self._schema, {FIELD: checked} if self._is_inside else checked)
+            try:
+                data = self._write_strictly(plain)
+            except ValueError:
+                data = None
+            if data is None:
+                data = self._write_checked(plain)
+            if self._bare is not None:
+                data = self._bare.to_topic(data)
             if shapes is not None and (shapes.may_change or shapes.is_ambiguous):
                 if shapes.is_ambiguous or self._checks.conversions != conversions:
-                    data, is_coarse = stream.getvalue(), self._checks.is_coarse
-                    check_arrival(value, self._decode, data, blames_class=shapes.may_change, is_coarse=is_coarse)
+                    is_coarse = self._checks.is_coarse
+                    check_arrival(value, self.decode, data, blames_class=shapes.may_change, is_coarse=is_coarse)
                 else:  # `plain` is just what a reader decodes
                     check_arrival(value, shapes.back, plain, blames_class=True)
         except BAD_VALUE as error:
             raise ValueError(str(error).removesuffix(f" on field {FIELD}")) from error
         except RecursionError:
             raise ValueError("it is nested too deeply") from None
+        return data
+
+    def _write_checked(self, plain: Any) -> bytes:
+        """For a value that needs a default, a conversion, the choice of a branch, or the reason for its refusal."""
+        checked, stream = self._check(plain), BytesIO()
+        schemaless_writer(stream, self._schema, {FIELD: checked} if self._is_inside else checked)
         return stream.getvalue()
 
     def decode_json(self, data: bytes) -> Any:
-        self._check_bounds(data)
-        try:
-            return to_json(self._decode(data))
-        except (OverflowError, ValueError):
-            if self._reader is not None:
-                raise
-        return CarefulReader(data, self._schema["__named_schemas"], names_types=False).read(self._own_schema)
+        if self._reader is not None or self._shapes is not None:
+            return to_json(self.decode(data))
+        return self._read_json(self._from_topic(data))
 
     def decode_exact_json(self, data: bytes) -> Any:
         """Like `decode_json`, but a union of several types names its type, so `encode_json` writes the same one."""
-        if self._is_bytes:
-            return to_json(data)
-        self._check_bounds(data)
-        return CarefulReader(data, self._schema["__named_schemas"], names_types=True).read(self._own_schema)
+        return reading.reader(self._type, json_conversion)(self._from_topic(data))
 
     def decode(self, data: bytes) -> Any:
-        self._check_bounds(data)
-        return self._decode(data)
+        value = self._read(self._from_topic(data))
+        return value if self._shapes is None else self._shapes.back(value)
+
+    def _from_topic(self, data: bytes) -> bytes:
+        return data if self._bare is None else self._bare.from_topic(data)
+
+    @cached_property
+    def _write_strictly(self) -> Callable[[Any], bytes]:
+        return writing.writer(self._type, self._checks.flawless, is_strict=True)
+
+    @cached_property
+    def _read(self) -> Callable[[bytes], Any]:
+        if self._reader is not None or self._has_names:
+            return self._read_resolving
+        return reading.reader(self._type, to_object, names_branches=False)
+
+    @cached_property
+    def _read_json(self) -> Callable[[bytes], Any]:
+        return reading.reader(self._type, json_conversion, names_branches=False)
 
     @property
     def _own_schema(self) -> Any:
         return self._schema["fields"][0]["type"] if self._is_inside else self._schema
 
-    def _check_bounds(self, data: bytes) -> None:
-        if self._unbounded is not None:
-            most = _MOST_VALUES + _MORE_FOR_A_BYTE * len(data)
-            checked_size(self._unbounded, data, most_values=most, deepest=_DEEPEST)
-
-    def _decode(self, data: bytes) -> Any:
-        if self._is_bytes and self._reader is None:
-            value: Any = data
-        else:
-            value = schemaless_reader(BytesIO(data), self._schema, self._reader, self._has_names, self._has_names)
-            if self._is_inside:
-                value = value[FIELD]
-        return value if self._shapes is None else self._shapes.back(value)
+    def _read_resolving(self, data: bytes) -> Any:
+        if self._is_unbounded:
+            check_bounds(self._type, data)
+        value: Any = schemaless_reader(BytesIO(data), self._schema, self._reader, self._has_names, self._has_names)
+        return value[FIELD] if self._is_inside else value
 
 
 def _shapes(hint: Any, written: AvroType, wanted: AvroType | None) -> Shapes:

@@ -6,7 +6,7 @@ In each topic, the first record with a schema gets the schema from the registry.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeAlias
 
 from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import SchemaRegistryError
@@ -44,6 +44,7 @@ class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
         *,
         schema: Schema | str | None = None,
         json_values: bool = False,
+        bare_bytes: Literal["plain", "with_length"] | None = None,
     ) -> None:
         """Args:
 
@@ -52,11 +53,14 @@ class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
             one, you get dicts, and Protobuf's messages.
         schema: for Avro, the schema to read with, if it differs from the record's schema. It fills in defaults.
         json_values: return values for `json.dumps`. Dates, for example, are text.
+        bare_bytes: if the whole Avro schema is a decimal, whether a first byte that could be a length is data
+            ("plain"), or the length that the serializer wrote up to 83a94840 ("with_length").
         """
         self._registry: Final = SchemaRegistry(registry) if isinstance(registry, str) else registry
         self._type: Final = type
         self._schema: Final = Schema(schema) if isinstance(schema, str) else schema
         self._to_json: Final = json_values
+        self._bare_bytes: Final = bare_bytes
         self._formats: Final[dict[_Key, Format | Exception]] = {}
         self._unknown: Final[dict[_Key, SchemaRegistryError]] = {}
         self._lookups: Final = Lookups()
@@ -88,6 +92,6 @@ class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
             return
         reader = None if self._schema is None else await with_references(self._registry, self._schema)
         try:
-            self._formats[key] = format_of(written, self._type, reader)
+            self._formats[key] = format_of(written, self._type, reader, self._bare_bytes)
         except ValueError as error:
             self._formats[key] = error

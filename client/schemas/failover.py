@@ -176,7 +176,8 @@ class _Node:
 
 def _read(read: Callable[[Any], T], node: _Node, status: int, answer: bytes) -> T:
     if status == 401:
-        raise AuthenticationFailed(f"schema registry: {node} refuses the login; give the right {_LOGIN}")
+        why = ". It takes only the users of its users file, and not Kafka's" if b"users file" in answer else ""
+        raise AuthenticationFailed(f"schema registry: {node} refuses the login; give the right {_LOGIN}{why}")
     try:
         found = json.loads(answer)
         if status == 200:

@@ -43,7 +43,9 @@ class Format(Protocol):
         ...
 
 
-def format_of(written: WithReferences, hint: Any = None, reader: WithReferences | None = None) -> Format:
+def format_of(
+    written: WithReferences, hint: Any = None, reader: WithReferences | None = None, bare_bytes: str | None = None
+) -> Format:
     """`hint`: the type of the values. `reader`: the reader schema, if it differs from the writer schema.
 
     Raises ValueError if the schema is invalid, and ConfigurationError if no installed package can read it.
@@ -51,7 +53,8 @@ def format_of(written: WithReferences, hint: Any = None, reader: WithReferences 
     type = written.schema.type
     if type not in _CLASSES:
         raise ValueError(f"schemas of type {type} are unknown here")
-    return cast("Format", _imported(type, _CLASSES[type][1])(written, hint, reader))
+    options = {"bare_bytes": bare_bytes} if type == "AVRO" else {}
+    return cast("Format", _imported(type, _CLASSES[type][1])(written, hint, reader, **options))
 
 
 def schema_of(type: str, hint: Any) -> Schema:

@@ -9,13 +9,13 @@ from typing import Any, Final
 from jsonschema.exceptions import best_match
 from referencing.exceptions import Unresolvable
 
-from barnabas.client.schemas.json_validator import validator_of
 from barnabas.client.schemas.schema import Schema, WithReferences
 from barnabas.client.schemas.typed.json_derived import json_schema
 from barnabas.client.schemas.typed.misfit import BAD_VALUE, check_arrival
 from barnabas.client.schemas.typed.shapes import Shapes
 from barnabas.client.schemas.typed.tree import tree_of
-from barnabas.protocol.schema_languages.json_documents import read_schema
+from barnabas.schemas.json.documents import read_schema
+from barnabas.schemas.json.validator import validator_of
 
 _to_text: Final = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 

@@ -1,33 +1,15 @@
-"""Protobuf's messages and their bytes.
-
-A schema may have many messages. So each record begins with the place of its message: the number of steps, and then the
-index at each step from the file down to the message. A zero stands for the first message of the file.
-"""
+"""The schemas of Protobuf's classes, and its format."""
 
 from __future__ import annotations
 
 import base64
-import binascii
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, Final, TypeAlias
+from typing import Any
 
 from google.protobuf.descriptor import FileDescriptor
-from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto
-from google.protobuf.descriptor_pool import DescriptorPool
-from google.protobuf.json_format import ParseDict
-from google.protobuf.message import DecodeError, Message
-from google.protobuf.message_factory import GetMessageClass
 
 from barnabas.client.errors import ConfigurationError
-from barnabas.client.schemas.protobuf_json import to_json
 from barnabas.client.schemas.schema import Schema, WithReferences
-from barnabas.protocol.schema_languages.protobuf_built_in import built_in
-
-Place: TypeAlias = tuple[int, ...]
-_FIRST: Final = (0,)
-_MOST_STEPS: Final = 100
-"""The maximum nesting depth of messages."""
-_LONGEST_SHIFT: Final = 28
+from barnabas.schemas.protobuf.messages import Messages
 
 
 def schema_of(hint: Any) -> Schema:
@@ -42,163 +24,8 @@ def file_schema(file: FileDescriptor) -> Schema:
     return Schema(base64.b64encode(file.serialized_pb).decode(), "PROTOBUF")
 
 
-class ProtobufFormat:
+class ProtobufFormat(Messages):
     """See `barnabas.client.schemas.formats.Format`. `hint` is the class of a message."""
 
     def __init__(self, written: WithReferences, hint: Any = None, reader: WithReferences | None = None) -> None:
-        """The schema must be compiled, unless there is a hint."""
-        self._hint: Final[type[Message] | None] = hint
-        file = _compiled(written.schema.text, "barnabas.root.proto")
-        if file is None and hint is not None:  # an older registry has only the text, and the class says enough
-            file = FileDescriptorProto.FromString(hint.DESCRIPTOR.file.serialized_pb)
-        if file is None:
-            raise ValueError("the registry cannot compile schemas of Protobuf; give the class of the message")
-        self._package: Final = f"{file.package}." if file.package else ""
-        self._paths: Final = dict(_messages(file.message_type, (), ""))
-        self._pool: Final = DescriptorPool()
-        if hint is None:
-            references = {name: _compiled(each.text, name) for name, each in written.references.items()}
-            _add(self._pool, file, references)
-        self.name: Final = self._package + (self._paths.get(_FIRST, "") if hint is None else _path(hint))
-        self._heads: Final = {self._package + path: _place_bytes(place) for place, path in self._paths.items()}
-
-    @property
-    def names(self) -> list[str]:
-        """The full names of the file's messages, in their order."""
-        return list(self._heads)
-
-    def name_in(self, data: bytes) -> str:
-        """The full name of the message that these bytes hold."""
-        return self._package + self._paths[_read_place(data)[0]]
-
-    def class_of(self, name: str) -> type[Message]:
-        """The class of the message with this full name."""
-        return self._class(name.removeprefix(self._package))
-
-    def encode(self, value: Any) -> bytes:
-        """A message, or a dict in Protobuf's JSON."""
-        name = self.name
-        if self._hint is None and isinstance(value, Message) and value.DESCRIPTOR.full_name != name:
-            name = self._package + _path(value)
-            if name not in self._heads:
-                raise ValueError(f"it is a {_path(value)}, and the schema has no such message")
-        return self.encode_as(name, value)
-
-    def encode_as(self, name: str, value: Any) -> bytes:
-        """Like `encode`, for the message with this full name."""
-        if name not in self._heads:
-            raise ValueError(f"the schema has no message {name}")
-        message_type = self.class_of(name)
-        if isinstance(value, dict):
-            pool: Any = message_type.DESCRIPTOR.file.pool
-            value = ParseDict(value, message_type(), descriptor_pool=pool)
-        elif self._hint is not None and not isinstance(value, self._hint):
-            raise ValueError(f"it is a {type(value).__name__}, not a {self._hint.__name__}")
-        elif not isinstance(value, Message):
-            raise ValueError(f"it is a {type(value).__name__}, not an object with the fields of {name}")
-        return self._heads[name] + bytes(value.SerializeToString())
-
-    def decode(self, data: bytes) -> Any:
-        place, start = _read_place(data)
-        path = self._paths.get(place)
-        if path is None:
-            raise ValueError(f"the schema has no message at the place {place}")
-        if self._hint is not None and path != _path(self._hint):
-            raise ValueError(f"it is a {path}, not a {self._hint.__name__}")
-        try:
-            return self._class(path).FromString(data[start:])
-        except DecodeError as error:
-            raise ValueError(str(error)) from None
-
-    encode_json = encode
-
-    def decode_json(self, data: bytes) -> Any:
-        return to_json(self.decode(data))
-
-    def _class(self, path: str) -> type[Message]:
-        if self._hint is not None:
-            return self._hint
-        return GetMessageClass(self._pool.FindMessageTypeByName(self._package + path))
-
-
-def _path(message: Any) -> str:
-    """The name of a message's class without the package, but with the messages around it."""
-    package = message.DESCRIPTOR.file.package
-    return str(message.DESCRIPTOR.full_name).removeprefix(f"{package}." if package else "")
-
-
-def _messages(messages: Iterable[DescriptorProto], outer: Place, path: str) -> Iterator[tuple[Place, str]]:
-    for index, message in enumerate(messages):
-        if not message.options.map_entry:
-            yield (*outer, index), path + message.name
-        yield from _messages(message.nested_type, (*outer, index), f"{path}{message.name}.")
-
-
-def _compiled(text: str, name: str) -> FileDescriptorProto | None:
-    """Decode a compiled file from base64. None if `text` is schema source instead."""
-    try:
-        file = FileDescriptorProto.FromString(base64.b64decode(text, validate=True))
-    except (binascii.Error, DecodeError, ValueError):
-        return None
-    file.name = name
-    return file
-
-
-def _add(pool: DescriptorPool, root: FileDescriptorProto, references: Mapping[str, FileDescriptorProto | None]) -> None:
-    """Add a file after all that it imports. A reference replaces a built-in file. ValueError if one is missing."""
-    seen: set[str] = set()
-    waiting = [(root, iter(root.dependency))]
-    while waiting:
-        name = next((each for each in waiting[-1][1] if each not in seen), None)
-        if name is None:
-            try:
-                pool.Add(waiting.pop()[0])
-            except TypeError as error:
-                raise ValueError(f"the schema makes no sense: {error}") from None
-            continue
-        seen.add(name)
-        file = references[name] if name in references else built_in(name)
-        if file is None:
-            raise ValueError(f"the schema imports {name}, which is not installed, and the registry did not compile it")
-        waiting.append((file, iter(file.dependency)))
-
-
-def _place_bytes(place: Place) -> bytes:
-    return b"\0" if place == _FIRST else b"".join(map(_varint, (len(place), *place)))
-
-
-def _varint(number: int) -> bytes:
-    """As Avro writes integers: with the sign in the lowest bit."""
-    rest, found = number << 1, bytearray()
-    while rest > 0x7F:
-        found.append(rest & 0x7F | 0x80)
-        rest >>= 7
-    found.append(rest)
-    return bytes(found)
-
-
-def _read_place(data: bytes) -> tuple[Place, int]:
-    """The place of the message, and where its bytes begin."""
-    if data[:1] == b"\0":
-        return _FIRST, 1
-    steps, at = _read_varint(data, 0)
-    if not 0 < steps <= _MOST_STEPS:
-        raise ValueError(f"a place of {steps} steps makes no sense")
-    place = []
-    for _ in range(steps):
-        index, at = _read_varint(data, at)
-        place.append(index)
-    return tuple(place), at
-
-
-def _read_varint(data: bytes, at: int) -> tuple[int, int]:
-    found = shift = 0
-    while True:
-        if at == len(data) or shift > _LONGEST_SHIFT:
-            raise ValueError("the record ends before its message begins")
-        byte = data[at]
-        at += 1
-        found |= (byte & 0x7F) << shift
-        shift += 7
-        if byte < 0x80:
-            return (found >> 1) ^ -(found & 1), at
+        super().__init__(*written.texts, hint)

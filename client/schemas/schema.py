@@ -66,6 +66,11 @@ class WithReferences:
     schema: Schema
     references: Mapping[str, Schema] = field(default_factory=dict)
 
+    @property
+    def texts(self) -> tuple[str, dict[str, str]]:
+        """The schema's own, and those of its references."""
+        return self.schema.text, {name: each.text for name, each in self.references.items()}
+
 
 @dataclass(frozen=True, slots=True)
 class SchemaVersion:

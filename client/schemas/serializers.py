@@ -13,14 +13,20 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Literal, TypeAl
 
 from barnabas.client.errors import ConfigurationError, SchemaRegistryError, SerializationError
 from barnabas.client.schemas.arguments import checked_constructor
-from barnabas.client.schemas.formats import Format, format_of, schema_of, with_references, written_with
+from barnabas.client.schemas.formats import (
+    Format,
+    format_of,
+    schema_of,
+    with_references,
+    written_with,
+)
 from barnabas.client.schemas.framing import prefix
 from barnabas.client.schemas.lookups import Lookups
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import Reference, Schema, WithReferences
 from barnabas.client.schemas.typed.avro_derived import avro_schema
 from barnabas.client.serializer import LookUpFirst, TopicSerializer
-from barnabas.protocol.schema_languages.protobuf_names import is_built_in
+from barnabas.schemas.protobuf.names import is_built_in
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
@@ -51,6 +57,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
         normalize_schemas: bool = False,
         subject_name_strategy: Strategy = "topic",
         json_values: bool = False,
+        bare_bytes: Literal["plain", "with_length"] | None = None,
     ) -> None:
         """Args, named as Confluent's settings:
 
@@ -64,6 +71,8 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
         subject_name_strategy: the subject is "topic" (orders-value), "record" (the schema's own name) or "topic_record"
             (orders-Order).
         json_values: values are as `json.loads` returns them. Dates, for example, are text.
+        bare_bytes: if the whole Avro schema is a decimal, "plain" writes just what Confluent's serializers do,
+            and "with_length" what this one did up to 83a94840. Such a schema needs one of them.
         """
         if subject_name_strategy not in ("topic", "record", "topic_record"):
             raise ConfigurationError(
@@ -88,6 +97,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
         self._normalizes: Final = normalize_schemas
         self._strategy: Final = subject_name_strategy
         self._from_json: Final = json_values
+        self._bare_bytes: Final = bare_bytes
         self._encoders: Final[dict[tuple[str, bool], Callable[[T], bytes]]] = {}
         self._lookups: Final = Lookups()
 
@@ -152,7 +162,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
                 f"the schema is of type {written.schema.type}, and this serializer writes {self.format}"
             )
         try:
-            return format_of(written, self._type)
+            return format_of(written, self._type, bare_bytes=self._bare_bytes)
         except ValueError as error:
             raise ConfigurationError(str(error)) from None
 

@@ -38,7 +38,7 @@ class EnvelopeHandler:
 
     def handle(self, envelope: Request[EnvelopeRequest]) -> None:
         try:
-            request = open_envelope(envelope, self._parts.table)
+            request = open_envelope(envelope, self._parts.table, lambda: self._parts.driver.runtime.committed_offset)
             if not self._parts.driver.active:
                 raise WireError(ErrorCode.NOT_CONTROLLER)
         except WireError as error:
@@ -50,7 +50,7 @@ class EnvelopeHandler:
 class ForwardedRequest(Request[RequestMessage]):
     """See the module's text."""
 
-    __slots__ = ("_envelope", "_host", "_principal", "id")
+    __slots__ = ("_committed", "_envelope", "_host", "_principal", "id")
 
     def __init__(
         self,
@@ -60,6 +60,7 @@ class ForwardedRequest(Request[RequestMessage]):
         header: RequestHeader,
         body: RequestMessage,
         api: Api,
+        committed: Callable[[], int],
     ) -> None:
         super().__init__(header, body, envelope.connection, api, envelope.received_at, envelope.size)
         self.id: Final = envelope.body.request_id
@@ -67,6 +68,7 @@ class ForwardedRequest(Request[RequestMessage]):
         self._envelope: Final = envelope
         self._principal: Final = principal
         self._host: Final = host
+        self._committed: Final = committed
 
     @property
     def principal(self) -> Principal:
@@ -90,10 +92,14 @@ class ForwardedRequest(Request[RequestMessage]):
             log.error("handler failed", request=repr(self), exc_info=error)
             self._envelope.reply(EnvelopeResponse(error_code=ErrorCode.UNKNOWN_SERVER_ERROR))
         else:
-            self._envelope.reply(EnvelopeResponse(response_data=_without_length(frame)))
+            self._envelope.reply(
+                EnvelopeResponse(response_data=_without_length(frame), metadata_offset=self._committed())
+            )
 
 
-def open_envelope(envelope: Request[EnvelopeRequest], table: ApiTable) -> ForwardedRequest:
+def open_envelope(
+    envelope: Request[EnvelopeRequest], table: ApiTable, committed: Callable[[], int]
+) -> ForwardedRequest:
     """The request in the envelope. WireError if it is malformed, or if brokers may not forward its API."""
     body = envelope.body
     try:
@@ -111,7 +117,7 @@ def open_envelope(envelope: Request[EnvelopeRequest], table: ApiTable) -> Forwar
         message, _ = codec.decode(api.request_class, header.api_version, body.request_data, offset)
     except (RemoteProtocolError, ValueError) as error:
         raise WireError(ErrorCode.INVALID_REQUEST) from error
-    return ForwardedRequest(envelope, principal, host, header, message, api)
+    return ForwardedRequest(envelope, principal, host, header, message, api, committed)
 
 
 def _without_length(parts: list[Part]) -> bytes:

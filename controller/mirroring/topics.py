@@ -17,6 +17,7 @@ from barnabas.controller.mirroring.links import link_named
 from barnabas.controller.partitions.topics import check_count
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
+from barnabas.metadata.features import Release
 from barnabas.metadata.log_cuts import with_cut
 from barnabas.metadata.mirror_records import (
     MirrorLinkRecord,
@@ -154,7 +155,12 @@ def _adopt(state: ControllerState, link: MirrorLinkRecord, topic: Topic, asked: 
         raise _invalid(f"The topic {topic.name} is a copy already, of link {mirrors.topics[topic.id].link}.")
     if offsets.keys() != set(range(len(topic))) or min(offsets.values()) < 0:
         raise _invalid(f"Each of the {len(topic)} partitions of {topic.name} needs an offset.")
-    yield MirrorTopicRecord(topic_id=topic.id, link=link.name, source_topic_id=asked.source_topic_id)
+    yield MirrorTopicRecord(
+        topic_id=topic.id,
+        link=link.name,
+        source_topic_id=asked.source_topic_id,
+        notes_gaps=state.image.features.has_release(Release.FOURTH),
+    )
     for index, offset in sorted(offsets.items()):
         version = mirrors.partition(topic.id, index).version + 1
         yield from _cut(

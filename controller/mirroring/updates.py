@@ -20,6 +20,7 @@ from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.acls import record_of
 from barnabas.metadata.configs import AlterOperation
+from barnabas.metadata.features import Release
 from barnabas.metadata.mirror_records import MirrorLinkRecord, MirrorPartitionRecord, MirrorState, MirrorTopicRecord
 from barnabas.metadata.mirrors import acl_prefix
 from barnabas.metadata.records import MetadataRecord, RemoveAccessControlEntryRecord, ResourceType
@@ -77,7 +78,12 @@ def _created(state: ControllerState, link: MirrorLinkRecord, wanted: _Wanted) ->
         configs=[new.CreatableTopicConfig(name=each.name, value=each.value) for each in wanted.configs],
     )
     created, records = create_topic(state, creatable)
-    mirrored = MirrorTopicRecord(topic_id=created.topic_id, link=link.name, source_topic_id=wanted.source_topic_id)
+    mirrored = MirrorTopicRecord(
+        topic_id=created.topic_id,
+        link=link.name,
+        source_topic_id=wanted.source_topic_id,
+        notes_gaps=state.image.features.has_release(Release.FOURTH),
+    )
     return [mirrored, *records]
 
 

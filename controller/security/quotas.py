@@ -23,7 +23,7 @@ from barnabas.metadata.quotas import (
     entity_of,
 )
 from barnabas.metadata.records import ClientQuotaRecord, MetadataRecord
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.alter_client_quotas import AlterClientQuotasRequest, AlterClientQuotasResponse
 from barnabas.replicated.runtime import Result
 
@@ -53,7 +53,7 @@ def handle_alter_client_quotas(
             records += _change(state, entity, entry.ops)
             outcomes[entity] = None
         except WireError as error:
-            outcomes[entity] = error.with_traceback(None)
+            outcomes[entity] = without_frames(error)
     check_count(records)
     return Result(
         [] if request.validate_only else records,

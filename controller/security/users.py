@@ -13,7 +13,7 @@ from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.records import MetadataRecord, RemoveDelegationTokenRecord, RemoveUserScramCredentialRecord
 from barnabas.metadata.users import LEAST_ITERATIONS, MOST_ITERATIONS, SCRAM_MECHANISMS, credential_of
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.alter_user_scram_credentials import (
     AlterUserScramCredentialsRequest,
     AlterUserScramCredentialsResponse,
@@ -35,7 +35,7 @@ def handle_alter_user_scram_credentials(
             try:
                 outcomes[change.name] = _decide(state, change)
             except WireError as error:
-                outcomes[change.name] = error.with_traceback(None)
+                outcomes[change.name] = without_frames(error)
         elif not isinstance(outcomes[change.name], WireError):
             outcomes[change.name] = _TWICE
     records = [outcome for outcome in outcomes.values() if not isinstance(outcome, WireError)]

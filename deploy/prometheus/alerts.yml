@@ -199,7 +199,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "The SQL server {{ $labels.instance }} reaches no broker, so its queries stand still"}
       - alert: BarnabasStreamsSkipsRecords
-        expr: sum by (instance, query) ((barnabas_streams_bad_records_total{reason=~"undecodable|failed"} unless barnabas_streams_bad_records_total offset 10m) or increase(barnabas_streams_bad_records_total{reason=~"undecodable|failed"}[10m])) > 0
+        expr: sum by (instance, query) ((barnabas_streams_bad_records_total{reason=~"undecodable|failed|missed"} unless barnabas_streams_bad_records_total offset 10m) or increase(barnabas_streams_bad_records_total{reason=~"undecodable|failed|missed"}[10m])) > 0
         labels: {severity: warning}
         annotations: {summary: "A query or an application on {{ $labels.instance }} cannot process some records"}
       - alert: BarnabasOperatorCannotWatch

@@ -66,6 +66,7 @@ class DescribeMirrorLinksResponse(ResponseMessage, kw_only=True):
         problem: str = ""
         start_offset: int = -1
         source_start_offset: int = -1
+        was_compacted: bool = False
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -85,6 +86,7 @@ class DescribeMirrorLinksResponse(ResponseMessage, kw_only=True):
             ("problem", "string", (0, 32767), None, None, -1, "", False, True),
             ("start_offset", "int64", (0, 32767), None, (0, 32767), 0, -1, True, True),
             ("source_start_offset", "int64", (0, 32767), None, (0, 32767), 1, -1, True, True),
+            ("was_compacted", "bool", (0, 32767), None, (0, 32767), 2, False, True, True),
         )
 
     class Topic(Struct, kw_only=True):

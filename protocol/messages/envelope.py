@@ -34,10 +34,12 @@ class EnvelopeResponse(ResponseMessage, kw_only=True):
 
     response_data: bytes | None = None
     error_code: int = 0
+    metadata_offset: int = -1
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("response_data", "bytes", (0, 32767), (0, 32767), None, -1, None, False, True),
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
+        ("metadata_offset", "int64", (0, 32767), None, (0, 32767), 10000, -1, True, True),
     )
     NAME: ClassVar[str] = "EnvelopeResponse"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)

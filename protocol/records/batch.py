@@ -18,7 +18,7 @@ from __future__ import annotations
 import struct
 from enum import IntEnum
 from itertools import chain
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar, TypeVarTuple
 
 from barnabas.protocol.records import loops
 from barnabas.protocol.records.compression import (
@@ -104,6 +104,8 @@ _SEQUENCES = 1 << 31
 _PORTION_RECORDS = 1024
 """The most records that are decoded at once. A megabyte of tiny records would make twenty megabytes of objects."""
 _NOT_AS_STORED = COMPRESSION_MASK | TIMESTAMP_TYPE_FLAG
+_Result = TypeVar("_Result")
+_Arguments = TypeVarTuple("_Arguments")
 _Portion = TypeVar("_Portion", "Columns", "FrozenColumns", "Outline")
 
 
@@ -335,6 +337,16 @@ class RecordBatch:
 
         They are decompressed as they are needed, so memory grows with the largest record and not with the batch.
         """
+        return self.walk(self._outline)
+
+    def walk(
+        self, read: Callable[[memoryview, int, *_Arguments], tuple[int, int, _Result]], *arguments: *_Arguments
+    ) -> Iterator[tuple[memoryview, _Result]]:
+        """Like `stream`, with the results of `read(data, count, *arguments)` in place of outlines.
+
+        `read` takes from one to `count` records, and returns their size, their number and its result. It raises
+        ValueError if the first one is damaged.
+        """
         pieces: Iterator[Buffer] = iter(())
         left, held = self._count(), self.view[BATCH_OVERHEAD:]
         is_compressed = self.attributes & COMPRESSION_MASK and self._has_payload()
@@ -343,12 +355,22 @@ class RecordBatch:
         while left:
             if is_compressed:
                 held = _with_whole_record(held, pieces)
-            size, outline = self._portion(loops.outline, held, 0, left)
-            left -= len(outline[0])
-            yield held[:size], outline
+            try:
+                size, count, result = read(held, min(left, _PORTION_RECORDS), *arguments)
+            except ValueError as error:
+                raise self._damaged(left, error) from None
+            left -= count
+            yield held[:size], result
             held = held[size:]
         if held or any(pieces):
             raise CorruptRecords(f"bytes after the last of {self.records_count} records")
+
+    def _outline(self, data: memoryview, count: int) -> tuple[int, int, Outline]:
+        size, outline = self._portion(loops.outline, data, 0, count)
+        return size, len(outline[0]), outline
+
+    def _damaged(self, left: int, error: ValueError) -> CorruptRecords:
+        return CorruptRecords(f"record {self.records_count - left} of {self.records_count}: {error}")
 
     def _has_payload(self) -> bool:
         # Compaction leaves an empty batch to keep its producer's sequence number. It may still name a codec.
@@ -359,7 +381,10 @@ class RecordBatch:
     ) -> Iterator[_Portion]:
         left, position = self._count(), 0
         while left:
-            position, portion = self._portion(read, payload, position, left)
+            try:
+                position, portion = self._portion(read, payload, position, min(left, _PORTION_RECORDS))
+            except ValueError as error:
+                raise self._damaged(left, error) from None
             left -= len(portion[0])
             yield portion
         if position != len(payload):
@@ -375,14 +400,10 @@ class RecordBatch:
         read: Callable[[Buffer, int, int, int, int], tuple[int, _Portion]],
         payload: Buffer,
         position: int,
-        left: int,
+        count: int,
     ) -> tuple[int, _Portion]:
-        """At least one of the `left` records from `position` on, and the position after those that were read."""
-        count = min(left, _PORTION_RECORDS)
-        try:
-            position, portion = read(payload, position, count, self.base_offset, self.base_timestamp)
-        except ValueError as error:
-            raise CorruptRecords(f"record {self.records_count - left} of {self.records_count}: {error}") from None
+        """From one to `count` records from `position` on, and the position after them."""
+        position, portion = read(payload, position, count, self.base_offset, self.base_timestamp)
         if self.attributes & TIMESTAMP_TYPE_FLAG:
             portion[1][:] = [self.max_timestamp] * len(portion[1])
         return position, portion
@@ -458,7 +479,7 @@ def _with_whole_record(held: memoryview, pieces: Iterator[Buffer]) -> memoryview
     joined = bytearray(held)
     for piece in pieces:
         if not joined and _has_whole_record(piece):
-            return memoryview(piece)
+            return memoryview(bytes(piece))  # the next piece may overwrite this one
         joined += piece
         if _has_whole_record(joined):
             break

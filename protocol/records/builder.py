@@ -53,7 +53,6 @@ class BatchBuilder:
     __slots__ = (
         "_body",
         "_compression",
-        "_control",
         "_count",
         "_delete_horizon_ms",
         "_first_timestamp",
@@ -79,7 +78,6 @@ class BatchBuilder:
         producer_epoch: int = NO_PRODUCER_EPOCH,
         base_sequence: int = NO_SEQUENCE,
         transactional: bool = False,
-        control: bool = False,
         log_append_time_ms: int | None = None,
         delete_horizon_ms: int | None = None,
         level: int | None = None,
@@ -88,7 +86,6 @@ class BatchBuilder:
         self._level = level
         self._leader_epoch = leader_epoch
         self._transactional = transactional
-        self._control = control
         self._log_append_time_ms = log_append_time_ms
         self._delete_horizon_ms = delete_horizon_ms
         self._body = bytearray()
@@ -170,7 +167,6 @@ class BatchBuilder:
             self._compression
             | (TIMESTAMP_TYPE_FLAG if self._log_append_time_ms is not None else 0)
             | (TRANSACTIONAL_FLAG if self._transactional else 0)
-            | (CONTROL_FLAG if self._control else 0)
             | (DELETE_HORIZON_FLAG if self._delete_horizon_ms is not None else 0)
         )
 
@@ -281,18 +277,20 @@ def build_control_batches(
     producer_id: int = NO_PRODUCER_ID,
     producer_epoch: int = NO_PRODUCER_EPOCH,
 ) -> bytearray:
-    """A control batch of several records, as in the bootstrap checkpoint and in snapshots."""
-    builder = BatchBuilder(
+    """A control batch of one or more records, as in the bootstrap checkpoint and in snapshots."""
+    keys, values = zip(*[(_CONTROL_KEY.pack(0, control), value) for control, value in records], strict=True)
+    count = len(keys)
+    return assemble_batch(
+        loops.encode((timestamp,) * count, keys, values, ((),) * count, timestamp),
         base_offset=base_offset,
         leader_epoch=leader_epoch,
-        producer_id=producer_id,
-        producer_epoch=producer_epoch,
-        transactional=producer_id != NO_PRODUCER_ID,
-        control=True,
+        attributes=CONTROL_FLAG | (TRANSACTIONAL_FLAG if producer_id != NO_PRODUCER_ID else 0),
+        last_offset_delta=count - 1,
+        base_timestamp=timestamp,
+        max_timestamp=timestamp,
+        producer=(producer_id, producer_epoch, NO_SEQUENCE),
+        count=count,
     )
-    for control, value in records:
-        builder.append(timestamp, _CONTROL_KEY.pack(0, control), value)
-    return builder.build()
 
 
 def build_end_txn_marker(

@@ -163,6 +163,8 @@ def decompress(codec: Compression, data: Buffer, limit: int) -> memoryview:
 def decompress_pieces(codec: Compression, data: Buffer, limit: int, *, lean: bool = False) -> Iterator[Buffer]:
     """The bytes of `decompress`, a piece at a time. The sizes that frames declare are not trusted.
 
+    A piece is valid only until the next one is taken.
+
     A zstd frame may ask for a window of up to 128 MiB. With `lean`, it exceeds the limit once it fills 32 MiB of that.
     """
     rest = memoryview(data)
@@ -193,7 +195,8 @@ def decompress_pieces(codec: Compression, data: Buffer, limit: int, *, lean: boo
 
 def _frame(codec: Compression, data: memoryview, limit: int) -> _Frame:
     if codec is Compression.LZ4:
-        return _lz4_frame(data, limit)
+        frame: _Frame = _library(codec).read_frame(data, limit)
+        return frame
     return _gzip_frame(data) if codec is Compression.GZIP else _zstd_frame(data)
 
 
@@ -212,14 +215,6 @@ def _gzip_frame(data: memoryview) -> _Frame:
             raise CorruptRecords("gzip: the frame is cut")
         yield piece
     return fed - len(decoder.unused_data)
-
-
-def _lz4_frame(data: memoryview, limit: int) -> _Frame:
-    try:
-        size: int = yield from _library(Compression.LZ4).read_frame(data, limit)
-    except ValueError as error:
-        raise CorruptRecords(f"lz4: {error}") from None
-    return size
 
 
 def _zstd_frame(data: memoryview) -> _Frame:

@@ -2,6 +2,8 @@
 
 `pure_python.py` says what each function does. `BARNABAS_PURE_PYTHON=1` chooses the twin, for tests and benchmarks. A
 compiled module that is there but cannot be loaded is an error.
+
+Each C file is built on its own. This module also says whether the other parts of the compiled module run.
 """
 
 from __future__ import annotations
@@ -12,6 +14,8 @@ from typing import Final
 
 __all__ = [
     "COMPILED",
+    "COMPILED_CODEC",
+    "COMPILED_KEY_TABLE",
     "WHY_NOT_COMPILED",
     "check",
     "decode",
@@ -36,6 +40,8 @@ def _why_not_compiled() -> str | None:
 
 WHY_NOT_COMPILED: Final = _why_not_compiled()
 COMPILED: Final = WHY_NOT_COMPILED is None
+COMPILED_CODEC: Final = COMPILED and find_spec("barnabas.protocol._codec") is not None
+COMPILED_KEY_TABLE: Final = COMPILED and find_spec("barnabas.protocol.records._key_table") is not None
 
 if COMPILED:
     from barnabas.protocol.records._compiled import (  # pyright: ignore[reportMissingModuleSource]
@@ -65,4 +71,6 @@ else:
 
 def describe() -> str:
     """Says which of the two runs, for `barnabas --version`."""
+    if COMPILED and not (COMPILED_CODEC and COMPILED_KEY_TABLE):
+        return "with only a part of the compiled module: install it again"
     return "with the compiled module" if COMPILED else f"without the compiled module: {WHY_NOT_COMPILED}"

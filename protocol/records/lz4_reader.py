@@ -1,7 +1,8 @@
 """Decompresses an lz4 frame one block at a time. `lz4_framing.py` shows the format.
 
-cramjam reads only whole frames, whatever they expand to. So each independent block goes to it as a frame of its own,
-which expands to 4 MiB at most. This module checks what covers all blocks: the header, the size and the checksum.
+cramjam would read a whole frame, whatever it expands to. So it gets one independent block at a time, which expands to
+4 MiB at most, and this module checks the header, the sizes and the checksums. All blocks of a frame are decompressed
+into one buffer. Frames share nothing, so threads need no lock.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import Final
 import cramjam
 import xxhash
 
+from barnabas.protocol.records.compression import CorruptRecords
 from barnabas.protocol.types import Buffer
 
 _WORD: Final = struct.Struct("<I")
@@ -24,47 +26,73 @@ _BLOCK_BYTES: Final = {0x40: 64 << 10, 0x50: 256 << 10, 0x60: 1 << 20, 0x70: 4 <
 _UNCOMPRESSED: Final = 1 << 31
 _END_MARK: Final = bytes(4)
 _MAX_RATIO: Final = 255
+_BUFFER_STEP: Final = 64 << 10
 
 
 def read_frame(data: memoryview, limit: int) -> Generator[Buffer, None, int]:
     """Yields the content of the frame at the start of `data`, and returns the frame's size.
 
-    ValueError if it is damaged. The caller stops once it has more than `limit` bytes.
+    A piece overwrites the one before it. Raises CorruptRecords. The caller stops once it has more than `limit` bytes.
     """
     try:
-        return (yield from _read_frame(data, limit))
+        (magic,) = _WORD.unpack_from(data)
+        if magic in _SKIPPABLE:
+            return _inside(data, 8 + _word(data, 4))
+        if magic != _MAGIC:
+            raise ValueError("the bytes do not start with a frame")
+        position, flags, block_bytes = _header_end(data), data[4], _BLOCK_BYTES[data[5]]
+        checksum = xxhash.xxh32() if flags & _CONTENT_CHECKSUM else None
+        size, buffer = 0, memoryview(b"")
+        while length := _WORD.unpack_from(data, position)[0]:
+            if flags & _INDEPENDENT:
+                piece, position = _block(data, position, length, flags, block_bytes)
+                if not length & _UNCOMPRESSED:
+                    if len(buffer) < block_bytes and len(buffer) < (most := _MAX_RATIO * length):
+                        buffer = memoryview(bytearray(min(block_bytes, most + -most % _BUFFER_STEP)))
+                    # cramjam tries its input both with and without a size in front, and so would accept a block that no
+                    # client can read. No block can begin with a multiple of _BUFFER_STEP, which leaves it one reading.
+                    piece = buffer[: cramjam.lz4.decompress_block_into(_WORD.pack(len(buffer)) + piece, buffer)]
+            else:
+                piece, position = _linked_blocks(data, position, limit)
+            if checksum is not None:
+                checksum.update(piece)
+            size += len(piece)
+            yield piece
+        position += len(_END_MARK)
+        if flags & _CONTENT_SIZE and int.from_bytes(data[6:14], "little") not in (0, size):  # 0 means unknown
+            raise ValueError("the frame does not have the size that it declares")
+        if checksum is not None and _word(data, position) != checksum.intdigest():
+            raise ValueError("the content has a wrong checksum")
     except (struct.error, IndexError):
-        raise ValueError("the frame is cut") from None
-    except cramjam.DecompressionError as error:
-        raise ValueError(str(error)) from None
+        raise CorruptRecords("lz4: the frame is cut") from None
+    except (ValueError, cramjam.DecompressionError) as error:
+        raise CorruptRecords(f"lz4: {error}") from None
+    return position if checksum is None else position + _WORD.size
 
 
-def _read_frame(data: memoryview, limit: int) -> Generator[Buffer, None, int]:
-    if _word(data, 0) in _SKIPPABLE:
-        return _inside(data, 8 + _word(data, 4))
-    position, flags, block_size = _header_end(data), data[4], data[5]
-    descriptor = bytes((flags & ~(_DICTIONARY | _CONTENT_CHECKSUM | _CONTENT_SIZE), block_size))
-    header = _WORD.pack(_MAGIC) + descriptor + bytes((_header_checksum(descriptor),))
-    checksum, size = xxhash.xxh32(), 0
-    while length := _word(data, position):
-        # Linked blocks refer to each other, so they stay together. Brokers refuse them before they get here.
-        end, count = _block_end(data, position, length, flags), 1
-        while not flags & _INDEPENDENT and (length := _word(data, end)):
-            end, count = _block_end(data, end, length, flags), count + 1
-        frame = b"".join((header, data[position:end], _END_MARK))
-        piece = _content(frame, min(count * _BLOCK_BYTES[block_size], _MAX_RATIO * len(frame)), limit)
-        if flags & _CONTENT_CHECKSUM:
-            checksum.update(piece)
-        position, size = end, size + len(piece)
-        yield piece
-    position += len(_END_MARK)
-    if flags & _CONTENT_SIZE and int.from_bytes(data[6:14], "little") not in (0, size):  # 0 means unknown
-        raise ValueError("the frame does not have the size that it declares")
-    if not flags & _CONTENT_CHECKSUM:
-        return position
-    if _word(data, position) != checksum.intdigest():
-        raise ValueError("the content has a wrong checksum")
-    return position + _WORD.size
+def _block(data: memoryview, position: int, length: int, flags: int, block_bytes: int) -> tuple[memoryview, int]:
+    """The bytes of the block at `position`, and the position of the next one."""
+    start = position + _WORD.size
+    end = start + (length & ~_UNCOMPRESSED)
+    if end > len(data):
+        raise ValueError("the frame is cut")
+    if end - start > block_bytes:
+        raise ValueError("a block is larger than the header allows")
+    if not flags & _BLOCK_CHECKSUMS:
+        return data[start:end], end
+    if _word(data, end) != xxhash.xxh32_intdigest(data[start:end]):
+        raise ValueError("a block has a wrong checksum")
+    return data[start:end], end + _WORD.size
+
+
+def _linked_blocks(data: memoryview, start: int, limit: int) -> tuple[memoryview, int]:
+    """The content of all blocks, which refer to each other, and their end. Brokers refuse them before they get here."""
+    flags, block_bytes, end, count = data[4], _BLOCK_BYTES[data[5]], start, 0
+    while length := _word(data, end):
+        end, count = _block(data, end, length, flags, block_bytes)[1], count + 1
+    descriptor = bytes((flags & ~(_DICTIONARY | _CONTENT_CHECKSUM | _CONTENT_SIZE), data[5]))
+    frame = b"".join((data[:4], descriptor, bytes((_header_checksum(descriptor),)), data[start:end], _END_MARK))
+    return _content(frame, min(count * block_bytes, _MAX_RATIO * len(frame)), limit), end
 
 
 def _content(frame: bytes, most: int, limit: int) -> memoryview:
@@ -81,8 +109,6 @@ def _content(frame: bytes, most: int, limit: int) -> memoryview:
 
 
 def _header_end(data: memoryview) -> int:
-    if _word(data, 0) != _MAGIC:
-        raise ValueError("the bytes do not start with a frame")
     flags = data[4]
     end = 6 + (8 if flags & _CONTENT_SIZE else 0) + (4 if flags & _DICTIONARY else 0)
     if flags & _VERSION_AND_RESERVED != _VERSION_1 or data[5] not in _BLOCK_BYTES:
@@ -94,11 +120,6 @@ def _header_end(data: memoryview) -> int:
 
 def _header_checksum(descriptor: Buffer) -> int:
     return xxhash.xxh32_intdigest(descriptor) >> 8 & 0xFF
-
-
-def _block_end(data: memoryview, start: int, length: int, flags: int) -> int:
-    checksum_size = _WORD.size if flags & _BLOCK_CHECKSUMS else 0
-    return _inside(data, start + _WORD.size + (length & ~_UNCOMPRESSED) + checksum_size)
 
 
 def _inside(data: memoryview, end: int) -> int:

@@ -66,7 +66,7 @@ def source(kind, repository, folder):
 
 def files_of(package):
     found = (Path(folder, name) for folder, _, names in os.walk(package, followlinks=True) for name in names)
-    return {path.relative_to(package) for path in found if path.suffix not in (".c", ".pyc", ".so")}
+    return {path.relative_to(package) for path in found if path.suffix not in (".c", ".h", ".pyc", ".so")}
 
 
 def check(kind, repository, folder, compiler):

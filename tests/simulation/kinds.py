@@ -64,6 +64,13 @@ def _sql(seed, trace, **length):
     run_servers(seed, trace, **length)
 
 
+def _replays(seed, trace):
+    from tests.simulation.replays.drawing import drawn
+    from tests.simulation.replays.run import run_case
+
+    return run_case(drawn(seed), trace)
+
+
 def _journeys(preset, seed, trace, **length):
     from tests.simulation.journeys.plan import drawn
     from tests.simulation.journeys.story import run_journey
@@ -85,6 +92,7 @@ KINDS: Final = {
     "streams": Kind(50, _streams, takes_seconds=True),
     "connect": Kind(20, _connect, takes_seconds=True),
     "sql": Kind(10, _sql, takes_seconds=True),
+    "replays": Kind(500, _replays),
     "journeys": Kind(200, partial(_journeys, "journeys"), takes_seconds=True),
     "mirror": Kind(20, partial(_journeys, "mirror"), takes_seconds=True),
     "upgrades": Kind(20, partial(_journeys, "upgrades"), takes_seconds=True),

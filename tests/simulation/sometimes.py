@@ -40,6 +40,7 @@ from barnabas.replicated.records import TransactionEnd
 from barnabas.replicated.runtime import Runtime
 from barnabas.server.quorum.metadata_log import MetadataLog
 from barnabas.storage.compaction.cleaner import Cleaning, CleaningAborted
+from barnabas.storage.compaction.offset_map import OffsetMap
 from barnabas.storage.compaction.record_filter import BatchFilter
 from barnabas.storage.log import segment_swap
 from barnabas.storage.log.partition_log import PartitionLog
@@ -298,13 +299,11 @@ def _if_not_all_was_in_place(
     return call(disk, directory, swaps, names)
 
 
-def _if_tombstones_go(
-    seen: Callable[[], None], call: Callable[..., Any], kept: Any, offsets: Any, keys: Any, tombstones: Any, over: bool
-) -> Any:
-    stays = call(kept, offsets, keys, tombstones, over)
-    if over and not all(stays):
-        seen()
-    return stays
+def _if_tombstones_go(seen: Callable[[], None], call: Callable[..., Any], keys: Any, batch: Any, over: bool) -> Any:
+    for data, choice in call(keys, batch, over):
+        if over and not all(choice[0]):
+            seen()
+        yield data, choice
 
 
 def _if_offsets_are_dropped(
@@ -415,7 +414,7 @@ PATHS: Final = (
     Path("a fetch asked for what was gone", PartitionLog, "locate", _if_it_refuses(ErrorCode.OFFSET_OUT_OF_RANGE)),
     Path("a follower began anew where its leader's log begins", Partition, "restart_at", _always),
     Path("a part of a log was compacted", PartitionLog, "replace_segments", _always),
-    Path("tombstones whose time was up were removed", BatchFilter, "_choose", _if_tombstones_go),
+    Path("tombstones whose time was up were removed", OffsetMap, "choose", _if_tombstones_go),
     Path("a log was cut or given up while it was cleaned", Cleaning, "_go_on", _if_it_raises(CleaningAborted)),
     Path("another cleanup.policy ended a round of compaction", Cleaning, "_go_on", _if_another_policy_ended_it),
     Path("records of an aborted transaction were cleaned away", BatchFilter, "clean", _if_a_batch_is_left("aborted")),

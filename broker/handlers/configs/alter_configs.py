@@ -21,7 +21,7 @@ from barnabas.broker.parts import BrokerParts
 from barnabas.broker.reconfiguration import LISTS_OF_LISTENERS, OF_BALANCER, is_listeners
 from barnabas.metadata.configs import AlterOperation, ConfigsDelta, ResourceKey, changed_list
 from barnabas.metadata.records import ConfigRecord, ResourceType
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.alter_configs import AlterConfigsRequest, AlterConfigsResponse
 from barnabas.protocol.messages.incremental_alter_configs import (
     IncrementalAlterConfigsRequest,
@@ -81,7 +81,7 @@ class AlterConfigsHandler:
             try:
                 self._check_resource(resource)
             except WireError as error:
-                errors[key] = error.with_traceback(None)
+                errors[key] = without_frames(error)
         return errors
 
     def _check_resource(self, resource: AlterResource) -> None:
@@ -176,7 +176,7 @@ class AlterConfigsHandler:
                     alter_loggers(self._view.broker_id, resource, validate_only=body.validate_only)
                     results[_key(resource)] = WireError(ErrorCode.NONE)
                 except WireError as error:
-                    results[_key(resource)] = error.with_traceback(None)
+                    results[_key(resource)] = without_frames(error)
         return results
 
     def _stands_in(self, resource: AlterResource) -> bool:

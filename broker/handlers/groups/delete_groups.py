@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from barnabas.broker.groups.share_offsets import ShareOffsets, first_error
 from barnabas.broker.handlers.groups.group_requests import Parts, submit
 from barnabas.broker.parts import BrokerParts
-from barnabas.protocol.errors import WireError
+from barnabas.protocol.errors import WireError, without_frames
 from barnabas.protocol.messages.delete_groups import DeleteGroupsRequest, DeleteGroupsResponse
 from barnabas.replicated.groups.group import SHARE
 from barnabas.server.requests.dispatch import Handler
@@ -67,7 +67,7 @@ class DeleteGroupsHandler:
         try:
             error = first_error((await self._share_offsets.delete(group_id, None)).values())
         except WireError as refused:
-            error = refused.with_traceback(None)
+            error = without_frames(refused)
         if error is None:
             self._delete([group_id], waiter)
         else:

@@ -83,6 +83,7 @@ def _partition(
         stop_detail=state.stop_detail,
         end_offset=state.end_offset,
         last_source_epoch=copied[-1] if copied else -1,
+        was_compacted=state.was_compacted or not parts.image().mirrors.topics[state.topic_id].notes_gaps,
     )
     progress = parts.mirroring.progress(state.topic_id, state.partition_id)
     if progress is not None:

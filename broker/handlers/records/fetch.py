@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.fetch.delayed_fetch import PendingFetch
@@ -34,6 +35,8 @@ _FIRST_VERSION_BY_ID: Final = 13
 _FIRST_VERSION_WITH_REPLICA_STATE: Final = 15
 _FIRST_VERSION_WITH_LEADERS: Final = 16
 _FIRST_VERSION_WITH_SESSIONS: Final = 7
+_BY_ID: Final = attrgetter("topic_id", "partitions")
+_BY_NAME: Final = attrgetter("topic", "partitions")
 _READ_COMMITTED: Final = 1
 _NO_SESSION_EPOCH: Final = -1
 _WITH_NEW_LEADER: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
@@ -86,19 +89,14 @@ class FetchHandler:
 
     def _check_rights(self, request: Request[FetchRequest], context: FetchContext, params: FetchParams) -> None:
         """Permissions are checked again whenever a topic's records are, because they may be revoked during the wait."""
-        assert request.subject is not None
-        acls = request.subject.rights.image().acls
-        if context.session.acls is not acls:
-            context.session.acls = acls
-            context.session.look_at_all()
-
-        def may_read(key: TopicKey) -> bool:
-            name = key if isinstance(key, str) else name_of(request, key)
-            if name is None:  # the replica of a deleted topic may still be open
-                raise WireError(ErrorCode.UNKNOWN_TOPIC_ID)
-            return asks(request, (AclOperation.READ, AclResource.TOPIC, name))
-
-        params.may_read = may_read
+        subject, session = request.subject, context.session
+        assert subject is not None
+        acls = subject.rights.image().acls
+        if session.acls is not acls:
+            session.acls = acls
+            if context.is_incremental:
+                session.look_at_all()
+        params.may_read = partial(_may_read, request, subject)
 
     def _reply(self, request: Request[FetchRequest], params: FetchParams, response: FetchResponse) -> None:
         hints: LeaderHints | None = None
@@ -111,6 +109,18 @@ class FetchHandler:
         if hints is not None and not params.from_follower:
             response.node_endpoints = hints.endpoints(FetchResponse.NodeEndpoint)
         request.reply(response)
+
+
+def _may_read(request: Request[FetchRequest], subject: Subject, key: TopicKey) -> bool:
+    readable = subject.readable()
+    if key in readable:
+        return True
+    name = key if isinstance(key, str) else name_of(request, key)
+    if name is None:  # the replica of a deleted topic may still be open
+        raise WireError(ErrorCode.UNKNOWN_TOPIC_ID)
+    if is_allowed := asks(request, (AclOperation.READ, AclResource.TOPIC, name)):
+        readable.add(key)
+    return is_allowed
 
 
 def open_context(
@@ -126,11 +136,12 @@ def open_context(
     if epoch == INITIAL_EPOCH and subject is not None and not privileged:
         epoch = epoch if subject.may_any(AclOperation.READ, AclResource.TOPIC) else _NO_SESSION_EPOCH
 
+    named = _BY_ID if by_id else _BY_NAME
     return sessions.open(
         body.session_id if has_session else 0,
         epoch,
-        [(topic.topic_id if by_id else topic.topic, topic.partitions) for topic in body.topics],
-        [(topic.topic_id if by_id else topic.topic, topic.partitions) for topic in body.forgotten_topics_data],
+        map(named, body.topics),
+        map(named, body.forgotten_topics_data) if body.forgotten_topics_data else (),
         uses_topic_ids=by_id,
         privileged=privileged,
         now=now,

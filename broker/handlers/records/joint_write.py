@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class JointWrite(Generic[T]):
             partition.append_checked(role, batches, manager.clock(), now_ms)
             self.written = len(batches)
         except WireError as error:
-            self.error = error
+            self.error = without_frames(error)
         except StorageError as error:
             manager.storage_failed(error)
             self.error = WireError(ErrorCode.KAFKA_STORAGE_ERROR)

@@ -22,6 +22,8 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from barnabas.broker.handlers.records.joint_write import JointWrite
 from barnabas.broker.metadata.leader_hints import LeaderHints
 from barnabas.broker.partitions.acknowledgements import ACKS_ALL, error_after_append
@@ -65,17 +67,14 @@ _ADMIN_CLIENT_ID: Final = "__admin_client"
 _LEGAL_ACKS: Final = (0, 1, ACKS_ALL)
 
 
-class _Parts:
+class _Parts(msgspec.Struct, eq=False):
     """The parts of one produce: those that were appended, and the number that are not finished."""
 
-    __slots__ = ("appended", "open", "request", "response")
-
-    def __init__(self, request: Request[ProduceRequest], response: ProduceResponse) -> None:
-        self.request: Final = request
-        self.response: Final = response
-        self.appended: Final[Appended] = []
-        self.open = 1
-        """One for the request itself, and one for each part that is being verified or is not written yet."""
+    request: Request[ProduceRequest]
+    response: ProduceResponse
+    appended: Appended = msgspec.field(default_factory=list)
+    open: int = 1
+    """One for the request itself, and one for each part that is being verified or is not written yet."""
 
     def one_waits(self) -> None:
         """A part has to wait for a check. `ProduceHandler._one_is_through` ends the wait."""
@@ -402,7 +401,7 @@ class ProduceHandler:
         hints: LeaderHints | None = None
         for topic in response.responses:
             for answer in topic.partition_responses:
-                if answer.error_code == ErrorCode.NOT_LEADER_OR_FOLLOWER:
+                if answer.error_code and answer.error_code == ErrorCode.NOT_LEADER_OR_FOLLOWER:
                     if hints is None:
                         hints = LeaderHints(self._manager.metadata, request.connection.listener)
                     key = topic.topic_id if request.version >= _FIRST_VERSION_BY_ID else topic.name

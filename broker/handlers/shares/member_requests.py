@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from barnabas.broker.shares.acknowledgements import Acknowledgement, AcknowledgementBatch, read_acknowledgements
 from barnabas.broker.shares.sessions import Member, PartitionKey
 from barnabas.protocol.acls import AclOperation, AclResource
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.server.authorization.needs import asks
 
 if TYPE_CHECKING:
@@ -106,5 +106,5 @@ def acknowledge(
             else:
                 count_down()
         except WireError as error:
-            settle(key, (), error)
+            settle(key, (), without_frames(error))
     count_down()

@@ -312,7 +312,7 @@ class Lane:
             if not records:
                 return None
             await trio.lowlevel.checkpoint()
-        return records if copy in self._asking and copy.awaits_epochs else None
+        return records if copy in self._asking and copy.awaits_report else None
 
 
 def _request(plan: FetchPlan, asked: _Asked, size: int, wait_ms: int) -> FetchRequest:

@@ -117,14 +117,15 @@ class PartitionCopy:
         return self.topic.state <= MirrorState.PROMOTING and not self._has_source_end and self.is_leading
 
     @property
-    def awaits_epochs(self) -> bool:
-        """Whether it takes no records until the metadata has their source epochs."""
-        return self.report is not None and self.report.source_epochs != self.record.source_epochs
+    def awaits_report(self) -> bool:
+        """Whether it takes no records until the metadata has their source epochs, or knows of their gaps."""
+        new, old = self.report, self.record
+        return new is not None and (new.source_epochs != old.source_epochs or new.was_compacted != old.was_compacted)
 
     def is_ready(self, now: float) -> bool:
         """Whether it could take records now, if it `is_copying`."""
         is_full = self._unreplicated_bytes > _MOST_UNREPLICATED
-        return not (is_full or now < self._rests_until or self.awaits_epochs or self.partition.awaits_bucket)
+        return not (is_full or now < self._rests_until or self.awaits_report or self.partition.awaits_bucket)
 
     @property
     def end_offset(self) -> int:
@@ -333,13 +334,13 @@ class PartitionCopy:
     def take(self, records: memoryview, retention_ms: float | None) -> int:
         """Store some of the first batches, which were fetched at the log's end. Returns their size.
 
-        If that is 0, it takes nothing more of these records, unless it `awaits_epochs`, `needs_retention` or has a
+        If that is 0, it takes nothing more of these records, unless it `awaits_report`, `needs_retention` or has a
         `question`. `retention_ms` is from `source_cleaner.py`, and must be newer than the records.
         """
         replica_log, manager = self.partition.log, self._manager
         end, now = replica_log.log_end_offset, manager.clock()
         self.question, self.needs_retention = None, False
-        if not self.is_copying or self.awaits_epochs:
+        if not self.is_copying or self.awaits_report:
             return 0
         try:
             taken = batches.next_slice(records, end, is_empty=replica_log.log_start_offset == end)
@@ -356,7 +357,7 @@ class PartitionCopy:
                 return 0
             if is_compacted:
                 self._check_cleaned(taken, min(retention_ms, replica_log.config.delete_retention_ms))
-            elif self._has_question(taken):
+            if self._reports_first_gap(taken) or (not is_compacted and self._has_question(taken)):
                 return 0
         except CannotCopy as error:
             self.stop(error.reason, error.offset, str(error))
@@ -419,6 +420,14 @@ class PartitionCopy:
         reported = self.record.caught_up_ms
         if self.report is None and (reported <= 0 or self._caught_up_ms - reported > pause):
             self._submit(replace(self.record, caught_up_ms=self._caught_up_ms))
+
+    def _reports_first_gap(self, taken: list[RecordBatch]) -> bool:
+        """A gap may be the only trace of a policy that has come and gone. It makes a promotion compare the records."""
+        if self.record.was_compacted or not batches.has_gaps(taken, self.end_offset):
+            return False
+        self._caught_up_ms = max(self._caught_up_ms, 0)
+        self._submit(replace(self.report or self.record, caught_up_ms=self._caught_up_ms))
+        return True
 
     def _date_the_end(self, coming: RecordBatch) -> None:
         """A reversed link begins with records of any age. The source's next batch is its seal, which tells the time."""

@@ -6,7 +6,7 @@ from types import NoneType
 from typing import Final
 
 from barnabas.client.schemas.typed.tree import Array, Either, Map, Node, Record, members_of, takes, walk
-from barnabas.protocol.schema_languages.avro_types import AvroType, simple_name
+from barnabas.schemas.avro.types import AvroType, simple_name
 
 DROPPED: Final = "barnabas.dropped"
 """The property that keeps the name of a dropped logical type."""

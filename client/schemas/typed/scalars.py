@@ -13,6 +13,7 @@ from typing import Any, Final, TypeAlias
 from uuid import UUID
 
 from barnabas.net.real_time import real_class
+from barnabas.schemas.times import time_from_iso
 
 Convert: TypeAlias = Callable[[Any], Any]
 
@@ -54,7 +55,8 @@ def _logical(base: str, name: str) -> dict[str, Any]:
 
 def _temporal(kind: Any, avro: Any, format: str, to_default: Convert, flaw: Convert) -> Scalar:
     kind = real_class(kind)
-    return Scalar(kind, avro, _text(format), kind.isoformat, kind.fromisoformat, to_default, flaw, is_generated=True)
+    parse = time_from_iso if kind is time else kind.fromisoformat
+    return Scalar(kind, avro, _text(format), kind.isoformat, parse, to_default, flaw, is_generated=True)
 
 
 def _micros(value: datetime) -> int:

@@ -212,6 +212,7 @@ def _of_object(node: Record, shapes: Mapping[str, Shape], make: Any) -> Shape:
     sent = [(field.name, field.attribute) for field, _ in node.fields if field.name not in node.unsent]
     read = [(field.name, field.attribute, shapes[field.name].back) for field, _ in node.fields]
     attributes = [attribute for _, attribute in sent]
+    names, is_direct = set(shapes), all(name == attribute and not back for name, attribute, back in read)
     serialized = serialized_fields(kind).intersection(attributes)
     may_decrypt = bool(serialized) and has_validators(kind)
 
@@ -226,6 +227,8 @@ def _of_object(node: Record, shapes: Mapping[str, Shape], make: Any) -> Shape:
     def back(found: Any) -> Any:
         if type(found) is not dict:
             raise not_valid(found, kind.__name__)
+        if is_direct and names.issuperset(found):
+            return make(**found)
         given = {}
         for name, attribute, of_field in read:
             if name in found:

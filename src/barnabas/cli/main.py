@@ -179,7 +179,10 @@ OptionalConfig = Annotated[Path | None, typer.Option("--config", metavar="FILE",
 
 def _show_version(wanted: bool) -> None:
     if wanted:
-        typer.echo(f"barnabas {barnabas.__version__} ({describe()})")
+        from barnabas.net.polling import obstacle  # noqa: PLC0415 - trio is slow to import
+
+        slower = f"; nodes wake a task for each read, because {reason}" if (reason := obstacle()) else ""
+        typer.echo(f"barnabas {barnabas.__version__} ({describe()}{slower})")
         raise typer.Exit()
 
 

@@ -18,6 +18,7 @@ from barnabas.client.network.http_endpoint import ServiceClient
 from barnabas.connect import answers
 from barnabas.net.http.client import exchange
 from barnabas.net.http.conversation import Request, Response
+from barnabas.service.access.permissions import NOT_IN_FILE
 
 DEFAULT_URL: Final = "http://127.0.0.1:8083"
 Json = dict[str, Any]
@@ -121,7 +122,8 @@ class ConnectClient(ServiceClient):
 
     def _read(self, answer: Response) -> Any:
         if answer.status == 401:
-            raise AuthenticationFailed(f"the Connect worker at {self.url} needs a user and the right password")
+            why = f". {NOT_IN_FILE}" if NOT_IN_FILE.encode() in answer.body else ""
+            raise AuthenticationFailed(f"the Connect worker at {self.url} needs a user and the right password{why}")
         try:
             found = json.loads(answer.body or "null")
             if 200 <= answer.status < 300:

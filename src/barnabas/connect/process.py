@@ -51,6 +51,8 @@ async def running_worker(
         log.warning("settings have no effect", settings=sorted(settings.idle))
     brokers = _brokers(settings, security) if settings.rest.has_kafka_login else None
     api = Api(settings.rest, brokers)
+    if brokers is not None:
+        metrics.private_labels = ("connector",)
 
     def missing() -> list[str]:
         return ["the brokers"] if api.herder is None else []
@@ -58,7 +60,9 @@ async def running_worker(
     try:
         async with Background() as nursery:
             url = await nursery.start(
-                WebServer(api.application(), settings.rest.listener, tls=tls, metrics=metrics, missing=missing).serve
+                WebServer(
+                    api.application(), settings.rest.listener, tls=tls, metrics=metrics, missing=missing, gate=api.gate
+                ).serve
             )
             async with worker, Herder.open(worker, settings.worker, settings.rest.worker_id(url)) as herder:
                 _add_metrics(metrics, herder)

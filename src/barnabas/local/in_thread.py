@@ -23,7 +23,7 @@ from barnabas.controller.process import run_controller
 from barnabas.local.errors import EmbeddedError
 from barnabas.local.layout import bucket_settings, why_unfit
 from barnabas.local.secure.protection import BROKERS, client_listeners
-from barnabas.net import real_time
+from barnabas.net import polling, real_time
 from barnabas.net.addresses import host_port_text
 from barnabas.net.descriptors import raise_limit
 from barnabas.net.real_clock import RealClock
@@ -127,6 +127,7 @@ class _Nodes:
                 self._token.run_sync_soon(self._stop.request, "the block has ended")
 
     async def _main(self) -> None:
+        polling.install()
         self._token, self._stop = trio.lowlevel.current_trio_token(), StopRequest()
         listener = await TcpNetwork().listen(HOST, 0)
         try:

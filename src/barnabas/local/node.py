@@ -15,6 +15,7 @@ import trio
 from barnabas.broker.process import BrokerHandle, run_broker
 from barnabas.controller.process import ControllerHandle, run_controller
 from barnabas.local.both_roles import run_both_roles
+from barnabas.net import polling
 from barnabas.protocol import codec
 from barnabas.protocol.first_messages import FIRST_MESSAGES
 from barnabas.runtime import logging
@@ -25,7 +26,7 @@ from barnabas.runtime.supervised import tell_supervisor, watch_supervisor
 from barnabas.runtime.systemd import keep_systemd_informed
 from barnabas.server.settings.roles import Role, parts_of
 from barnabas.server.startup.auto_format import format_at_first_start
-from barnabas.server.startup.node_checks import check_node, notes
+from barnabas.server.startup.node_checks import check_node, exposes_names, notes
 
 log = logging.get_logger("barnabas.cli.node")
 
@@ -106,6 +107,7 @@ async def _main(
     when_ready: Callable[[], None] | None,
     process: NodeProcess,
 ) -> None:
+    polling.install()
     process.may_end_at_once = lambda: True
     node: Handle | None = None
     async with trio.open_nursery() as companions:
@@ -124,6 +126,11 @@ async def _main(
             process.started()
             for note in dict.fromkeys(note for role, own in parts.items() for note in notes(own, role)):
                 log.warning("setting has no such effect", reason=note)
+            if exposes_names(settings):
+                log.warning(
+                    "http.listener shows the names of topics and groups to other hosts, whatever the ACLs say",
+                    advice="set barnabas.metrics.password and give it to Prometheus, or listen on 127.0.0.1",
+                )
             if when_ready is not None:
                 companions.start_soon(_call_when_ready, when_ready, node.wait_ready)
         companions.cancel_scope.cancel()

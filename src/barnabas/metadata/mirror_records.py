@@ -83,7 +83,8 @@ class RemoveMirrorLinkRecord(msgspec.Struct, frozen=True, kw_only=True):
 class MirrorTopicRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A topic is, or once was, the copy of the topic with the same name in the link's source.
 
-    `source_topic_id` is zero if the source has no topic ids.
+    `source_topic_id` is zero if the source has no topic ids. `notes_gaps`: every broker that copies it reports
+    skipped offsets. Those before `Release.FOURTH` do not.
     """
 
     TYPE: ClassVar[int] = 1003
@@ -92,6 +93,7 @@ class MirrorTopicRecord(msgspec.Struct, frozen=True, kw_only=True):
     link: str
     source_topic_id: bytes = bytes(16)
     state: int = MirrorState.COPYING
+    notes_gaps: bool = False
 
 
 class MirrorPartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -102,7 +104,7 @@ class MirrorPartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     `sealed`: the markers after that offset are committed. `sealed_epoch` is the leader epoch that has reported it.
 
     `cut_offset` is an operator's order, or -1: from the leader epoch `cut_epoch` on, the copy goes on at that offset.
-    `caught_up_ms` is a time at which the copy of a compacted topic had all records, or had none yet.
+    `caught_up_ms` is a time at which the copy of a compacted topic had all records, or had none yet. 0 is unknown.
     """
 
     TYPE: ClassVar[int] = 1004
@@ -120,3 +122,8 @@ class MirrorPartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     cut_epoch: int = -1
     caught_up_ms: int = -1
     sealed_epoch: int = -1
+
+    @property
+    def was_compacted(self) -> bool:
+        """Whether the copy has ever been compacted, or has skipped offsets of the source."""
+        return self.caught_up_ms >= 0

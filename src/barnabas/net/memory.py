@@ -29,7 +29,7 @@ import trio
 
 from barnabas.net.addresses import host_port_text
 from barnabas.net.memory_routes import Alarm, Pipe, Route, TrioAlarm
-from barnabas.net.transport import BACKLOG, Listener, Transport
+from barnabas.net.transport import BACKLOG, Listener, Transport, serve_in_task
 from barnabas.protocol.types import FileSlice, Part
 
 Address: TypeAlias = tuple[str, int]
@@ -84,6 +84,9 @@ class MemoryTransport:
         if self._outgoing.is_deaf and self._incoming.readable_at() <= trio.current_time():
             raise BrokenPipeError(errno.EPIPE, "the other side has closed")
         return self._outgoing.write(_joined(parts, self._outgoing.capacity))
+
+    async def serve(self, readable: Callable[[], bool]) -> None:
+        await serve_in_task(self, readable)
 
     async def wait_readable(self) -> None:
         pipe, waited = self._incoming, False

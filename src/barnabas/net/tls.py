@@ -14,7 +14,8 @@ from __future__ import annotations
 import errno
 import os
 import ssl
-from collections.abc import Iterator, Sequence
+import threading
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final, cast
 
@@ -22,10 +23,20 @@ from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import BACKLOG, Listener, Network, TlsError, Transport
 from barnabas.protocol.types import Buffer, FileSlice, Part
 
-_PIECE: Final = 16 * 1024
-"""The most that one TLS record holds."""
+_PIECE: Final = 64 * 1024
+"""The most that is encrypted and sent at once: four TLS records. A connection keeps a buffer for its largest piece."""
 _READ_BYTES: Final = 64 * 1024
 _OTHER_PROTOCOL: Final = ("WRONG_VERSION_NUMBER", "HTTP_REQUEST", "RECORD_LAYER_FAILURE", "UNEXPECTED_MESSAGE")
+
+
+class _Scratch(threading.local):
+    """A buffer for the encrypted bytes of all connections of a thread. It is emptied before anything else can run."""
+
+    def __init__(self) -> None:
+        self.view = memoryview(bytearray(_READ_BYTES))
+
+
+_scratch = _Scratch()
 
 
 class SaidNothing(ConnectionAbortedError):
@@ -36,11 +47,11 @@ class TlsTransport:
     """One connection, encrypted after its `handshake`. `TlsNetwork.connect` does the handshake."""
 
     __slots__ = (
+        "_has_ended",
         "_incoming",
         "_is_verified",
         "_outgoing",
         "_promised",
-        "_read",
         "_ssl",
         "_unsent",
         "below",
@@ -58,10 +69,9 @@ class TlsTransport:
         self._incoming: Final = ssl.MemoryBIO()
         self._outgoing: Final = ssl.MemoryBIO()
         self._ssl: Final = context.wrap_bio(self._incoming, self._outgoing, server_side, server_name)
-        self._is_verified = False
-        self._unsent = memoryview(b"")  # encrypted, and not yet taken by the transport below
+        self._is_verified = self._has_ended = False
+        self._unsent = b""  # encrypted, and not yet taken by the transport below
         self._promised = 0  # bytes in `_unsent` that `send_nowait` has not counted yet
-        self._read: Final = memoryview(bytearray(_READ_BYTES))
 
     async def handshake(self) -> None:
         """Raises TlsError if the certificate is not trusted or the other side does not speak TLS, and OSError if it
@@ -73,14 +83,14 @@ class TlsTransport:
                 self._ssl.do_handshake()
             except ssl.SSLWantReadError:
                 await self._flush()
-                count = await self.below.recv_into(self._read)
+                count = await self.below.recv_into(_scratch.view)
                 if not count and not heard:
                     raise SaidNothing(_HUNG_UP) from None
                 if not count:
                     text = "hung up during the TLS handshake" if self._ssl.server_side else _HUNG_UP
                     raise ConnectionAbortedError(text) from None
                 heard = True
-                self._incoming.write(self._read[:count])
+                self._incoming.write(_scratch.view[:count])
             except ssl.SSLError as error:
                 self._flush_nowait()  # the alert that tells the other end
                 reason = _reason_for_client if self._ssl.server_side else _reason
@@ -106,33 +116,40 @@ class TlsTransport:
     # -- in ------------------------------------------------------------------------------------------------------
 
     def recv_into_nowait(self, view: memoryview) -> int:
-        filled = 0
-        while filled < len(view):
-            try:
-                count = self._ssl.read(len(view) - filled, view[filled:])
-            except ssl.SSLWantReadError:
+        filled, size, is_drained = 0, len(view), False
+        while filled < size:
+            # Asking first spares an exception from the SSL object, which costs as much as the decryption.
+            if not (self._incoming.pending or self._ssl.pending() or self._has_ended):
+                if is_drained and filled:
+                    break
                 try:
-                    self._receive()
+                    is_drained = self._receive() < _READ_BYTES
                 except BlockingIOError:
                     if filled:
                         break
                     raise
+            try:
+                count = int(self._ssl.read(size - filled, view[filled:]))
+            except ssl.SSLWantReadError:
                 continue
             except (ssl.SSLZeroReturnError, ssl.SSLEOFError):  # with or without close_notify; framing detects a cut
-                break
+                count = 0
             except ssl.SSLError as error:
                 raise TlsError(_reason(error)) from None
             if not count:
+                self._has_ended = True
                 break
-            filled += int(count)
+            filled += count
         return filled
 
-    def _receive(self) -> None:
-        count = self.below.recv_into_nowait(self._read)
+    def _receive(self) -> int:
+        view = _scratch.view
+        count = self.below.recv_into_nowait(view)
         if count:
-            self._incoming.write(self._read[:count])
+            self._incoming.write(view[:count])
         else:
             self._incoming.write_eof()
+        return count
 
     async def recv_into(self, view: memoryview) -> int:
         while True:
@@ -144,7 +161,7 @@ class TlsTransport:
     # -- out -----------------------------------------------------------------------------------------------------
 
     def send_nowait(self, parts: Sequence[Part]) -> int:
-        if not self._flush_nowait():
+        if self._unsent and not self._flush_nowait():
             return 0
         skip, self._promised = self._promised, 0
         taken = skip
@@ -161,15 +178,17 @@ class TlsTransport:
 
     def _flush_nowait(self) -> bool:
         """Pass on the encrypted bytes. Returns whether all were taken."""
-        if self._outgoing.pending:
-            self._unsent = memoryview(b"".join((self._unsent, self._outgoing.read())))
-        if self._unsent:
-            self._unsent = self._unsent[self.below.send_nowait([self._unsent]) :]
+        unsent = self._unsent = self._unsent + self._outgoing.read()
+        if unsent:
+            self._unsent = unsent[self.below.send_nowait([unsent]) :]
         return not self._unsent
 
     async def _flush(self) -> None:
         while not self._flush_nowait():
             await self.below.wait_writable()
+
+    async def serve(self, readable: Callable[[], bool]) -> None:
+        await self.below.serve(readable)
 
     async def wait_readable(self) -> None:
         await self.below.wait_readable()
@@ -232,29 +251,31 @@ _HUNG_UP: Final = (
 
 
 def _pieces(parts: Sequence[Part], skip: int) -> Iterator[Buffer]:
-    """The bytes after the first `skip`, in pieces for one TLS record each. Small parts share a record."""
-    gathered = bytearray()
+    """The bytes after the first `skip`, in pieces of `_PIECE` bytes and a last one with the rest."""
+    gathered: list[Buffer] = []
+    room = _PIECE
     for part in parts:
         length = len(part)
+        if not skip and length < room and not isinstance(part, FileSlice):
+            gathered.append(part)
+            room -= length
+            continue
         while skip < length:
-            piece = _piece(part, skip)
+            gathered.append(piece := _piece(part, skip, room))
             skip += len(piece)
-            if len(gathered) + len(piece) > _PIECE:
-                yield gathered
-                gathered = bytearray()
-            if len(piece) == _PIECE:
-                yield piece
-            else:
-                gathered += piece
+            room -= len(piece)
+            if not room:
+                yield piece if len(gathered) == 1 else b"".join(gathered)
+                gathered, room = [], _PIECE
         skip -= length
-    if gathered:
-        yield gathered
+    if room < _PIECE:
+        yield b"".join(gathered)
 
 
-def _piece(part: Part, skip: int) -> bytes | memoryview:
+def _piece(part: Part, skip: int, most: int) -> bytes | memoryview:
     if not isinstance(part, FileSlice):
-        return memoryview(part)[skip : skip + _PIECE]
-    data = os.pread(part.fd, min(_PIECE, part.size - skip), part.offset + skip)
+        return memoryview(part)[skip : skip + most]
+    data = os.pread(part.fd, min(most, part.size - skip), part.offset + skip)
     if not data:
         raise OSError(errno.EIO, f"the file ends {part.size - skip} bytes before the range that is being sent")
     return data

@@ -11,11 +11,12 @@ from __future__ import annotations
 import errno
 import os
 import socket
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, Final, Protocol, cast
 
 import trio
 
+from barnabas.net import polling
 from barnabas.net.addresses import host_port_text
 from barnabas.net.descriptors import most_for_connections
 from barnabas.protocol.types import FileSlice, Part
@@ -83,6 +84,13 @@ class Transport(Protocol):
         """
         ...
 
+    async def serve(self, readable: Callable[[], bool]) -> None:
+        """Call `readable` each time that bytes have arrived, until it returns False. Its exceptions are raised here.
+
+        It returns True only after it has read all that is there. It may run outside this task (`polling.py`).
+        """
+        ...
+
     async def wait_readable(self) -> None: ...
     async def wait_writable(self) -> None: ...
 
@@ -125,6 +133,14 @@ class Network(Protocol):
         ...
 
 
+async def serve_in_task(transport: Transport, readable: Callable[[], bool]) -> None:
+    """`Transport.serve`, with a turn of the event loop for each call."""
+    while True:
+        await transport.wait_readable()
+        if not readable():
+            return
+
+
 def rest_of(part: Part, skip: int) -> Part:
     """The part without its first `skip` bytes, without copying."""
     if isinstance(part, FileSlice):
@@ -135,13 +151,14 @@ def rest_of(part: Part, skip: int) -> Part:
 class SocketTransport:
     """A connected, non-blocking TCP socket."""
 
-    __slots__ = ("_socket", "local", "peer")
+    __slots__ = ("_poller", "_socket", "local", "peer")
 
     def __init__(self, sock: socket.socket) -> None:
         sock.setblocking(False)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         self._socket = sock
+        self._poller: polling.Poller | None = None
         self.peer: str = address_text(sock.getpeername())
         name = sock.getsockname()
         self.local: tuple[str, int] = (name[0], name[1])
@@ -157,12 +174,16 @@ class SocketTransport:
                 await self.wait_readable()
 
     def send_nowait(self, parts: Sequence[Part]) -> int:
+        buffers: Any = parts
         for part in parts:
             if isinstance(part, FileSlice):
                 return self._send_runs(parts)
-        if len(parts) > _IOV_MAX:
-            return self._send_runs(parts)
-        return self._send_buffers(cast("Sequence[bytes]", parts), more=False) if parts else 0
+        try:
+            if len(parts) == 1:
+                return self._socket.send(buffers[0])
+            return self._socket.sendmsg(buffers) if 0 < len(parts) <= _IOV_MAX else self._send_runs(parts)
+        except BlockingIOError:
+            return 0
 
     def _send_runs(self, parts: Sequence[Part]) -> int:
         """Send each file's slice, and each run of buffers, with a call of its own."""
@@ -212,6 +233,15 @@ class SocketTransport:
         data = os.pread(fd, min(size, _PREAD_BYTES), position)
         return self._socket.send(data) if data else 0
 
+    async def serve(self, readable: Callable[[], bool]) -> None:
+        self._poller = polling.current.get()
+        if self._poller is None:
+            await serve_in_task(self, readable)
+        elif self._socket.fileno() != -1:
+            await self._poller.serve(self._socket.fileno(), readable)
+        if self._socket.fileno() == -1:
+            raise _closed_here()
+
     async def wait_readable(self) -> None:
         try:
             await trio.lowlevel.wait_readable(self._socket)
@@ -229,6 +259,8 @@ class SocketTransport:
 
     def close(self) -> None:
         if self._socket.fileno() != -1:
+            if self._poller is not None:
+                self._poller.release(self._socket.fileno())
             trio.lowlevel.notify_closing(self._socket)
             self._socket.close()
 

@@ -11,11 +11,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from typing import Final
 
-from barnabas.protocol.schema_languages.patterns import compiled
+from barnabas.registry.pattern_search import NeedsBacktracking, PatternSearch
+from barnabas.schemas.json.patterns import compiled
 
 MOST_STEPS: Final = 200_000
 """About a second."""
@@ -23,6 +24,7 @@ _FEW_STEPS: Final = 2000
 _only_few: Final[ContextVar[bool]] = ContextVar("only_few", default=False)
 _STEPS_OF_EXPRESSION: Final = 64
 """This many regular expression steps take as long as one comparison step."""
+_CHEAP_SEARCH: Final = 200
 _TOKENS: Final = re.compile(r"\\.|\[\^?\]?(?:\\.|[^]\\])*\]|\(\?(?:P?<\w+>|[^\w\s]+)|\{\d*,?\d*\}|.", re.DOTALL)
 
 
@@ -63,8 +65,12 @@ class Work:
 
     def search(self, expression: str, text: str) -> bool:
         """Whether the expression matches somewhere in the text."""
-        self.do(1 + most_steps(expression, len(text)) // _STEPS_OF_EXPRESSION)
-        return compiled(expression).search(text) is not None
+        pattern, steps = compiled(expression), 1 + most_steps(expression, len(text)) // _STEPS_OF_EXPRESSION
+        if steps > _CHEAP_SEARCH:
+            with suppress(NeedsBacktracking):
+                return PatternSearch(expression, text, self.do).finds()
+        self.do(steps)
+        return pattern.search(text) is not None
 
 
 def most_steps(expression: str, length: int) -> int:

@@ -16,7 +16,6 @@ from typing import Final
 
 from barnabas.protocol.acls import AclOperation
 from barnabas.registry.errors import denied
-from barnabas.registry.records import SchemaVersion
 from barnabas.registry.subjects import GLOBAL_CONTEXT, Subject
 from barnabas.service.access.permissions import Permission, on_cluster, on_topic
 
@@ -50,6 +49,10 @@ class Rights:
 
     rules: Sequence[Rule] | None = None
 
+    @property
+    def are_limited(self) -> bool:
+        return self != EVERYTHING
+
     def allow(self, operation: Operation, subject: Subject | None) -> bool:
         """None stands for all subjects together: only a rule for `*` covers them."""
         if self.rules is None:
@@ -62,16 +65,6 @@ class Rights:
         """Raise RegistryError unless the user may do this."""
         if not self.allow(operation, subject):
             raise denied(operation.value, f"Subject: {subject}" if subject and str(subject) else "all subjects")
-
-    def readable(self, versions: Sequence[SchemaVersion]) -> list[SchemaVersion]:
-        """The versions in subjects that the user may read.
-
-        RegistryError if there are versions, but none is readable.
-        """
-        found = [each for each in versions if self.allow(Operation.READ, each.subject)]
-        if versions and not found:
-            raise denied(Operation.READ.value, "every subject with this schema")
-        return found
 
 
 EVERYTHING: Final = Rights()

@@ -11,6 +11,7 @@ import trio
 
 import barnabas
 from barnabas.client.admin import Admin
+from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
 from barnabas.net.addresses import host_port_text
@@ -35,6 +36,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.service.access.callers import Authority
 from barnabas.service.topic_log import CompactedTopic
+from barnabas.service.witness import Witness
 
 if TYPE_CHECKING:
     from barnabas.runtime.tls import TlsListener
@@ -117,9 +119,14 @@ async def run_registry(
 async def _follow(
     cluster: Cluster, settings: RegistrySettings, reader: LogReader, task_status: trio.TaskStatus[None]
 ) -> None:
+    risk = "If records still use lost schemas, first set barnabas.schema.min.id above their ids"
+    witness = Witness(cluster, settings.topic, risk=risk)
+    reader.after_commit = witness.note
     try:
-        await ensure_topic(cluster, settings)
-        await reader.run(task_status)
+        async with Background() as nursery:
+            await nursery.start(witness.watch)
+            await ensure_topic(cluster, settings)
+            await reader.run(task_status)
     except ClientError as error:
         raise NodeFailure(f"the registry cannot run: {error}") from None
 

@@ -28,7 +28,7 @@ from typing import Any, Generic, Protocol, TypeVar
 
 import msgspec
 
-from barnabas.protocol.errors import LocalProtocolError, WireError
+from barnabas.protocol.errors import LocalProtocolError, WireError, without_frames
 
 R = TypeVar("R")
 R_contra = TypeVar("R_contra", contravariant=True)
@@ -153,7 +153,7 @@ class Runtime(Generic[R]):
             result = decide()
             append = self._log.prepare(result.records, atomic=result.atomic) if result.records else None
         except WireError as error:
-            done(error.with_traceback(None))  # its frames would hold the waiter, which may keep the error
+            done(without_frames(error))  # its frames would hold the waiter, which may keep the error
             return
         if append is not None:
             for records, last_offset in _batches(result.records, append.ends):

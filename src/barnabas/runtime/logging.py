@@ -21,7 +21,7 @@ from typing import Any, Final, TextIO
 
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.log_levels import LogLevels
-from barnabas.runtime.settings.provided_values import has_provided, hidden_within
+from barnabas.runtime.settings.provided_values import has_provided, hidden_in_log, hidden_within
 from barnabas.runtime.settings.settings import Settings
 
 _LEVELS: Final = {"debug": 10, "info": 20, "warning": 30, "error": 40, "critical": 50}
@@ -62,15 +62,18 @@ class Logger:
         self._log("error", event, {"exc_info": True, **values})
 
     def always(self, event: str, **values: Any) -> None:
-        """Information that no level hides, if the log is the process's own."""
+        """Information that no level hides, if the log is the process's own.
+
+        Nothing in it is masked. Users could otherwise erase their names, by making them a connector's password.
+        """
         self._log("info", event, values, is_forced=True)
 
     def _log(self, level: str, event: str, values: dict[str, Any], *, is_forced: bool = False) -> None:
         number = _LEVELS[level]
         if not (_is_seen(number) if _embedded else is_forced or levels.allows(self._name, number)):
             return
-        if has_provided():
-            values = _without_provided(values)
+        if has_provided() and not is_forced:
+            values = {name: hidden_within(value, hidden_in_log) for name, value in _with_traceback(values).items()}
         if _embedded and not _has_set_up_structlog():
             exception = values.pop("exc_info", False)
             text = " ".join(f"{name}={value!r}" for name, value in {"event": event, **values}.items())
@@ -83,9 +86,19 @@ class Logger:
             getattr(structlog.get_logger(self._name), level)(event, **values)
 
 
-def _without_provided(values: dict[str, Any]) -> dict[str, Any]:
-    """An event's values, and its traceback as text, without anything that a config provider gave."""
-    return {name: hidden_within(value) for name, value in _with_traceback(values).items()}
+class FieldWarning:
+    """Warns once for each field. Records can choose the names, so only the first ones are logged."""
+
+    _MOST = 1000
+
+    def __init__(self, log: Logger, event: str, **values: object) -> None:
+        self._log, self._event, self._values = log, event, values
+        self._named: set[tuple[str, ...]] = set()
+
+    def __call__(self, field: str, **place: str) -> None:
+        if (key := (field[:200], *place.values())) not in self._named and len(self._named) < self._MOST:
+            self._named.add(key)
+            self._log.warning(self._event, field=key[0], **place, **self._values)
 
 
 def _with_traceback(values: dict[str, Any]) -> dict[str, Any]:

@@ -39,7 +39,7 @@ class Rights(msgspec.Struct, frozen=True):
 class Subject:
     """A principal at a host."""
 
-    __slots__ = ("_acls", "_image", "_remembered", "host", "name", "rights")
+    __slots__ = ("_acls", "_image", "_read_at", "_readable", "_remembered", "host", "name", "rights")
 
     def __init__(self, rights: Rights, principal: Principal, host: str) -> None:
         self.rights: Final = rights
@@ -49,12 +49,22 @@ class Subject:
         self._image: Final = rights.image
         self._acls: AclsImage | None = None
         self._remembered: dict[Action, bool] = {}
+        self._read_at = -1
+        self._readable: set[bytes | str] = set()
+
+    def readable(self) -> set[bytes | str]:
+        """The ids and names of the topics that fetches were allowed to read since the metadata last changed."""
+        image = self._image()
+        if image.offset != self._read_at or image.acls is not self._acls or len(self._readable) >= _MOST_REMEMBERED:
+            self._read_at, self._readable = image.offset, set()
+        return self._readable
 
     def may(self, action: Action) -> bool:
         """Whether the action is allowed now."""
         acls = self._image().acls
         if acls is not self._acls:
             self._acls, self._remembered = acls, {}
+            self._readable.clear()
         allowed = self._remembered.get(action)
         if allowed is None:
             if len(self._remembered) >= _MOST_REMEMBERED:

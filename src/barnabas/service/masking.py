@@ -59,7 +59,7 @@ _AROUND_REFERENCES: Final = {
 }
 """The forms in which a secret setting has nothing secret beside its references, by the end of its name."""
 _SCHEME: Final = re.compile(r"^(?:Bearer|Basic|Token|ApiKey) ", re.IGNORECASE)
-_SHORTEST_IN_WORDS: Final = 3
+SHORTEST_IN_WORDS: Final = 3
 _SALTED: Final = re.compile(r"(.*?\.with\.salt\.)(.+)", re.DOTALL)
 
 
@@ -144,7 +144,7 @@ def forms_of(secret: str) -> set[str]:
 def scrubbed(text: str, secrets: Iterable[str]) -> str:
     """The text with a mask for each of them."""
     for secret in sorted(secrets, key=len, reverse=True):
-        if len(secret) >= _SHORTEST_IN_WORDS:
+        if len(secret) >= SHORTEST_IN_WORDS:
             text = text.replace(secret, MASK)
         elif secret:
             text = re.sub(rf"(?<!\w){re.escape(secret)}(?!\w)", MASK, text)

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import Final
 
 _NAMES: Final = re.compile(
-    r"_schemas|_barnabas-(?:sql|connect|registry)-.*|_confluent-ksql-.*"
+    r"_schemas|_barnabas-(?:sql|connect|registry|witness)-.*|_confluent-ksql-.*"
     r"|(?:_|docker-)?connect-(?:cluster-)?(?:configs?|offsets|status)|mm2-(?:configs|offsets|status)\..*\.internal"
 )
 MARKS: Final = {
@@ -36,6 +36,11 @@ _ANY_KEY: Final = re.compile(b"|".join([_OFFSET.pattern, *(key.pattern for key, 
 def is_service_topic(topic: str) -> bool:
     """By its name, so that each service knows those of the others."""
     return _NAMES.fullmatch(topic) is not None
+
+
+def witness_of(topic: str) -> str:
+    """The topic that knows how long this one was. SQL's stays under the prefix for which it has its ACLs."""
+    return f"{topic}_witness" if topic.startswith("_barnabas-sql-") else f"_barnabas-witness-{topic}"
 
 
 def has_service_records(keys: Iterable[bytes | None], values: Iterable[bytes | None], *, offsets: bool = True) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass, field
@@ -20,6 +21,7 @@ from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.runtime.supervised import tell_supervisor, watch_supervisor
 from barnabas.runtime.systemd import keep_systemd_informed
 from barnabas.runtime.tls import TlsListener
+from barnabas.service.printing import masked_printing
 from barnabas.service.sources import Sources, Vocabulary
 
 log = get_logger("barnabas.server.service")
@@ -76,7 +78,10 @@ async def watched(
     details: Callable[[], Mapping[str, object]] = dict,
     channel: int | None = None,
 ) -> AsyncIterator[None]:
-    """In the block, probes, Prometheus and systemd learn whether the process is ready. Raises NodeFailure."""
+    """In the block, probes, Prometheus and systemd learn whether the process is ready, and what it prints is masked.
+
+    Raises NodeFailure.
+    """
 
     def status() -> dict[str, object]:
         return {"role": role, "ready": not missing(), **details()}
@@ -90,7 +95,8 @@ async def watched(
             nursery.start_soon(keep_systemd_informed, missing, process.stop)
         else:
             nursery.start_soon(watch_supervisor, channel, process.stop)
-        yield
+        with masked_printing():
+            yield
 
 
 async def _main(
@@ -115,7 +121,7 @@ async def _main(
         if not service.logs_readiness:
             log.info(f"{role} ready", url=url, **service.details)
         if channel is None:
-            print(f"ready: {service.url_setting}={service.public_url or url}", flush=True)
+            print(f"ready: {service.url_setting}={service.public_url or url}", file=sys.__stdout__, flush=True)
         else:
             tell_supervisor(channel)
         await process.stop.wait()

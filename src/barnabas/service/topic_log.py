@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Final, Protocol, TypeAlias
 
 import msgspec
@@ -107,8 +107,13 @@ class CompactedTopic(msgspec.Struct, frozen=True):
 class RecordsLost(ClientError):
     """The topic no longer has what was read from it."""
 
-    def __init__(self, topic: str, sign: str = "ends before the offset already read") -> None:
-        super().__init__(f"the topic {topic} has lost records: it {sign}. Restore it, and start the service again")
+    def __init__(
+        self,
+        topic: str,
+        sign: str = "ends before the offset already read",
+        cure: str = "Restore it, and start the service again",
+    ) -> None:
+        super().__init__(f"the topic {topic} has lost records: it {sign}. {cure}")
 
 
 def _with_advice(error: UnreadableRecords) -> UnreadableRecords:
@@ -180,6 +185,8 @@ class Follower(Cursor):
         super().__init__(topic)
         self._transactional_id: Final = transactional_id
         self._writing: Final = trio.StrictFIFOLock()
+        self.after_commit: Callable[[], Awaitable[None]] | None = None
+        """Runs before a decision is confirmed."""
         self.trouble = ""
         """Why the last attempt to write failed, if it did."""
         self.positions = {(topic, 0): 0}
@@ -247,6 +254,8 @@ class Follower(Cursor):
                 return
             self._in_doubt.clear()
             await retry(lambda: self._attempt(decide), _LONGEST_BACKOFF, self._cluster.rng.random)
+        if self.after_commit is not None:
+            await self.after_commit()
 
     async def _attempt(self, decide: Callable[[], Sequence[Pair]]) -> bool:
         """Returns whether the decision is written, or needs no records."""

@@ -19,6 +19,7 @@ from barnabas.client.errors import AuthenticationFailed, ClientError
 from barnabas.client.network.http_endpoint import ServiceClient
 from barnabas.net.http.client import Download, download
 from barnabas.net.http.conversation import Request
+from barnabas.service.access.permissions import NOT_IN_FILE
 
 Entity = dict[str, Any]
 DEFAULT_URL: Final = "http://127.0.0.1:8088"
@@ -59,13 +60,18 @@ class Rows(Protocol):
         ...
 
     @property
+    def identity(self) -> tuple[int, ...] | None:
+        """If the rows are changes of a table, the columns that tell which earlier row each one replaces."""
+        ...
+
+    @property
     def ending(self) -> str:
         """Why the query has ended, if it says so."""
         ...
 
     @property
     def warning(self) -> str:
-        """What the query has left out, if anything. A server says that only at the end."""
+        """At first, what may delay or change its results. At the end, what it has left out."""
         ...
 
     async def read(self) -> list[Row]:
@@ -75,6 +81,8 @@ class Rows(Protocol):
 
 class _Header(msgspec.Struct):
     schema: str
+    identity: tuple[int, ...] | None = None
+    warning: str = ""
 
 
 class _Failure(msgspec.Struct):
@@ -142,7 +150,8 @@ class SqlClient(ServiceClient):
 
     def _refusal(self, status: int, body: bytes) -> ClientError:
         if status == 401:
-            return AuthenticationFailed(f"the SQL server at {self.url} needs a user and the right password")
+            why = f". {NOT_IN_FILE}" if NOT_IN_FILE.encode() in body else ""
+            return AuthenticationFailed(f"the SQL server at {self.url} needs a user and the right password{why}")
         try:
             failure = msgspec.json.decode(body, type=_Failure)
         except (ValueError, RecursionError):
@@ -163,6 +172,7 @@ class SqlClient(ServiceClient):
 class _Rows:
     def __init__(self, client: SqlClient, answer: Download, *, is_print: bool) -> None:
         self.columns: list[tuple[str, str]] = []
+        self.identity: tuple[int, ...] | None = None
         self.ending = self.warning = ""
         self._client, self._answer, self._is_print = client, answer, is_print
         self._begun: Final = bytearray()
@@ -200,7 +210,8 @@ class _Rows:
         elif text := text.strip(b"[], \r"):  # the lines together are an array of objects
             line = _decode_line(text)
             if line.header is not None:
-                self.columns = columns_of(line.header.schema)
+                self.columns, self.identity = columns_of(line.header.schema), line.header.identity
+                self.warning = line.header.warning
             if line.row is not None:
                 if len(line.row.columns) != len(self.columns):
                     raise msgspec.DecodeError("a row does not have the header's columns")

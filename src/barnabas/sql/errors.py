@@ -34,6 +34,12 @@ class OutOfTime(EvaluationError):
     """Ends the outermost call that has a lambda, and not only the innermost."""
 
 
+def not_found(kind: str, name: str, visible: Iterable[str] = (), position: Position | None = None) -> SqlError:
+    """One answer for what is missing and for what is forbidden."""
+    hint = did_you_mean(name, visible)
+    return SqlError(f"The {kind} {name:.200} does not exist, or you may not see it.{hint}", position)
+
+
 def did_you_mean(name: str, known: Iterable[str]) -> str:
     """Returns " Did you mean X?" for the known name that is nearest to `name`, or "" if none is near."""
     import difflib  # noqa: PLC0415 - only a refusal needs it

@@ -39,7 +39,11 @@ async def running_server(
     def missing() -> list[str]:
         return ["the brokers"] if api.engine is None else []
 
-    server = WebServer(api.application(), settings.rest.listener, tls=tls, metrics=metrics, missing=missing)
+    server = WebServer(
+        api.application(), settings.rest.listener, tls=tls, metrics=metrics, missing=missing, gate=api.gate
+    )
+    if settings.rest.has_kafka_login:
+        metrics.private_labels = ("query", "topic", "store", "step", "sub_topology")
 
     async def serve(task_status: trio.TaskStatus[str]) -> None:
         try:

@@ -109,6 +109,7 @@ def _source(found: Mapping[str, Any]) -> Iterator[Block]:
     for name, title in ("writeQueries", "Queries that write to it:"), ("readQueries", "Queries that read it:"):
         if found.get(name):
             yield from (title, _queries(found[name]))
+    yield from _progress(found)
     for group in found.get("queryOffsetSummaries") or ():
         offsets = [
             each | {"topic": topic["kafkaTopic"], "lag": each["logEndOffset"] - each["consumerOffset"]}
@@ -119,11 +120,29 @@ def _source(found: Mapping[str, Any]) -> Iterator[Block]:
         yield _table(offsets, topic="Topic", partition="Partition", consumerOffset="Offset", lag="Lag")
 
 
+def _progress(found: Mapping[str, Any]) -> Iterator[Block]:
+    if found.get("watermarks"):
+        yield _table(found["watermarks"], task="Task", watermark="Watermark", heldBy="Held back by")
+    if found.get("skippedRows"):
+        counts = {
+            "late": "Late",
+            "unreadable": "Unreadable",
+            "failed": "Failed",
+            "null": "NULL key",
+            "outOfOrder": "Out of order",
+            "missed": "Missed",
+        }
+        yield "Rows that were skipped, have failed or came out of order:"
+        yield _table(found["skippedRows"], query="Query", step="Step", **counts)
+    yield from (f"Warning: {each}" for each in found.get("queryWarnings") or ())
+    yield from dict.fromkeys(f"Error: {each['errorMessage']}" for each in found.get("queryErrors") or ())
+
+
 def _query(found: Mapping[str, Any]) -> Iterator[Block]:
     yield _facts(found, "id", "queryType", "state", "statementText", "sources", "sinks", "overriddenProperties")
     yield _columns(found["fields"])
     yield from (f"{_title(name)}:\n{found[name].rstrip()}" for name in ("executionPlan", "topology") if found.get(name))
-    yield from dict.fromkeys(f"Error: {each['errorMessage']}" for each in found.get("queryErrors") or ())
+    yield from _progress(found)
 
 
 def _connector(entity: Entity) -> Iterator[Block]:

@@ -22,7 +22,9 @@ if TYPE_CHECKING:
     from barnabas.streams.dsl.table import Table as Table
     from barnabas.streams.dsl.table import TableWithKey as TableWithKey
     from barnabas.streams.dsl.table import WindowedTable as WindowedTable
+    from barnabas.streams.errors import FutureRecord as FutureRecord
     from barnabas.streams.errors import LateRecord as LateRecord
+    from barnabas.streams.errors import MisplacedKeys as MisplacedKeys
     from barnabas.streams.errors import NullRecord as NullRecord
     from barnabas.streams.errors import QueryError as QueryError
     from barnabas.streams.errors import RecordError as RecordError
@@ -54,6 +56,7 @@ _HOMES: Final = {
     "BlockingStoreQueries": "queries.handle",
     "Cogrouped": "dsl.grouped",
     "DeadLetterTopic": "policies",
+    "FutureRecord": "errors",
     "GlobalTable": "dsl.table",
     "Grouped": "dsl.grouped",
     "GroupedInWindows": "dsl.grouped",
@@ -61,6 +64,7 @@ _HOMES: Final = {
     "Instance": "runtime.instance",
     "KeyValueStore": "processors.stores",
     "LateRecord": "errors",
+    "MisplacedKeys": "errors",
     "NullRecord": "errors",
     "Options": "runtime.settings",
     "Processor": "processors.processor",

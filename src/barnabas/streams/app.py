@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextvars import ContextVar
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final, Literal, Unpack
@@ -51,7 +51,9 @@ class App:
         on_error: the policy for a record on which your code raises an exception.
         on_late: the policy for a record that belongs in a closed window.
         on_null: the policy for a record without the key or the value that a step needs.
+        on_future: the policy for a timestamp beyond `max_ahead`. By default like `on_undecodable`, but it never stops.
         retired: the names of stores and repartition topics that an edit has given up on purpose.
+        migrations: by a store's name, the functions that convert its earlier values, oldest first.
         options: how it runs, such as `guarantee` and `standbys`, and the client's settings for TLS and SASL.
     """
 
@@ -64,16 +66,21 @@ class App:
         on_error: Policy = "stop",
         on_late: Policy = "skip",
         on_null: Policy = "skip",
+        on_future: Policy | None = None,
         retired: Iterable[str] = (),
+        migrations: Mapping[str, Sequence[Callable[[Any], Any]]] | None = None,
         **options: Unpack[Options],
     ) -> None:
-        self._graph: Final = Graph(name)
+        self._graph: Final = Graph(name, migrations)
         self.name: Final = name
         self.bootstrap = "127.0.0.1:9092" if bootstrap is None else bootstrap
         self.names_cluster: Final = bootstrap is not None
-        self.policies: Final = Policies(on_undecodable, on_error, on_late, on_null)
+        if on_future is None:
+            on_future = "skip" if on_undecodable == "stop" else on_undecodable
+        self.policies: Final = Policies(on_undecodable, on_error, on_late, on_null, on_future)
         self.retired: Final = frozenset([retired] if isinstance(retired, str) else retired)
         self.settings, self.security = split_options(options)
+        self._ahead_in_tests: Final = options.get("max_ahead")
         self._latest: Instance | None = None
 
     def stream(
@@ -83,6 +90,7 @@ class App:
         key: Declared[K] | None = None,
         value: Declared[V] | None = None,
         timestamp: Callable[[V], int | datetime] | None = None,
+        written_by: str | Iterable[str] = (),
     ) -> Stream[K, V]:
         """Read a topic whose records are events.
 
@@ -90,8 +98,10 @@ class App:
             key: the keys' type or Serde. The default is text.
             value: the values' type or Serde. The default is any JSON.
             timestamp: finds the event's time in a value, as a datetime or in ms. The default is the record's timestamp.
+            written_by: the streams applications that write the topic. The watermark then waits for their tasks.
         """
-        return Stream(self._read(topic, key, value, timestamp))
+        flow = self._read(topic, key, value, timestamp, written_by)
+        return Stream(flow.but(is_rekeyed=self.settings.input_keys == "repartition"))
 
     def table(
         self,
@@ -102,6 +112,8 @@ class App:
         timestamp: Callable[[V], int | datetime] | None = None,
         name: str | None = None,
         history: Duration | None = None,
+        written_by: str | Iterable[str] = (),
+        whole_records: bool = False,
     ) -> Table[K, V]:
         """Read a topic in which each record replaces its key's value. A tombstone deletes the key.
 
@@ -109,9 +121,13 @@ class App:
             name: the store's name. The default is the topic's.
             history: also keep older values for this long. A join then finds the one that was valid at its record's
                 time, and a record that is out of order does not replace a newer one.
+            whole_records: also store the JSON fields that `value` lacks, so that it can gain them later. Whoever can
+                read the changelog then sees them.
         """
-        flow = self._read(topic, key, value, timestamp, is_table=True)
-        return materialized(flow, name or topic, f"table of {topic}", history)
+        flow = self._read(topic, key, value, timestamp, written_by, is_table=True)
+        if self.settings.input_keys == "repartition":
+            flow = flow.gathered(name or topic)
+        return materialized(flow, name or topic, f"table of {topic}", history, is_whole=whole_records)
 
     def global_table(
         self, topic: str, *, key: Declared[K] | None = None, value: Declared[V] | None = None, name: str | None = None
@@ -124,6 +140,7 @@ class App:
     def topology(self) -> Topology:
         """The steps so far, in the form that the runtime uses."""
         topology = Topology(self._graph)
+        topology.ledger.check_migrations()
         for topic in self.policies.topics:
             if check_name(topic, "a dead-letter topic's name") in topology.inputs:
                 raise TopologyError(f"the application reads {topic}, so its dead letters there could fail without end")
@@ -139,11 +156,11 @@ class App:
         """Run the application without a broker: `with app.test() as t`. Each test starts with empty stores.
 
         Args:
-            now: the time at which its clock starts, in seconds since 1970.
+            now: the time at which its clock starts, in seconds since 1970. `max_ahead` applies only if you set it.
             loop: the event loop on which it runs the functions of `map_async`.
             registry: False passes objects through topics with registered schemas unchecked, and asks no registry.
         """
-        return TestDriver(self.topology(), self.policies, now, loop, registry=registry)
+        return TestDriver(self.topology(), self.policies, now, loop, registry=registry, max_ahead=self._ahead_in_tests)
 
     def run(self, *, loop: Literal["trio", "asyncio"] = "trio") -> None:
         """Run until SIGINT or SIGTERM, and then commit and leave the group. Raises the error that stops it earlier.
@@ -199,12 +216,15 @@ class App:
         key: Declared[Any] | None,
         value: Declared[Any] | None,
         timestamp: Callable[[Any], Any] | None,
+        written_by: str | Iterable[str] = (),
         *,
         is_table: bool = False,
         is_global: bool = False,
     ) -> Flow:
         of_keys = TEXT if key is None else serde_of(key, is_key=True)
         of_values = JSON if value is None else serde_of(value)
+        writers = [written_by] if isinstance(written_by, str) else list(written_by)
+        self._graph.formats_read.append(of_values)
         source = Source(
             topic,
             of_keys.for_topic(topic, is_key=True),
@@ -212,5 +232,8 @@ class App:
             timestamp and plain(timestamp, "timestamp"),
             is_table,
             is_global,
+            is_derived=bool(writers),
+            has_held_results=bool(writers),
+            written_by=tuple(check_name(name, "an application's name") for name in writers),
         )
         return Flow(self._graph, self._graph.add_source(source), topic, of_keys, of_values)

@@ -65,6 +65,7 @@ class TestDriver:
         loop: Literal["trio", "asyncio"],
         *,
         registry: bool = True,
+        max_ahead: float | None = None,
     ) -> None:
         check_loop(loop)
         self.now = now
@@ -84,6 +85,7 @@ class TestDriver:
                 partition_counts=defaultdict(lambda: 1),
                 committed={},
                 policies=policies,
+                max_ahead=max_ahead,
                 now=now,
             )
             for plan in (*topology.global_tables, *topology.sub_topologies)

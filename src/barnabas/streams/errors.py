@@ -14,6 +14,14 @@ class TopologyError(StreamsError):
     """The application's steps cannot work as they are written, or on the topics and state that exist."""
 
 
+class MisplacedKeys(StreamsError):
+    """Equal keys of these `topics` are in different partitions, so a join, a grouping or a table would be wrong."""
+
+    def __init__(self, why: str, topics: tuple[str, ...]) -> None:
+        super().__init__(why)
+        self.topics: Final = topics
+
+
 class RecordError(StreamsError):
     """A step could not process a record, and the policy is to stop.
 
@@ -33,6 +41,10 @@ class RecordError(StreamsError):
 
 class UndecodableInput(RecordError):
     """A key, value or timestamp cannot be read. `__cause__` is the decoder's error."""
+
+
+class FutureRecord(UndecodableInput):
+    """A timestamp is more than `max_ahead` seconds ahead of the clock."""
 
 
 class StepFailed(RecordError):

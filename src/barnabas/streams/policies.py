@@ -7,7 +7,7 @@ from dataclasses import dataclass, fields
 from typing import Literal, TypeAlias
 
 from barnabas.client.positions import ConsumerRecord
-from barnabas.streams.errors import LateRecord, NullRecord, RecordError, TopologyError, UndecodableInput
+from barnabas.streams.errors import FutureRecord, LateRecord, NullRecord, RecordError, TopologyError, UndecodableInput
 
 
 @dataclass(frozen=True)
@@ -39,6 +39,7 @@ class Policies:
     on_error: Policy = "stop"
     on_late: Policy = "skip"
     on_null: Policy = "skip"
+    on_future: Policy = "skip"
 
     def __post_init__(self) -> None:
         for field in fields(self):
@@ -49,6 +50,8 @@ class Policies:
     def of(self, error: RecordError) -> Policy:
         """The policy for this kind of error."""
         match error:
+            case FutureRecord():
+                return self.on_future
             case UndecodableInput():
                 return self.on_undecodable
             case LateRecord():
@@ -60,5 +63,5 @@ class Policies:
     @property
     def topics(self) -> list[str]:
         """The dead-letter topics."""
-        policies = (self.on_undecodable, self.on_error, self.on_late, self.on_null)
+        policies = (self.on_undecodable, self.on_error, self.on_late, self.on_null, self.on_future)
         return sorted({policy.topic for policy in policies if isinstance(policy, DeadLetterTopic)})

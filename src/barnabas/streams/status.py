@@ -3,7 +3,10 @@
 The topic is compacted and has one partition. Its values are JSON:
 
     topology           the application as it was last started. An edit of the code is checked against this.
+    shape/<hash>       a type or class that a store or a repartition topic holds. Edits are checked against it too.
+    misplaced          why the keys of some inputs have stopped it. Later starts stop too.
     instance/<name>    one process. It writes this every few seconds, and a tombstone when it ends.
+    instance/          the fence: offsets may have stairs. 83a94840 would repeat records, and cannot start past this.
 
 Readers ignore keys and fields that they do not know. An instance's name is also its client id in the group `<app>`.
 """
@@ -11,6 +14,7 @@ Readers ignore keys and fields that they do not know. An instance's name is also
 from __future__ import annotations
 
 from collections.abc import Iterable
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, Literal, TypeAlias
 
 import msgspec
@@ -18,14 +22,21 @@ import msgspec
 from barnabas.client.errors import BrokerError
 from barnabas.protocol.errors import ErrorCode
 from barnabas.streams.errors import StreamsError
+from barnabas.streams.shapes.ledger import SHAPE_PREFIX, Shape
 from barnabas.streams.topology.description import Description
 
 if TYPE_CHECKING:
+    from barnabas.client.admin import Admin
     from barnabas.client.cluster import Cluster
 
 SUFFIX: Final = "-status"
 TOPOLOGY_KEY: Final = b"topology"
+MISPLACED_KEY: Final = b"misplaced"
 _INSTANCE_PREFIX: Final = b"instance/"
+FENCE_KEY: Final = _INSTANCE_PREFIX
+FENCE: Final = b'{"state":"a later release has run it. To go back, use its `barnabas streams allow-rollback`"}'
+"""83a94840 quotes an unknown state in its error."""
+_LAST_SECOND: Final = 253_402_300_799
 _MISSED_REPORTS: Final = 3
 
 Role: TypeAlias = Literal["active", "standby", "warmup", "global"]
@@ -60,6 +71,10 @@ class TaskStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     restores: list[Restore] = []
     """For each store, unless the task runs."""
     stream_time: int = -1
+    watermark: int = -1
+    """The event time that it has come to."""
+    held_by: str = ""
+    """What keeps its records waiting or its windows open at this moment."""
 
 
 class StepStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -73,6 +88,9 @@ class StepStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     late: int = 0
     null: int = 0
     dead_letters: int = 0
+    out_of_order: int = 0
+    missed: int = 0
+    """The offsets of a source that were deleted before it read them."""
 
 
 class InstanceStatus(msgspec.Struct, frozen=True, kw_only=True):
@@ -90,6 +108,8 @@ class InstanceStatus(msgspec.Struct, frozen=True, kw_only=True):
     waits_for: str = ""
     error: str = ""
     """Why it has failed."""
+    warning: str = ""
+    """Why its results may be wrong."""
     tasks: list[TaskStatus] = []
     steps: dict[str, StepStatus] = {}
     """By the step's name."""
@@ -108,6 +128,21 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
     guarantee: str
     topic_ids: dict[str, str] = {}
     """Those of its inputs and internal topics, by name."""
+    first_counts: dict[str, int] = {}
+    """How many partitions each input had when the application first read it."""
+    filters: dict[str, int] = {}
+    """See `filters_by_result`."""
+    keys: dict[str, int] = {}
+    """See `keys_by_store`."""
+    edited: tuple[str, ...] = ()
+    """The results whose checksum has ever changed."""
+
+
+class Misplaced(msgspec.Struct, frozen=True):
+    """The fields of a `MisplacedKeys`."""
+
+    why: str
+    topics: tuple[str, ...]
 
 
 class Status(msgspec.Struct):
@@ -116,17 +151,50 @@ class Status(msgspec.Struct):
     deployment: Deployment | None = None
     instances: dict[str, InstanceStatus] = {}
     """By name. An instance that was killed or has failed stays until the next rebalance."""
+    shapes: dict[bytes, Shape] = {}
+    misplaced: Misplaced | None = None
+    is_fenced: bool = False
+    trespassers: set[str] = set()
+    """Instances of 83a94840 that have reported running tasks since the last fence. They were frozen or cut off."""
+
+    def watch_fence(self, records: Iterable[tuple[bytes | None, bytes | None]]) -> None:
+        """It needs every record, in order, but decodes none."""
+        for key, value in records:
+            if key == FENCE_KEY:
+                self.is_fenced, self.trespassers = value is not None, set()
+            elif self.is_fenced and key and value and key.startswith(_INSTANCE_PREFIX) and _is_old_work(value):
+                self.trespassers.add(key.removeprefix(_INSTANCE_PREFIX).decode(errors="replace"))
 
     def replay(self, records: Iterable[tuple[bytes | None, bytes | None]]) -> None:
         """Apply keys and values. Raises msgspec.DecodeError, UnicodeError or RecursionError if one cannot be read."""
         for key, value in dict(records).items():
             if key == TOPOLOGY_KEY:
                 self.deployment = None if value is None else msgspec.json.decode(value, type=Deployment)
+            elif key == FENCE_KEY:
+                self.is_fenced = value is not None
+            elif key == MISPLACED_KEY:
+                self.misplaced = None if value is None else msgspec.json.decode(value, type=Misplaced)
+            elif key is not None and key.startswith(SHAPE_PREFIX):
+                self.shapes.pop(key, None)
+                if value is not None:
+                    self.shapes[key] = msgspec.json.decode(value, type=Shape)
             elif key is not None and key.startswith(_INSTANCE_PREFIX):
                 name = key.removeprefix(_INSTANCE_PREFIX).decode(errors="replace")
                 self.instances.pop(name, None)
                 if value is not None:
                     self.instances[name] = msgspec.json.decode(value, type=InstanceStatus)
+
+
+def _is_old_work(report: bytes) -> bool:
+    """Only a running task has lags, and only the reports of 83a94840 lack a warning."""
+    return b'"lags":' in report and b'"warning":' not in report
+
+
+def time_text(ms: int | None) -> str:
+    """A watermark in UTC, or nothing if there is none."""
+    if ms is None or ms < 0:
+        return ""
+    return f"{datetime.fromtimestamp(min(ms // 1000, _LAST_SECOND), UTC):%Y-%m-%dT%H:%M:%SZ}"
 
 
 def status_topic(application: str) -> str:
@@ -140,7 +208,15 @@ def instance_key(name: str) -> bytes:
 
 
 def _is_known(key: bytes | None) -> bool:
-    return key is not None and (key == TOPOLOGY_KEY or key.startswith(_INSTANCE_PREFIX))
+    return key is not None and (
+        key in (TOPOLOGY_KEY, MISPLACED_KEY) or key.startswith((_INSTANCE_PREFIX, SHAPE_PREFIX))
+    )
+
+
+async def possible_applications(admin: Admin) -> list[str]:
+    """The names for which there is a topic that looks like a status topic."""
+    topics = await admin.list_topics()
+    return [it.name.removesuffix(SUFFIX) for it in topics if it.name.endswith(SUFFIX) and len(it.partitions) == 1]
 
 
 async def read_status(cluster: Cluster, application: str) -> Status | None:
@@ -157,6 +233,7 @@ async def read_status(cluster: Cluster, application: str) -> Status | None:
         await consumer.assign({(topic, 0): "earliest"}, stop_at_end=True)
         async for columns in consumer.columns():
             latest.update(row for row in zip(columns.keys, columns.values, strict=True) if _is_known(row[0]))
+            status.watch_fence(zip(columns.keys, columns.values, strict=True))
             if not latest:  # a user's topic such as order-status may be huge
                 raise StreamsError(f"the topic {topic} does not hold the status of a streams application")
     try:

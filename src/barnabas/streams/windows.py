@@ -95,10 +95,3 @@ def millis(duration: Duration, name: str, *, least: int = 0) -> int:
 
 def _shown(ms: int) -> str:
     return f"{ms} ms" if ms % 1000 else f"{ms // 1000} s"
-
-
-def next_closing(windows: Windows, timestamp: int) -> int:
-    """The first later timestamp that closes a window. Where any one can, the time after half of the grace."""
-    if isinstance(windows, TimeWindows):
-        return timestamp + windows.advance - (timestamp - windows.size - windows.grace) % windows.advance
-    return timestamp + windows.grace // 2 + 1

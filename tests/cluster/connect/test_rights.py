@@ -1,7 +1,10 @@
 """A Kafka user gets no more through a connector than from the brokers, although the worker may do everything."""
 
+import re
 import shutil
 from collections import defaultdict
+from dataclasses import replace
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -9,11 +12,14 @@ import pytest
 from barnabas import testing
 from barnabas.client import Acl, NewTopic
 from barnabas.client.blocking import Admin, Producer
+from barnabas.client.errors import AuthenticationFailed
 from barnabas.client.network.http_endpoint import HttpEndpoint
 from barnabas.connect import Settings, Sink, Source, SourceRecord
+from barnabas.connect.client import ConnectClient
 from barnabas.connect.runtime.plan import OWNER
 from barnabas.operations.doctor.services import check_services
 from barnabas.protocol.acls import AclFilter
+from barnabas.runtime.settings.provided_values import hidden_in_log
 from barnabas.service.access import owners
 from barnabas.sql.engine.refusals import Refused
 from tests.support.connect.workers import STRINGS, Rest, worker_in_thread
@@ -96,7 +102,9 @@ def site(tmp_path_factory):
             Rest(boss.url, auth=("ben", "right")) as ben,
         ):
             boss.auth = (kafka.access.username, kafka.access.password)
-            yield SimpleNamespace(kafka=kafka, admin=admin, boss=boss, anna=anna, ben=ben, folder=folder)
+            yield SimpleNamespace(
+                kafka=kafka, admin=admin, boss=boss, anna=anna, ben=ben, folder=folder, settings=settings
+            )
 
 
 @pytest.mark.parametrize(
@@ -131,6 +139,13 @@ def test_only_an_administrator_uses_the_workers_files_and_providers(site):
         assert "ALTER on the cluster" in site.anna.put("/connectors/shop-no/config", json=config).text
 
 
+def test_a_short_provided_password_is_kept_from_the_log_before_a_task_starts(site):
+    (site.folder / "pin").write_text("q7")
+    reference = f"${{dir:{site.folder}:pin}}"
+    site.boss.ok("PUT", "/connector-plugins/Greet/config/validate", WRITER | {"name": "pin", "password": reference})
+    assert hidden_in_log("with q7") == f"with {reference}"
+
+
 def test_a_pattern_matches_only_what_the_owner_may_read_also_later(site):
     forged = {OWNER: "worker"}
     answer = site.anna.configure("shop-all", SINK | forged | {"topics.regex": "shop.*|pay.*"})
@@ -140,7 +155,7 @@ def test_a_pattern_matches_only_what_the_owner_may_read_also_later(site):
         site.admin.create_topics([NewTopic(name, 1, 1)])
     eventually(lambda: "shop.later" in SEEN["shop-all"])
     assert SEEN["shop-all"] == {"shop.a", "shop.later"}
-    assert site.ben.get("/connectors/shop-all").status_code == 403
+    assert site.ben.get("/connectors/shop-all").status_code == 404
     site.anna.ok("DELETE", "/connectors/shop-all")
 
 
@@ -202,6 +217,42 @@ def test_a_task_fails_once_its_owner_loses_a_right(site):
     assert "anna lacks the permission READ" in str(site.ben.wait_for("shop-lent", "RUNNING", "FAILED"))
     site.ben.ok("PATCH", "/connectors/shop-lent/config", {})
     site.ben.wait_for("shop-lent", "RUNNING", "RUNNING")
+
+
+def test_an_idle_routed_source_does_not_recover_without_its_right(site):
+    def failures():
+        return float(re.search(r"task_failures_total{.*} (.*)", anna.get("/metrics").text)[1])
+
+    acl = Acl("topic", "routed", "User:anna", "write")
+    site.admin.create_topics([NewTopic("routed", 1, 1)])
+    site.admin.create_acls([acl])
+    eventually(lambda: site.admin.describe_acls(AclFilter(name="routed")))
+    records = [SourceRecord("out.a", "hello")]
+
+    class Once(Greet):
+        def poll(self):
+            return [records.pop()] if records else []
+
+    with worker_in_thread(site.settings | {"barnabas.connect.restart.enable": "true"}, {"Greet": Once}) as anna:
+        anna.auth = ("anna", "right")
+        anna.configure("shop-idle", routed_to("routed"))
+        eventually(lambda: site.admin.list_offsets({("routed", 0): "latest"})["routed", 0].offset)
+        site.admin.delete_acls(AclFilter(name="routed"))
+        eventually(lambda: failures() >= 2)
+        site.admin.create_acls([acl])
+        anna.wait_for("shop-idle", "RUNNING", "RUNNING")
+
+
+async def test_a_worker_with_only_a_users_file_says_so_and_doctor_lists_its_connectors(site, tmp_path):
+    (tmp_path / "users").write_text("old: right\n")
+    settings = site.settings | {"barnabas.http.users.file": str(tmp_path / "users")}
+    with worker_in_thread(settings, {"Collect": Collect}) as old:
+        old.auth = ("old", "right")
+        old.ok("POST", "/connectors", {"name": "early", "config": READER, "initial_state": "STOPPED"})
+        (report,) = await check_services([("connect", HttpEndpoint(old.url, "old:right", None, ""))], 60)
+        assert "runs early with its own rights" in [each.problem for each in report.findings]
+        with pytest.raises(AuthenticationFailed, match="does not take Kafka's users"):
+            await ConnectClient(old.url, login="anna:right").connectors()
 
 
 def test_the_topics_of_services_are_closed_even_to_an_administrator(site):
@@ -323,6 +374,79 @@ def test_renamed_topics_are_not_mirrored(site, renamed):
     site.boss.configure("odd-mirror", config)
     eventually(lambda: copied("odd.opened"))
     assert not copied("odd.schemas")
+
+
+def test_the_offsets_routes_keep_to_the_rules_of_tasks(site, renamed):
+    site.admin.create_acls([Acl("topic", "out.absent", "User:anna", "read")])
+    eventually(lambda: site.admin.describe_acls(AclFilter(name="out.absent")))
+    body = {"offsets": [{"partition": {"a": 1}, "offset": {"b": 2}}]}
+    for user, topic, why in (site.boss, "odd.schemas", "belongs to a service"), (site.anna, "out.absent", "CREATE"):
+        new = {"name": f"shop-{topic}", "config": WRITER | {"offsets.storage.topic": topic}, "initial_state": "STOPPED"}
+        eventually(lambda user=user, new=new: user.post("/connectors", json=new).is_success)
+        path = f"/connectors/shop-{topic}/offsets"
+        for answer in user.get(path), user.patch(path, json=body), user.delete(path):
+            assert (answer.status_code, why in answer.text) == (400, True)
+    assert site.anna.patch("/connectors/shop-odd.schemas/offsets", json=body).status_code == 404
+
+
+@pytest.fixture(scope="module")
+def blind(site, renamed):
+    """The login of a service that may write to odd.schemas but not read it, and may keep no witness."""
+    rules = [Acl(kind, "*", "User:blind", "all") for kind in ("topic", "group", "transactional_id")]
+    rules += [Acl("cluster", "kafka-cluster", "User:blind", "describe")]
+    rules += [Acl("topic", "_barnabas-witness-", "User:blind", "all", pattern="prefixed", permission="deny")]
+    site.admin.create_acls([*rules, Acl("topic", "odd.schemas", "User:blind", "read", permission="deny")])
+    site.admin.create_acls([Acl("topic", "odd.schemas", "User:anna", "describe")])
+    site.admin.set_password("blind", "right")
+    eventually(lambda: "blind" in site.admin.describe_users())
+    yield replace(site.kafka.access, username="blind", password="right")
+    assert site.admin.list_offsets({("odd.schemas", 0): "latest"})["odd.schemas", 0].offset == 1
+
+
+def test_a_connector_needs_its_owners_right_to_an_unrecognised_topic(site, blind):
+    settings = {**STRINGS, "bootstrap.servers": site.kafka.bootstrap, "authentication.method": "BASIC"}
+    settings |= blind.service_settings() | {"barnabas.connect.restart.enable": "false"}
+    with worker_in_thread(settings, {"Greet": Greet}) as anna:
+        anna.auth = ("anna", "right")
+        anna.configure("shop-blind", routed_to("odd.schemas"))
+        assert "WRITE on the topic odd.schemas" in str(anna.wait_for("shop-blind", "RUNNING", "FAILED"))
+
+
+async def test_sql_and_the_console_need_the_users_right_to_an_unrecognised_topic(site, blind, tmp_path):
+    async with engine_on(site.kafka.bootstrap, tmp_path, security=blind.barnabas) as sql:
+        anna = Sql(sql.engine, await sql.engine.log_in("anna", "right"))
+        await anna.run("CREATE STREAM hers (a STRING) WITH (kafka_topic='shop.a', value_format='KAFKA');")
+        with pytest.raises(Refused, match=r"(?i)write.*odd\.schemas"):
+            await anna.run("CREATE STREAM forged WITH (kafka_topic='odd.schemas') AS SELECT * FROM hers;")
+    with running_console(site.kafka.bootstrap, security=blind.barnabas, login=True) as url, Browser(url) as browser:
+        browser.log_in("anna", "right")
+        browser.agree(browser.preview("record-produce", topic="odd.schemas", value="a"), status=403)
+
+
+def test_a_worker_runs_without_the_rights_to_its_witness(site, blind):
+    topics = {f"{kind}.storage.topic": f"plain.{kind}" for kind in ("config", "offset", "status")}
+    settings = topics | {
+        "bootstrap.servers": site.kafka.bootstrap,
+        "group.id": "plain",
+        "offset.storage.partitions": "1",
+    }
+    with worker_in_thread(blind.service_settings() | settings, {"Greet": Greet}) as worker:
+        worker.ok("POST", "/connectors", {"name": "plain", "config": WRITER, "initial_state": "STOPPED"})
+    assert "_barnabas-witness-plain.config" not in [each.name for each in site.admin.list_topics()]
+
+
+def test_a_mirror_needs_its_owners_right_to_the_target(site, blind):
+    login = replace(blind, username="anna").service_settings() | {"bootstrap.servers": site.kafka.bootstrap}
+    login["ssl.truststore.certificates"] = Path(login.pop("ssl.truststore.location")).read_text()
+    site.admin.create_topics([NewTopic("schemas", 2, 1)])
+    site.admin.create_acls([Acl("topic", "schemas", "User:anna", "all")])
+    with Producer(site.kafka.bootstrap, **site.kafka.access.barnabas) as producer:
+        producer.send("schemas", b"forged", key=b"a", partition=0)
+    config = {f"{side}.cluster.{name}": value for side in ("source", "target") for name, value in login.items()}
+    config |= {"connector.class": "MirrorSourceConnector", "source.cluster.alias": "odd", "topics": "schemas"}
+    site.anna.configure("shop-mirror", config | {"emit.offset-syncs.enabled": "false"})
+    assert "WRITE on the topic odd.schemas" in str(site.anna.wait_for("shop-mirror", "RUNNING", "FAILED"))
+    assert len(site.admin.describe_topics(["odd.schemas"])["odd.schemas"].partitions) == 1
 
 
 async def test_renamed_topics_are_closed_to_sql(site, renamed, tmp_path):

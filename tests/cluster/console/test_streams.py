@@ -21,6 +21,7 @@ def test_an_application_is_listed_and_drawn_with_rates_lag_and_restores(kafka, c
     page = console.get("/streams/drawn")
     assert "topic · 1,500/s · lag 1,240" in page.html
     assert "sum · restoring 25% · 12 late" in page.html
+    assert re.search(r"2023-11-14.{1,30}the task of orders-1", page.text, re.DOTALL)
     assert page.html.count("topology-line look-up") == 2
     corners = [(int(x), int(y)) for x, y in re.findall(r'<rect x="(\d+)" y="(\d+)"', page.html)]
     assert len(corners) == len(description.steps) - 1, "both ends of the repartition topic are one box"

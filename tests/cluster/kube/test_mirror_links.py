@@ -2,10 +2,13 @@
 
 import pytest
 
+from barnabas.client import NewTopic
+from barnabas.client.admin import Admin
 from barnabas.kube.mirrors.reconciler import MirrorLinks
 from barnabas.kube.topics.reconciler import Topics
 from barnabas.operations.mirror.links import LinkSettings, change_link
 from barnabas.operations.mirror.status import link_status, list_links
+from barnabas.operations.mirror.verify import Comparison
 from barnabas.testing import kafka
 from tests.support.kube.entities import HOME, resource, secret, world_of
 
@@ -54,7 +57,15 @@ async def test_a_link_follows_its_resource_and_fails_over_without_its_secret(wor
     assert {"orders", "prices"} <= {each.name for each in await world.admin.list_topics()}
 
 
-async def test_a_paused_link_is_promoted(world, old):
+async def test_a_paused_link_is_promoted_once_its_compacted_topic_equals_the_source(world, old, monkeypatch):
+    async with Admin(old.bootstrap, **old.access.barnabas) as admin:
+        await admin.create_topics([NewTopic("keys", 1, configs={"cleanup.policy": "compact"})])
     item = await world.put(link(old))
+    await world.change(item, topics=["keys"])
     assert (await world.change(item, state="paused"))["status"]["state"] == "paused"
-    assert (await world.change(item, state="promoted"))["status"]["state"] == "ended"
+    with monkeypatch.context() as patch:
+        patch.setattr(Comparison, "difference", "a stale key")
+        await world.change(item, "nothing was promoted: keys-0: a stale key", state="promoted")
+        assert (await link_status(world.admin.cluster, "old")).state == "copying"
+    await world.look(item)
+    assert (await world.shows(item))["status"]["state"] == "ended"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -29,15 +30,23 @@ from barnabas.client import (
     NewTopic,
     Producer,
 )
+from barnabas.client.admin.quotas import QuotaEntity
+from barnabas.client.authentication.sasl import Credentials
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import AuthenticationFailed
+from barnabas.client.network.connection import connect
 from barnabas.client.security import SecuritySettings
+from barnabas.net.transport import TcpNetwork
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.fetch import FetchRequest
+from barnabas.protocol.messages.metadata import MetadataRequest
+from barnabas.protocol.messages.produce import ProduceRequest
 from barnabas.protocol.messages.streams_group_heartbeat import StreamsGroupHeartbeatResponse
 from barnabas.server.authorization.setup import STANDARD
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
 from tests.support.coordinators.streams_threads import StreamThread, part, topology
+from tests.support.nodes.broker_harness import batch
 from tests.support.waiting import SECONDS, eventually
 
 USERS = ("node", "admin", "alice")
@@ -302,3 +311,57 @@ def test_internal_topics_of_streams_are_created_as_the_applications_user(running
     eventually(lambda: beat().active_tasks)
     words = (ALICE, "CreateTopics", "app-changelog")
     eventually(lambda: any(all(word in line for word in words) for line in audit_file.read_text().splitlines()))
+
+
+async def test_a_connection_heeds_what_has_changed_since_its_last_request(running, nursery):
+    """After each change the broker is asked for a newer topic, so the very next request must show the change."""
+    alice, marks = Credentials("PLAIN", "alice", "alice"), itertools.count()
+    host, port = running.bootstrap.split(",")[0].split(":")
+    connection = await connect(TcpNetwork(), host, int(port), "steady", nursery=nursery, credentials=alice)
+    brokers = (await connection.request(MetadataRequest(topics=[]))).brokers
+    here, there = (broker.node_id for broker in sorted(brokers, key=lambda broker: broker.port != int(port)))
+
+    async def described(name):
+        asked = MetadataRequest(
+            topics=[MetadataRequest.MetadataRequestTopic(name=name)], allow_auto_topic_creation=False
+        )
+        return (await connection.request(asked)).topics[0]
+
+    async def answers():
+        await admin.create_topics([NewTopic(mark := f"steady-{next(marks)}", 1, 1)])
+        while (await described(mark)).error_code:
+            pass
+        topic_id = (await described("steady")).topic_id
+        wanted = FetchRequest.FetchTopic(topic_id=topic_id, partitions=[FetchRequest.FetchPartition()])
+        fetched = await connection.request(FetchRequest(topics=[wanted]))
+        data = [ProduceRequest.PartitionProduceData(records=batch(b"x" * 2000))]
+        topics = [ProduceRequest.TopicProduceData(topic_id=topic_id, partition_data=data)]
+        produced = await connection.request(ProduceRequest(acks=1, timeout_ms=60_000, topic_data=topics))
+        codes = produced.responses[0].partition_responses[0].error_code, fetched.responses[0].partitions[0].error_code
+        return *(ErrorCode(code).name for code in codes), produced.throttle_time_ms > 0
+
+    async def move_to(broker):
+        await admin.alter_partition_reassignments({("steady", 0): [broker]})
+        while await admin.list_partition_reassignments():
+            pass
+
+    async with Admin(running.bootstrap, **as_user("admin")) as admin:
+        rights = [Acl(AclResource.TOPIC, "steady", ALICE, operation) for operation in (READ, WRITE)]
+        await admin.create_acls(
+            [*rights, Acl(AclResource.TOPIC, "stead", ALICE, DESCRIBE, pattern=AclPattern.PREFIXED)]
+        )
+        await admin.create_topics([NewTopic("steady", 1, 1)])
+        await move_to(here)
+        await admin.alter_quotas({QuotaEntity(client_id="other"): {"producer_byte_rate": 1}})
+        while await answers() != ("NONE", "NONE", False):
+            pass
+        await admin.delete_acls(AclFilter(name="steady"))
+        assert await answers() == ("TOPIC_AUTHORIZATION_FAILED", "TOPIC_AUTHORIZATION_FAILED", False)
+        await admin.create_acls(rights)
+        await admin.alter_configs(2, {"steady": {"max.message.bytes": "1000"}})
+        assert await answers() == ("MESSAGE_TOO_LARGE", "NONE", False)
+        await move_to(there)
+        await admin.alter_quotas({QuotaEntity(client_id="steady"): {"producer_byte_rate": 1}})
+        assert await answers() == ("NOT_LEADER_OR_FOLLOWER", "NOT_LEADER_OR_FOLLOWER", True)
+        await admin.delete_acls(AclFilter(name="stead"))
+        await admin.delete_acls(AclFilter(name="steady"))

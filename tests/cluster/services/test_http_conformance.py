@@ -311,6 +311,39 @@ def test_changes_are_audited_at_any_log_level(http, site):
     ]
 
 
+def test_the_registry_audits_refused_changes(http, site):
+    user, url, action = site.user(), site.urls["registry"], "POST /subjects/refused/versions"
+    assert http.delete(f"{url}/config", auth=user).status_code == 403
+    assert site.last_change("registry") == (user[0], "DELETE /config", "failed")
+    artifacts, named = f"{url}/apis/registry/v2/groups/default/artifacts", {"X-Registry-ArtifactId": "refused"}
+    assert (
+        http.post(
+            artifacts, content='"int"', headers=named | {"X-Registry-ArtifactType": "AVRO"}, auth=user
+        ).status_code
+        == 403
+    )
+    assert site.last_change("registry") == (user[0], action, "failed")
+
+
+def test_an_unknown_schema_looks_like_a_forbidden_one(http, site):
+    url = site.urls["registry"]
+    known = http.post(f"{url}/subjects/veiled-value/versions", json=record("Veiled"), auth=site.boss).json()
+    paths = f"ids/{known['id']}", f"guids/{known['guid']}", "ids/9999", f"guids/{known['guid'][::-1]}"
+    for user in site.user(), site.user(("*", "all"), ("veiled", "all", ("permission", "deny"))):
+        answers = [http.get(f"{url}/schemas/{path}", auth=user) for path in paths]
+        assert {(each.status_code, each.text) for each in answers} == {(403, answers[0].text)}
+    reader = site.user(("*", "read"))
+    assert [http.get(f"{url}/schemas/{path}", auth=reader).status_code for path in paths] == [200, 200, 404, 404]
+
+
+def test_the_console_shows_a_readable_name_and_the_principal(site):
+    for claims, shown in ({"email": "a@b.test"}, "a@b.test (alice)"), ({"preferred_username": "alice"}, "alice"):
+        token = {"authorization": f"Bearer {site.issuer.token('f81d4fae', login='alice', **claims)}"}
+        with Browser(site.urls["console"], "local", headers=token) as browser:
+            header = browser.http.get("/local/jobs").text.partition('class="user">')[2].partition("<button")[0]
+            assert re.sub("<.*?>", "", header).strip() == shown
+
+
 def test_connect_warns_if_every_user_is_an_administrator(tmp_path):
     with testing.kafka(secure=True, settings={"authorizer.class.name": ""}) as kafka:
         own = kafka.access.service_settings() | {"bootstrap.servers": kafka.bootstrap, "authentication.method": "AUTO"}

@@ -1,12 +1,12 @@
 """Two platforms that differ only in what a user may not see give this user the same answers, on every route.
 
 The twins are one platform before and after an administrator plants things named "hidden". Their records, schemas,
-statements and settings carry a mark, and the connectors have secrets. Anna may read the topic "open". Ben may also use
-every connector's name, and describe "hidden". So he learns what exists, but must see no mark of its contents.
+statements and settings carry a mark, and the connectors have secrets. Anna may read the topic "open", and use the name
+of one connector. Ben may use every connector's name, and describe "hidden". So he learns what exists, but must see no
+mark of its contents.
 
-The console's pages have times and tokens, so only their statuses are compared. SQL's names are shared by all users, so
-a statement that names a hidden stream may fail in another way. As with a topic's id, a user can learn that a schema's
-id exists.
+The console's pages have times and tokens, so only their statuses are compared. Names are shared by all users, so
+nobody can create what is there. As with a topic's id, a user can learn that a schema's id exists.
 """
 
 import json
@@ -31,22 +31,31 @@ MARK, SECRET = "zebra", "sesame"
 SERVICES = ("registry", "connect", "sql", "console")
 OWN_TOPICS = ("connect-configs", "connect-status", "_schemas", "_barnabas-sql-default__command_topic")
 SCHEMA = {"schema": '{"type":"record","name":"R","fields":[{"name":"a","type":"int"}]}'}
+QUERY = "CTAS_HIDDEN_COUNTS_2"
 STATEMENTS = [
     *(f"SHOW {what};" for what in ("STREAMS EXTENDED", "TABLES EXTENDED", "QUERIES EXTENDED", "ALL TOPICS EXTENDED")),
     *(f"SHOW {what};" for what in ("CONNECTORS", "TYPES", "PROPERTIES")),
     *(f"DESCRIBE {what};" for what in ("hidden EXTENDED", "hidden_counts", "CONNECTOR `hidden`")),
-    "EXPLAIN SELECT * FROM hidden;",
+    *(f"EXPLAIN {what};" for what in ("SELECT * FROM hidden", "SELECT * FROM veiled", QUERY)),
 ]
 CHANGES = [
     "CREATE STREAM peek (v STRING) WITH (kafka_topic='hidden', value_format='JSON');",
     "CREATE STREAM peek WITH (kafka_topic='open') AS SELECT * FROM hidden;",
     "DROP TABLE hidden_counts;",
     "DROP CONNECTOR `hidden`;",
-    *(f"{verb} ALL; -- the hidden ones too" for verb in ("PAUSE", "TERMINATE")),
+    "DROP STREAM IF EXISTS veiled;",
+    "ALTER STREAM veiled ADD COLUMN w INT;",
+    "INSERT INTO veiled VALUES ('a');",
+    "INSERT INTO veiled SELECT * FROM hidden;",
+    *(f"{verb} {QUERY};" for verb in ("PAUSE", "RESUME", "TERMINATE")),
+    *(f"{verb} ALL; -- but no hidden one" for verb in ("PAUSE", "RESUME", "TERMINATE")),
 ]
 QUERIES = [
     "SELECT * FROM hidden;",
     "SELECT * FROM hidden_counts;",
+    "SELECT * FROM hidden_counts WHERE v = 'a';",
+    "SELECT * FROM veiled;",
+    "SELECT * FROM veile;",
     *(f"PRINT '{topic}' FROM BEGINNING LIMIT 1;" for topic in ("hidden", *OWN_TOPICS)),
 ]
 FORM = dict.fromkeys(("topic", "connector", "name", "group", "application", "link", "user"), "hidden") | {
@@ -72,6 +81,7 @@ OWN_FIELDS = {
 }
 ARTIFACT = {"artifactId": "hidden-value", "artifactType": "AVRO"}
 NOTHING_THERE = {"GET /local/hidden", "POST /local/hidden", "POST /close-query"}
+CLASHES = "PUT /connectors/hidden/config"
 
 
 def values_after(word, site):
@@ -82,11 +92,11 @@ def values_after(word, site):
         **{each: ["1"] for each in ("versions", "ids", "contentIds", "globalIds", "schema-ids", "brokers")},
         "tasks": ["0"],
         "static": ["tail.js"],
-        "groups": ["default", "connect-hidden"],
+        "groups": ["default", "connect-hidden-pattern"],
         "topics": ["hidden", "connect-configs"],
         "connector-plugins": ["HttpSink"],
         "connectors": ["hidden", "hidden-pattern"],
-        "queries": [site.query],
+        "queries": [QUERY],
         "guids": [site.guid],
     }.get(word, ["hidden"])
 
@@ -113,10 +123,10 @@ def bodies_of(service, path, site, *, only_reading):
         config = site.sink | {"topics": "hidden"}
         return [{"name": "copy", "config": config}] if path == "/connectors" else [config, config | {"name": "hidden"}]
     if path == "/ksql":
-        return [{"ksql": text} for text in (*STATEMENTS, f"EXPLAIN {site.query};", *([] if only_reading else CHANGES))]
+        return [{"ksql": text} for text in (*STATEMENTS, *([] if only_reading else CHANGES))]
     if path.startswith("/query"):
         return [{"ksql" if path == "/query" else "sql": text} for text in QUERIES]
-    return [{"target": "hidden", "queryId": site.query}]
+    return [{"target": name, "queryId": QUERY} for name in ("hidden", "veiled")]
 
 
 def answers_of(site, service, login, *, only_reading=False):
@@ -146,7 +156,7 @@ def pages_of(site, login, requests):
         browser.log_in(*login)
         token = {"_token": browser.token()}
         for method, path in sorted(requests, key=lambda each: each[1].endswith(("/login", "/logout"))):
-            form = FORM | {"id": site.query, "query": site.query} | OWN_FIELDS.get(path.rpartition("/")[2], {})
+            form = FORM | {"id": QUERY, "query": QUERY} | OWN_FIELDS.get(path.rpartition("/")[2], {})
             given = {"data": form | token} if method == "POST" else {"params": form if "/do/" in path else None}
             with browser.http.stream(method, path, **given) as answer:
                 is_endless = "event-stream" in answer.headers.get("content-type", "")
@@ -167,8 +177,9 @@ def plant(site):
         CREATE TABLE hidden_counts WITH (kafka_topic='hidden.counts') AS
             SELECT v, COUNT(*) FROM hidden WHERE v <> 'no {MARK}' GROUP BY v;
         CREATE STREAM {MARK} (v STRING) WITH (kafka_topic='{MARK}', value_format='JSON', partitions=1);
+        CREATE STREAM veiled (v STRING) WITH (kafka_topic='{MARK}', value_format='JSON');
     """
-    site.query = re.search(r"CTAS_\w+", str(sql.ok("POST", "/ksql", {"ksql": script})))[0]
+    assert re.search(r"CTAS_\w+", str(sql.ok("POST", "/ksql", {"ksql": script})))[0] == QUERY
     site.guid = registry.ok("GET", "/subjects/hidden-value/versions/1")["guid"]
     secrets = {"http.api.url": f"{site.sink['http.api.url']}/{MARK}?key={SECRET}1", "bearer.token": f"{SECRET}2"}
     failing = site.sink | secrets | {"auth.type": "BEARER", "value.converter": "LongConverter"}
@@ -188,13 +199,14 @@ def site(tmp_path_factory):
         ports = {"sql": 196, "connect": 197, "console": 198, "registry": 199}
         urls = {name: f"https://127.0.0.1:{dev.base_port + step}" for name, step in ports.items()}
         tls, boss = ssl.create_default_context(cafile=access.authority), (access.username, access.password)
-        site = SimpleNamespace(dev=dev, urls=urls, tls=tls, boss=boss, query="HIDDEN", guid="hidden")
+        site = SimpleNamespace(dev=dev, urls=urls, tls=tls, boss=boss, guid="hidden")
         site.rest = {name: stack.enter_context(Rest(url, auth=boss, verify=tls)) for name, url in urls.items()}
         site.sink = STRINGS | {"connector.class": "HttpSink", "http.api.url": f"{urls['connect']}/unused"}
         with Admin(dev.bootstrap, **access.barnabas) as admin:
             admin.create_topics([NewTopic("open", 1, 1)])
             admin.create_acls([Acl("group", "connect-", "User:ben", "read", pattern="prefixed")])
             admin.create_acls([Acl("topic", "hidden", "User:ben", "describe", pattern="prefixed")])
+            admin.create_acls([Acl("group", "connect-hidden", "User:anna", "read")])
             for user in ("anna", "ben"):
                 admin.create_acls([Acl("topic", "open", f"User:{user}", "read")])
                 admin.set_password(user, "right")
@@ -213,16 +225,14 @@ def unreached(answers):
     places = {request: " ".join(request.split()[:2]) for request in answers}
     lost = re.compile("There is no such pa[gt]|HTTP 404|form is too old")
     passed = (it for it, (status, text) in answers.items() if status in (200, 307, 403, 404) and not lost.search(text))
-    return set(places.values()) - set(map(places.get, passed))
+    return set(places.values()) - set(map(places.get, [*passed, *showing("you may not see", answers)]))
 
 
 def comparable(service, answers):
     answers = {request: each for request, each in answers.items() if "ids/1" not in request.lower()}
     if service == "console":
-        return {request: status for request, (status, _) in answers.items() if "sql" not in request}
-    if service == "sql":
-        return {request: each for request, each in answers.items() if not re.search("hidden|clusterStatus", request)}
-    return answers
+        return {request: status for request, (status, _) in answers.items()}
+    return {request: each for request, each in answers.items() if not re.search(f"{CLASHES}|clusterStatus", request)}
 
 
 @pytest.mark.parametrize("service", SERVICES)
@@ -233,6 +243,15 @@ def test_the_twins_answer_alike(site, service):
     assert unreached(after) <= NOTHING_THERE
     one, other = comparable(service, site.before[service]), comparable(service, after)
     assert {each: (one[each], other[each]) for each in one.keys() & other.keys() if one[each] != other[each]} == {}
+
+
+@pytest.mark.parametrize(("service", "series"), [("connect", "task_state{connector="), ("sql", "query_state{query=")])
+def test_metrics_have_names_only_for_a_login_with_the_right(site, service, series):
+    for login in (None, ("ben", "right"), site.boss):
+        page = site.rest[service].get("/metrics", auth=login).text
+        assert series in page
+        assert ("hidden" in page.lower()) == (login == site.boss)
+    assert site.rest[service].get("/metrics", auth=("carl", "wrong")).status_code == 401
 
 
 @pytest.mark.turns("service")

@@ -53,10 +53,10 @@ def test_our_worker_writes_the_same(ours, bootstrap, postgres, name):
 def test_each_goes_on_from_the_offset_of_the_other(javas, ours, bootstrap, postgres):
     """Debezium stops after its snapshot, and later after a change whose commit it has not stored."""
     postgres.sql(ORDERS)
-    offsets, expected = None, [1, 2]
+    offsets, settings, expected = None, {}, [1, 2]
     for url, changes in ((javas, 0), (ours, 1), (javas, 2), (ours, 1)):
         source = RunningSource(url, bootstrap, postgres)
-        source.start(offsets=offsets)
+        source.start(settings if url == ours else {}, offsets=offsets)
         source.wait_until_streaming()
         for _ in range(changes):
             expected.append(len(expected) + 1)
@@ -66,6 +66,9 @@ def test_each_goes_on_from_the_offset_of_the_other(javas, ours, bootstrap, postg
         offsets = source.ask("GET", "/offsets")
         source.ask("DELETE", "")
         if url == javas:
+            offset = offsets["offsets"][0]["offset"]
+            is_ahead = source.slot("confirmed_flush_lsn - '0/0'") > offset.get("lsn_commit", offset["lsn"])
+            settings = {"offset.mismatch.strategy": "trust_greater_lsn"} if is_ahead else {}  # as the manual says
             expected.append(len(expected) + 1)
             postgres.sql("INSERT INTO orders VALUES (%s, 'unseen', 1)", [expected[-1]])
     assert [json.loads(key)["payload"]["id"] for _, key, _, _ in source.records()] == expected

@@ -14,7 +14,7 @@ from barnabas.connect import DataError, Schema
 from barnabas.connect.data.text import nearest_float32
 from tests.support.connect import java_worker
 from tests.support.connect.samples import ADDRESS, ENVELOPE, EVERY_TYPE, INT32, ORDER, STRING, entry_of, event, plugin
-from tests.support.connect.transform_cases import ADA, CASES, NOON
+from tests.support.connect.transform_cases import ADA, CASES, FILL_NULL, NOON
 
 EXACT = plugin("JsonConverter", {"replace.null.with.default": False})
 HEADERS = plugin("SimpleHeaderConverter")
@@ -44,7 +44,7 @@ VALUES = [
 ]
 CONVERSIONS = [
     *(
-        ("JsonConverter", config, *typed)
+        ("JsonConverter", config | FILL_NULL, *typed)
         for config in ({}, {"schemas.enable": "false", "decimal.format": "numeric"})
         for typed in VALUES
     ),
@@ -147,6 +147,8 @@ def test_a_header_gets_the_same_type(answers, text):
 def test_a_transform_makes_the_same_record(answers, number):
     case, java = CASES[number], answers[2][number]
     transform = plugin(case.transform, case.config)
+    if hasattr(transform.settings, "replace_null_with_default"):
+        transform = plugin(case.transform, FILL_NULL | case.config)  # Java's default
     if "error" in java:
         with pytest.raises(DataError):
             transform.apply(case.given)

@@ -6,12 +6,15 @@ from decimal import Decimal
 import pytest
 
 from barnabas.connect.api import ConnectError, RetriableError, SettingError
+from barnabas.connect.changes.headers import COLUMNS, SourceColumn
 from barnabas.connect.connectors.search import sink as search_sink
 from barnabas.connect.connectors.search.sink import SearchSink
 from barnabas.connect.data import DataError, Header, Schema, SinkRecord
 from barnabas.connect.driver import SinkDriver
 from barnabas.testing.ports import claimed
 from tests.support.connect import opensearch_server
+from tests.support.connect.captured import DAY, MICROS, MILLIS, captured, refusals
+from tests.support.logs import capture_logs
 
 pytestmark = pytest.mark.xdist_group("search sink")
 
@@ -127,3 +130,65 @@ def test_an_answer_is_not_read_without_end(server, monkeypatch):
     monkeypatch.setattr(search_sink, "_SPARE_BYTES", 10)
     with sink(server) as driver, pytest.raises(SettingError, match="too long"):
         driver.validate()
+
+
+def test_a_template_decides_and_numbers_keep_their_unit(server):
+    given = {"place": {"type": "geo_point"}, "n": {"type": "long"}, "at": {"type": "date", "format": "epoch_second"}}
+    template = {"index_patterns": ["places"], "template": {"mappings": {"properties": given}}}
+    server.put("/_index_template/places", json=template).raise_for_status()
+    first = captured(0, topic="places", place=(Schema("string"), "59.9,10.7"), n=(MILLIS, 1), at=(DAY, 1))
+    config = {"read.timeout.ms": 60_000}
+    assert refusals(sink(server, config), first) == {}
+    later = (captured(at, topic="places", plain=True, n=(MICROS, 1999 + at), day=(DAY, 19753)) for at in (1, 2))
+    assert "column n: the value is finer" in refusals(sink(server, config, tolerant=True), *later)[2]
+    assert documents(server, "places") == {"0": first.value | {"at": 86_400}, "1": {"n": 2, "day": "2024-01-31"}}
+    assert server.get("/places/_mapping").json()["places"]["mappings"]["properties"] == given | {
+        "day": {"type": "date"}
+    }
+
+
+def test_an_upsert_replaces_a_captured_map(server):
+    text = Schema("string", optional=True)
+    tags = Schema.map(Schema("string"), text)
+    first = captured(0, topic="maps", tags=(tags, {"a": "1", "b": "2"}), s=(text, "long"))
+    second = captured(1, topic="maps", tags=(tags, {"b": None}), s=(text, None), notes={"missing": ("s",)})
+    second.key = first.key
+    with sink(server, {"write.method": "upsert"}) as driver:
+        driver.put([first, second])
+    assert documents(server, "maps") == {"0": {"tags": {"b": None}, "s": "long"}}
+
+
+def test_fields_that_may_be_stale_are_named_once(server):
+    headers, row = [COLUMNS.header({"n": SourceColumn("int4", earlier=(7, None))})], {"n": 1, "by": {}}
+    with capture_logs(every_thread=True) as logs, sink(server, {"write.method": "upsert"}) as driver:
+        driver.put(keyed("stale", (1, row), (2, row), headers=headers))
+    assert [each["field"] for each in logs if "field" in each] == ["n", "by"]
+
+
+@pytest.mark.parametrize(
+    ("objects", "inner"),
+    [(None, {"own": 1, "by": {"b": 2}}), ("replace", {"by": {"b": 2}}), ("merge", {"own": 1, "by": {"a": 1, "b": 2}})],
+)
+def test_an_upsert_replaces_a_map_inside_a_struct(server, objects, inner):
+    index = f"inner-{objects}".lower()
+    records = keyed(index, (1, {"n": 1, "in": {"own": 1, "by": {"a": 1}}}), (1, {"in": {"by": {"b": 2}}}))
+    if objects is None:
+        records[1].value_schema = Schema.struct(
+            {"in": Schema.struct({"by": Schema.map(Schema("string"), Schema("int32"))})}
+        )
+    with sink(
+        server, {"write.method": "upsert", "read.timeout.ms": 60_000} | ({"upsert.objects": objects} if objects else {})
+    ) as driver:
+        driver.put(records)
+    assert documents(server, index) == {"1": {"n": 1, "in": inner}}
+
+
+def test_older_documents_decide_the_unit_and_a_rival_is_noticed(server):
+    server.put("/counts/_doc/0?refresh=true", json={"at": 10**12}).raise_for_status()
+    with sink(server, {"read.timeout.ms": 60_000}) as driver:
+        driver.put([captured(1, topic="counts", at=(MICROS, 10**15))])
+        assert documents(server, "counts")["1"] == {"at": 10**12}
+        server.put("/counts/_mapping", json={"_meta": {"barnabas.connect.units": {"at": "microseconds"}}})
+        with pytest.raises(ConnectError, match="at of counts in milliseconds"):
+            driver.flush()
+        server.delete("/counts")

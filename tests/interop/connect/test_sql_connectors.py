@@ -9,9 +9,11 @@ from decimal import Decimal
 import pytest
 
 from barnabas.connect.api import ConnectError, Offsets, RetriableError, SettingError
+from barnabas.connect.changes.headers import COLUMNS
 from barnabas.connect.connectors.sql import address, transactions
 from barnabas.connect.connectors.sql.sink import SqlSink
 from barnabas.connect.connectors.sql.source import SqlSource
+from barnabas.connect.converters.json import JsonConverter
 from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.driver import SinkDriver, SourceDriver
 from tests.support.connect import mariadb_server
@@ -348,7 +350,7 @@ def test_the_source_goes_on_from_the_offset_of_confluents_connector(db):
     offsets.set({"protocol": "1", "table": name}, {"incrementing": 2})
     with source(db, {"mode": "incrementing", "table.whitelist": "t"}, offsets=offsets) as driver:
         assert ids(driver.take(1)) == [3]
-    assert list(offsets) == [({"protocol": "1", "table": name}, {"incrementing": 3})]
+    assert offsets.get({"protocol": "1", "table": name}) == {"incrementing": 3}
 
 
 def test_a_query_may_have_its_own_conditions(db):
@@ -406,14 +408,56 @@ def test_a_url_that_cannot_be_obeyed_is_refused_without_showing_it(url, problem)
     assert "secret" not in str(raised.value)
 
 
-def test_infinite_times_are_read_and_other_far_ones_are_errors_of_their_rows(postgres):
-    postgres.sql("CREATE TABLE t (id SERIAL, d DATE, plain TIMESTAMP, zoned TIMESTAMPTZ)")
+def copied(db, records, **converting):
+    """Through JSON into the table `copy`."""
+    converter = JsonConverter(JsonConverter.settings_class.parse(converting))
+    with sink(db, {}) as driver:
+        for record in records:
+            schema, value = converter.decode("t", converter.encode("t", record.value_schema, record.value))
+            driver.send("copy", [value], value_schema=schema, headers=record.headers)
+
+
+def test_far_times_have_the_nearest_value_and_are_copied_exactly(postgres):
+    postgres.sql("CREATE TABLE t (d DATE, plain TIMESTAMP, zoned TIMESTAMPTZ); CREATE TABLE copy (LIKE t)")
     for text in ("infinity", "10000-01-01", "0044-03-15 BC", "-infinity"):
-        postgres.sql(f"INSERT INTO t (d, plain, zoned) VALUES ('{text}', '{text}', '{text}')")
+        postgres.sql(f"INSERT INTO t VALUES ('{text}', '{text}', '{text}')")
     first, last = datetime(1, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, 23, 59, 59, 999_000, UTC)
-    with source(postgres, {"mode": "incrementing", "db.timezone": "Asia/Tokyo"}, tolerant=True) as driver:
-        rows = [tuple(record.value.values()) for record in driver.take(2)]
-        assert (rows, len(driver.reported)) == ([(1, date.max, last, last), (4, date.min, first, first)], 2)
+    with source(postgres, {"mode": "bulk", "table.whitelist": "t"}) as driver:
+        records = driver.take(4)
+    assert [tuple(it.value.values()) for it in records[::3]] == [(date.max, last, last), (date.min, first, first)]
+    copied(postgres, records)
+    assert postgres.sql("SELECT copy::text FROM copy") == postgres.sql("SELECT t::text FROM t")
+
+
+@pytest.mark.parametrize("db", ["postgresql", "mariadb"], indirect=True)
+@pytest.mark.parametrize("has_schemas", ["true", "false"])
+@pytest.mark.parametrize(
+    ("granularity", "value"),
+    [
+        ("connect_logical", datetime(1970, 1, 1, 0, 0, 1, 123_000, UTC)),
+        ("micros_long", 1_123_456),
+        ("nanos_iso_datetime_string", "1970-01-01T00:00:01.123456000"),
+    ],
+)
+def test_microseconds_reach_the_copy(db, granularity, value, has_schemas):
+    for table in "t", "copy":
+        db.sql(f"CREATE TABLE {table} (at {db.timestamp}, clock TIME(6), ratio FLOAT(24))")
+    db.sql("INSERT INTO t VALUES ('1970-01-01 00:00:01.123456', '01:02:03.000004', 1.2345678)")
+    with source(db, {"mode": "bulk", "table.whitelist": "t", "timestamp.granularity": granularity}) as driver:
+        records = driver.take(1)
+    assert records[0].value == {"at": value, "clock": time(1, 2, 3), "ratio": 1.2345678}
+    copied(db, records, **{"schemas.enable": has_schemas})
+    [(at,)] = db.sql("SELECT copy.at FROM copy JOIN t USING (clock, ratio)")
+    assert datetime.fromisoformat(str(at)).microsecond == 123_456
+
+
+def test_a_dropped_column_is_named_in_the_header(db):
+    db.sql("CREATE TABLE t AS SELECT 1 AS id, 2 AS gone")
+    with source(db, {"mode": "bulk"}) as driver:
+        driver.take(1)
+        db.sql("ALTER TABLE t DROP COLUMN gone")
+        driver.restart()
+        assert COLUMNS.read(driver.take(1)[0])["gone"].role == "dropped"
 
 
 def test_a_restart_among_rows_at_minus_infinity_misses_none(postgres):
@@ -450,7 +494,7 @@ def test_with_an_offsets_table_a_crash_loses_no_dead_letter(db):
 
 
 @pytest.mark.parametrize("db", ["postgresql", "mariadb"], indirect=True)
-@pytest.mark.parametrize("row", [{"n": 10.49}, {"price": Decimal("1.2345")}])
+@pytest.mark.parametrize("row", [{"n": 10.49}, {"price": Decimal("1.2345")}, {"price": 0.301}])
 def test_a_number_is_not_rounded_in_silence(db, row):
     db.sql("CREATE TABLE t (n BIGINT, price NUMERIC(9, 2))")
     with sink(db, {}) as driver:

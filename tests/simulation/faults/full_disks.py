@@ -29,8 +29,11 @@ async def take_room(nemesis: Nemesis) -> None:
         await trio.sleep(_NOTICED_SECONDS)
         before, handle = _ends(node), node.handle
         await trio.sleep(nemesis.length())
-        if node.handle is handle and (
-            grown := [name for name, end in _ends(node).items() if end > before.get(name, end)]
+        has_new_disks = any(platter.free for platter in node.platters.values())
+        if (
+            node.handle is handle
+            and not has_new_disks
+            and (grown := [name for name, end in _ends(node).items() if end > before.get(name, end)])
         ):
             raise Violation(f"{node} has no room, and writes to {', '.join(grown)}")
     finally:

@@ -92,6 +92,8 @@ def _unrest(cluster: Cluster, empty: Collection[Node]) -> str | None:
         for node in empty:
             if node.id in state.replicas:
                 return f"{node} still has a replica of {state}"
+    if any(state.leader != NO_LEADER for state in cluster.newest_image.topics.reassigning()):
+        return "partitions move"  # the balancer sees the end of a move before that is committed
     waits_for = balancer_of(controller).waits_for
     return None if waits_for == BALANCED else waits_for or "partitions move"
 

@@ -163,17 +163,16 @@ class TierInvariants:
         """The log knows the epochs and the producers of its batches, also of those that are not on its disk."""
         key, known = (log.topic_id, log.partition), {state.producer_id: state for state in log.producers}
         lineage = path_to(self.lineages.before(log, log.log_end_offset), log.log_start_offset)
-        lineage = [batch for batch in lineage if not self.may_be_gone(key, batch)]
         for batch in lineage:
-            if log.epochs.epoch_for_offset(batch.end - 1) != batch.epoch:
+            if not self.may_be_gone(key, batch) and log.epochs.epoch_for_offset(batch.end - 1) != batch.epoch:
                 raise Violation(f"{name} does not know the epoch of {batch}")
         forgotten = self._listings[key].head.log.restored_end
         latest = {batch.producer_id: batch for batch in lineage if batch.producer_id >= 0 and batch.end > forgotten}
         for producer_id, batch in latest.items() if not self._furthest_ms else ():
             state = known.get(producer_id)
-            if batch.marker is None and (
-                state is None or [each.last_offset for each in state.batches][-1:] != [batch.end - 1]
-            ):
+            if batch.marker is not None or self.may_be_gone(key, batch):
+                continue
+            if state is None or [each.last_offset for each in state.batches][-1:] != [batch.end - 1]:
                 raise Violation(f"{name} knows the producer of {batch} as {state}")
 
     def _check_start(self, name, log, before, last):

@@ -1,14 +1,18 @@
 """What nothing can prevent is said: by the command that causes it, in a log, or by the doctor."""
 
+from contextlib import nullcontext
 from unittest import mock
 
 import pytest
 import trio
 
+from barnabas.broker.mirroring.copying.partition_copy import PartitionCopy
 from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.partitions.used_buckets import UsedBuckets
 from barnabas.client.admin import TOPIC, Admin
 from barnabas.controller import events
+from barnabas.controller.mirroring import updates
+from barnabas.metadata.mirror_records import MirrorTopicRecord
 from barnabas.operations import snapshot
 from barnabas.operations.api import tier_status
 from barnabas.operations.doctor import tiers
@@ -24,6 +28,7 @@ from tests.simulation.mirror.test_copies import (
     in_two_clusters,
     linked,
     miss_a_tombstone,
+    restart,
     trim,
     values,
     write,
@@ -109,23 +114,76 @@ def test_a_follower_serves_no_records_that_an_unclean_election_has_cut():
     play(1, script, controllers=1, brokers=2, settings={})
 
 
-@in_two_clusters(settings=_CLEANING)
-async def test_a_promotion_finds_a_tombstone_that_a_passing_setting_has_removed(old, new):
-    async def keep_for(ms):
-        await old.admin(lambda admin: admin.alter_configs(TOPIC, {"t": {"delete.retention.ms": str(ms)}}))
+@pytest.mark.parametrize("policy", ["compact", "delete"])
+def test_a_promotion_finds_a_tombstone_that_a_passing_setting_has_removed(policy):
+    @in_two_clusters(settings=_CLEANING)
+    async def run(old, new):
+        async def clean(how, ms):
+            settings = {"cleanup.policy": how, "delete.retention.ms": str(ms)}
+            await old.admin(lambda admin: admin.alter_configs(TOPIC, {"t": settings}))
 
-    await linked(old, new, b"a", delete_retention_ms=10**9, **_COMPACTED)
-    said = []
-    async with new.client() as client, old.client() as source:
-        assert await ending.rehearse_promotion(client, LINK, source=source, report=said.append) == ["t"]
+        await linked(old, new, b"a", delete_retention_ms=10**9, **_COMPACTED | {"cleanup_policy": policy})
+        said = []
+        async with new.client() as client, old.client() as source:
+            assert await ending.rehearse_promotion(client, LINK, source=source, report=said.append) == ["t"]
+            assert ("comparing t" in str(said)) == (policy == "compact")
+            await new.alter_link(paused=1)
+            await clean("compact", 1000)
+            await miss_a_tombstone(old, new)
+            await clean(policy, 10**9)
+            await new.alter_link(paused=0)
+            await until_copied(old, new, ["t"])
+            await restart(new)
+            with pytest.raises(OperationError, match="t-0: only the copy has offset 0"):
+                await ending.promote(client, LINK, source=source)
+            with pytest.raises(OperationError, match="t could not be compared"):
+                await ending.promote(client, LINK, source=client)
+            assert "may lack" not in str(said)
+            await ending.rehearse_promotion(client, LINK, report=said.append)
+            assert "t may lack tombstones" in str(said)
+
+    run()
+
+
+@in_two_clusters(settings=_CLEANING)
+async def test_a_promotion_compares_a_copy_that_an_earlier_release_has_begun(old, new):
+    def unmarked(notes_gaps=False, **fields):
+        return MirrorTopicRecord(**fields)
+
+    with (
+        mock.patch.object(updates, "MirrorTopicRecord", unmarked),
+        mock.patch.object(PartitionCopy, "_reports_first_gap", return_value=False),
+    ):
+        await linked(old, new, b"a", delete_retention_ms=1000, **_COMPACTED | {"cleanup_policy": "delete"})
         await new.alter_link(paused=1)
-        await keep_for(1000)
+        await old.admin(lambda admin: admin.alter_configs(TOPIC, {"t": {"cleanup.policy": "compact"}}))
         await miss_a_tombstone(old, new)
-        await keep_for(10**9)
+        await old.admin(lambda admin: admin.alter_configs(TOPIC, {"t": {"cleanup.policy": "delete"}}))
         await new.alter_link(paused=0)
         await until_copied(old, new, ["t"])
+    async with new.client() as client, old.client() as source:
         with pytest.raises(OperationError, match="t-0: only the copy has offset 0"):
             await ending.promote(client, LINK, source=source)
-        assert "may lack" not in str(said)
-        await ending.rehearse_promotion(client, LINK, report=said.append)
-        assert "t may lack tombstones" in str(said)
+
+
+@pytest.mark.parametrize("writes", [1, 1000])
+def test_a_promotion_also_compares_what_arrives_during_its_comparison(writes):
+    @in_two_clusters(settings=_CLEANING)
+    async def run(old, new):
+        verify, ends = ending.verify, []
+
+        async def disturbed(*arguments):
+            verdict = await verify(*arguments)
+            ends.append(verdict.compared[0].end)
+            if len(ends) <= writes:
+                await write(old, b"late", key=b"%d" % len(ends))
+            return verdict
+
+        await linked(old, new, b"a", delete_retention_ms=10**9, **_COMPACTED)
+        async with new.client() as client, old.client() as source:
+            refusal = nullcontext() if writes == 1 else pytest.raises(ending.NotReady, match="during each comparison")
+            with mock.patch.object(ending, "verify", disturbed), refusal:
+                await ending.promote(client, LINK, source=source)
+        assert ends[:2] == [1, 2]
+
+    run()

@@ -28,8 +28,8 @@ _SETTINGS = {
 
 
 class Host:
-    def __init__(self, cluster, name, settings=()):
-        self.cluster, self.name = cluster, name
+    def __init__(self, cluster, name, settings=(), delay=0.0):
+        self.cluster, self.name, self.delay = cluster, name, delay
         self.rng = random.Random(f"{cluster.seed}/{name}")
         self.disks = defaultdict(lambda: Disk(self.rng))
         self.engine = None
@@ -101,7 +101,7 @@ class Host:
 
     async def _live(self, nursery, life, over, workers):
         def new_worker():
-            workers.append(Worker(self.rng, nursery))
+            workers.append(Worker(self.rng, nursery, self.delay))
             if over.is_set():
                 workers[-1].scope.cancel()
             return workers[-1]

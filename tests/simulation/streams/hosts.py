@@ -45,7 +45,8 @@ class Disk:
 class Worker:
     """Each function takes a moment, in which the process may die. `stall` stands for slow code of the user."""
 
-    def __init__(self, rng: random.Random, nursery: trio.Nursery) -> None:
+    def __init__(self, rng: random.Random, nursery: trio.Nursery, delay: float = 0.0) -> None:
+        self._delay = delay
         self._rng = rng
         self._queue, self._jobs = trio.open_memory_channel[tuple[Callable[[], None], bool]](inf)
         self.scope: Final = trio.CancelScope(shield=True)
@@ -76,7 +77,7 @@ class Worker:
             async for job, runs_users_code in self._jobs:
                 seconds = self._rng.expovariate(500)
                 if runs_users_code:
-                    seconds, self.stall = seconds + self.stall, 0.0
+                    seconds, self.stall = seconds + self._delay + self.stall, 0.0
                 await trio.sleep(seconds)
                 job()
 
@@ -91,7 +92,7 @@ class Process:
     def __init__(self, host: Host, app: App, nursery: trio.Nursery) -> None:
         self._host = host
         self._network = host.cluster.network.at(host.name)
-        self.worker: Final = Worker(host.rng, nursery)
+        self.worker: Final = Worker(host.rng, nursery, host.delay)
         self.is_dead = False
         self.over: Final = trio.Event()
         disk = host.disk
@@ -130,7 +131,8 @@ class Process:
 class Host:
     """Starts the application again whenever it has ended, once `downtime` has passed."""
 
-    def __init__(self, cluster: Cluster, name: str, new_app: Callable[[], App]) -> None:
+    def __init__(self, cluster: Cluster, name: str, new_app: Callable[[], App], delay: float = 0.0) -> None:
+        self.delay: Final = delay
         self.cluster: Final = cluster
         self.name: Final = name
         self.rng: Final = random.Random(f"{cluster.seed}/{name}")

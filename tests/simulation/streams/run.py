@@ -15,6 +15,8 @@ import trio
 
 from barnabas.client import Admin, NewTopic
 from barnabas.client import Cluster as ClientCluster
+from barnabas.streams.steps.step import QUIET
+from barnabas.streams.task.task import Task
 from barnabas.streams.topology.topology import Topology
 from tests.simulation.faults.schedule import Nemesis, Plan
 from tests.simulation.streams import faults, shop
@@ -118,6 +120,12 @@ async def _disturb(cluster: Cluster, hosts: Sequence[Host], scenario: Scenario) 
 
 
 async def _settle(client: ClientCluster, hosts: Sequence[Host]) -> None:
+    await _catch_up(client, hosts)
+    await trio.sleep(2 * QUIET)  # then a quiet partition has taken the others' time, which closes its last windows
+    await _catch_up(client, hosts)
+
+
+async def _catch_up(client: ClientCluster, hosts: Sequence[Host]) -> None:
     """Wait until the tasks are spread evenly, and the group has committed the ends of all its inputs."""
     end = trio.current_time() + PATIENCE
     topology = hosts[0].new_app().topology()
@@ -129,14 +137,18 @@ async def _settle(client: ClientCluster, hosts: Sequence[Host]) -> None:
 
 def _closing(hosts: Sequence[Host]) -> str:
     sessions = [host.process.instance.session for host in hosts if host.process is not None]
-    for job in [job for session in sessions if session for job in session.roster.jobs.values() if job.part.paced]:
+    for job in [job for session in sessions if session for job in session.roster.jobs.values()]:
         if job.role != "active":
             continue
-        if (it := job.running) is None or it.task.pace.clearance or it.task.pace.wanted_time() is not None:
+        if (it := job.running) is None or it.task.governor.is_busy or _awaits_watermark(it.task):
             return f"the task {job} has windows to close"
         if it.task.positions() != it.committed:
             return f"the task {job} has not committed"
     return ""
+
+
+def _awaits_watermark(task: Task) -> bool:
+    return (need := task.governor.need()) is not None and need.reason != "quiet"
 
 
 def _unbalanced(hosts: Sequence[Host], topology: Topology) -> str:

@@ -24,14 +24,28 @@ _CLOCK: Final = SimpleNamespace(time_ns=lambda: (START_MS + int(trio.current_tim
 Story = Callable[[Cluster, ClientCluster], Awaitable[None]]
 
 
-def play(seed: int, title: object, story: Story, *, brokers: int = 1, trace: Trace | None = None) -> None:
+def play(
+    seed: int,
+    title: object,
+    story: Story,
+    *,
+    brokers: int = 1,
+    trace: Trace | None = None,
+    settings: dict[str, object] | None = None,
+) -> None:
     """The story gets a ready cluster, and a client on a host that meets no faults. Raises its first AssertionError."""
     trace = trace or Trace()
 
     async def main() -> None:
         async with trio.open_nursery() as nursery:
             cluster = Cluster(
-                seed, nursery, trace, controllers=1, brokers=brokers, clients=5, settings=_settings(brokers)
+                seed,
+                nursery,
+                trace,
+                controllers=1,
+                brokers=brokers,
+                clients=5,
+                settings=_settings(brokers) | (settings or {}),
             )
             cluster.start()
             await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
@@ -64,7 +78,8 @@ def _settings(brokers: int) -> dict[str, object]:
 def _logging_to(trace: Trace) -> Iterator[None]:
     class ToTrace(logging.Handler):
         def emit(self, record: logging.LogRecord) -> None:
-            trace.note(HOST.get(), record.getMessage())
+            if trio.lowlevel.in_trio_run():  # a dead process's receipts warn whenever they are collected
+                trace.note(HOST.get(), record.getMessage())
 
     loggers, handler = [logging.getLogger(f"barnabas.{name}") for name in ("streams", "client")], ToTrace()
     before = [(logger.level, logger.propagate) for logger in loggers]

@@ -154,7 +154,7 @@ async def test_an_edit_with_a_new_store_is_rolled_out_beside_the_old_code(shop):
     await shop.counted(1)
     new = shop.start(edited)
     await until(lambda: (running(old), running(new)) == (0, 3), 10, "the new code does not have all tasks")
-    assert old.process.instance.status().waits_for == "the same code as the youngest instance"
+    assert old.process.instance.status().waits_for.startswith("the same code as the youngest instance")
     await shop.send()
     await shop.counted(2)
 
@@ -229,7 +229,7 @@ async def test_windows_wait_for_a_task_that_is_behind_but_not_for_an_idle_one(sh
     await until(lambda: slow.process.instance.session.processor.committed.get(place), 10, "it does not commit")
     slow.process.instance.pause()
     await send(fast, 1000)
-    expected = f"the task of in-{await send(slow, 1000)}, to close windows"
+    expected = f"the task of in-{await send(slow, 1000)}"
     await send(fast, 900_000)
     await until(lambda: expected in [task.waits_for for task in tasks(fast)], 10, "it does not say so")
     slow.process.instance.resume()

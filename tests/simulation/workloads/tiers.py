@@ -268,9 +268,12 @@ class Tiers:
     async def settle(self):
         """All clients have ended: the brokers finish their uploads, and leave no orphans."""
         await trio.sleep(LATEST_SECONDS)
-        limit = trio.current_time() + _END_SECONDS * self._load.pace
+        since, awaited = trio.current_time(), set()
         while missing := self.invariants.unfinished():
-            if trio.current_time() > limit:
+            if "has not uploaded" in missing and missing not in awaited:  # thousands of tiny segments may be waiting
+                awaited.add(missing)
+                since = trio.current_time()
+            if trio.current_time() > since + _END_SECONDS * self._load.pace:
                 raise Violation(f"the bucket is not in order after {_END_SECONDS:g} s: {missing}")
             await trio.sleep(_POLL_SECONDS)
 

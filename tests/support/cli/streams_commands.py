@@ -11,9 +11,10 @@ def stand_in_for_streams(monkeypatch):
         "list_applications": _list,
         "describe_application": _describe,
         "plan_reset": _plan_reset,
-        "reset": _reset,
+        "reset": _change,
     }.items():
         monkeypatch.setattr(f"barnabas.cli.streams.command.{name}", stand_in)
+    monkeypatch.setattr("barnabas.streams.operations.rollback.allow_rollback", _change)
 
 
 async def _list(admin):
@@ -30,5 +31,5 @@ async def _plan_reset(admin, name):
     return Reset(name, [f"{name}-spent-changelog"], [f"{name}-spent-repartition"], [f"{name}-old-changelog"])
 
 
-async def _reset(admin, plan):
+async def _change(admin, what):
     pass

@@ -52,12 +52,13 @@ plain = record({"id": 1, "home": OSLO})
 order = record(ORDER, EVERY_TYPE)
 tombstone = record(None, key="k", key_schema=STRING)
 KEEP_NULL = {"replace.null.with.default": "false"}
+FILL_NULL = {"replace.null.with.default": "true"}
 V2 = {"field.syntax.version": "V2"}
 
 FIELDS = [
     gives(
         "InsertField$Value",
-        {"topic.field": "t!", "partition.field": "p?", "offset.field": "o", "timestamp.field": "at"},
+        {"topic.field": "t!", "partition.field": "p?", "offset.field": "o", "timestamp.field": "at", **FILL_NULL},
         user,
         {"id": 1, "state": "new", "home": OSLO, "t": "users", "p": 2, "o": 40, "at": NOON},
     ),
@@ -70,7 +71,7 @@ FIELDS = [
     gives("InsertField$Value", {"topic.field": "t"}, tombstone, None),
     Case("InsertField$Value", {"topic.field": "id"}, user, REFUSED),
     Case("InsertField$Key", {"topic.field": "t"}, tombstone, REFUSED),
-    gives("ReplaceField$Value", {"exclude": "home", "renames": "id:no"}, user, {"no": 1, "state": "new"}),
+    gives("ReplaceField$Value", {"exclude": "home", "renames": "id:no", **FILL_NULL}, user, {"no": 1, "state": "new"}),
     gives("ReplaceField$Value", {"include": "state", **KEEP_NULL}, user, {"state": None}),
     gives("ReplaceField$Value", {"include": "id,home", "exclude": "home"}, plain, {"id": 1}),
     gives(
@@ -86,7 +87,7 @@ FIELDS = [
     Case("MaskField$Value", {"fields": "number", "replacement": "many"}, order, REFUSED),
     Case("MaskField$Value", {"fields": "home"}, order, REFUSED),
     Case("MaskField$Value", {"fields": "id"}, tombstone, REFUSED),
-    gives("Flatten$Value", {}, user, {"id": 1, "state": "new", "home.city": "Oslo", "home.zip": 150}),
+    gives("Flatten$Value", FILL_NULL, user, {"id": 1, "state": "new", "home.city": "Oslo", "home.zip": 150}),
     gives(
         "Flatten$Value", {"delimiter": "_"}, homeless, {"id": 1, "state": "old", "home_city": None, "home_zip": None}
     ),
@@ -95,13 +96,13 @@ FIELDS = [
     Case("HoistField$Key", {"field": "id"}, tombstone, {"key": {"id": "k"}, "value": None}),
     Case(
         "SetSchemaMetadata$Value",
-        {"schema.name": "Person"},
+        {"schema.name": "Person", **FILL_NULL},
         user,
         {"value_schema": USER.replace(name="Person"), "value": {"id": 1, "state": "new", "home": OSLO}},
     ),
     Case("SetSchemaMetadata$Value", {"schema.version": "2"}, plain, REFUSED),
     Case("ExtractField$Value", {"field": "id"}, user, {"value": 1, "value_schema": INT32}),
-    gives("ExtractField$Value", {"field": "state"}, user, "new"),
+    gives("ExtractField$Value", {"field": "state", **FILL_NULL}, user, "new"),
     gives("ExtractField$Value", {"field": "state", **KEEP_NULL}, user, None),
     gives("ExtractField$Value", {"field": "home.city", **V2}, user, "Oslo"),
     gives("ExtractField$Value", {"field": "home.zip", **V2}, homeless, None),
@@ -116,10 +117,10 @@ FIELDS = [
 CASTS = [
     gives(
         "Cast$Value",
-        {"spec": "small:int8,weight:int32,ratio:float64,paid:int16,number:boolean,big:float32,at:int64,price:int64"},
+        {"spec": "small:int32,weight:int64,ratio:float64,paid:int16,number:boolean,big:float32,at:int64,price:int64"},
         order,
         ORDER
-        | {"small": -1, "weight": 2**31 - 1, "ratio": 0.10000000149011612, "paid": 1, "number": True}
+        | {"small": 32767, "weight": 15 * 10**9, "ratio": 0.10000000149011612, "paid": 1, "number": True}
         | {"big": 9.223372e18, "at": NOON_MS, "price": -1},
     ),
     gives(
@@ -175,7 +176,7 @@ HEADERS_AND_TOPICS = [
     Case("DropHeaders", {"headers": "trace"}, traced, {"headers": (("keep", "b", STRING),)}),
     Case(
         "HeaderFrom$Value",
-        {"fields": "id,home", "headers": "a,b", "operation": "move"},
+        {"fields": "id,home", "headers": "a,b", **FILL_NULL, "operation": "move"},
         user,
         {"value": {"state": "new"}, "headers": (("a", 1, INT32), ("b", OSLO, USER.fields["home"]))},
     ),
@@ -206,7 +207,7 @@ DEBEZIUM = [
     Case(UNWRAP, {}, change("t"), DROPPED),
     Case(UNWRAP, {MODE: "drop"}, delete, DROPPED),
     Case(UNWRAP, {MODE: "delete-to-tombstone"}, delete, {"value": None, "value_schema": None}),
-    gives(UNWRAP, {MODE: "rewrite"}, insert, ADA | {"state": "new", "__deleted": "false"}),
+    gives(UNWRAP, {MODE: "rewrite", **FILL_NULL}, insert, ADA | {"state": "new", "__deleted": "false"}),
     gives(UNWRAP, {MODE: "rewrite", "add.fields": "op", **KEEP_NULL}, delete, ADA | {"__deleted": "true", "__op": "d"}),
     Case(
         UNWRAP,

@@ -192,9 +192,9 @@ class FakeRequest:
     def reply(self, message: Message | None) -> None:
         assert not self.replies, "replied twice"
         if message is not None:
-            parts = codec.encode_parts(message, self.version)
+            parts = codec.encode_frame(message, self.version, b"")
             data = b"".join(part.read() if hasattr(part, "read") else part for part in parts)  # type: ignore[arg-type]
-            message = codec.decode(type(message), self.version, memoryview(data))[0]
+            message = codec.decode(type(message), self.version, memoryview(data), 4)[0]
         self.replies.append(message)
 
     def close(self, reason: str) -> None:

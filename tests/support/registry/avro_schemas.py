@@ -7,7 +7,7 @@ import json
 import random
 from typing import Any
 
-from barnabas.protocol.schema_languages.avro_types import PRIMITIVES, AvroType
+from barnabas.schemas.avro.types import PRIMITIVES, AvroType
 
 _NAMES = ["A", "B", "C", "D", "E", "F", "x.A", "x.y.G", "H", "I", "J", "K"]
 _LOGICAL = [

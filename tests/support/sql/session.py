@@ -10,6 +10,7 @@ from barnabas.sql.planning import Facts, NewRow, Topic, plan
 from barnabas.streams import App, Windowed
 from barnabas.streams.serdes import BYTES
 from barnabas.streams.state import KeyValueStore, SessionStore
+from barnabas.streams.state.ordered import Span
 
 
 class Session:
@@ -50,7 +51,13 @@ class Session:
             self._start(change.query, app)
 
     def _start(self, query, app):
-        self.drivers[query.id] = app.test()
+        """A replaced query's stores get the bytes of the old ones, as from their changelogs."""
+        before, driver = self.drivers.get(query.id), app.test()
+        for name in app.topology().stores if before else ():
+            rows, store = before.store(name)._backend, driver.store(name)
+            store._backend.write(rows.scan(Span(b"", None), 10_000), rows.checkpoint)
+            store.aborted()
+        self.drivers[query.id] = driver
         self._reads[query.id] = query
 
     def push(self, text):

@@ -30,7 +30,14 @@ def busy_instance(description, **changes):
             for n in (0, 1)
         ),
         *(TaskStatus(sub_topology="products", partition=n, role="global") for n in (0, 1)),
-        TaskStatus(sub_topology=part, partition=0, role="active", lags={part: 3}),
+        TaskStatus(
+            sub_topology=part,
+            partition=0,
+            role="active",
+            lags={part: 3},
+            watermark=1_700_000_000_000,
+            held_by="the task of orders-1",
+        ),
         TaskStatus(
             sub_topology=part, partition=1, role="active", is_restoring=True, restores=[Restore("spent", 0, 1000, 4000)]
         ),

@@ -9,14 +9,16 @@ from collections import defaultdict
 
 from barnabas.client.columns import Columns
 from barnabas.client.partitioner import partition_for_key
+from barnabas.streams.state.timed import FOREVER
 from barnabas.streams.task.task import Task
+from barnabas.streams.task.watermark import Watermark
 
 
 class Tasks:
     """`partitions` has the number of each input topic's partitions, where it is not 1."""
 
-    def __init__(self, app, partitions=None, *, is_paced=False):
-        self.is_paced = is_paced
+    def __init__(self, app, partitions=None, *, is_governed=False):
+        self.is_governed = is_governed
         self.app, self.topology, self.now = app, app.topology(), 0.0
         inputs = dict.fromkeys(self.topology.inputs, 1) | (partitions or {})
         self.counts = defaultdict(lambda: 1, self.topology.partition_counts(inputs))
@@ -45,6 +47,9 @@ class Tasks:
         keys, values, timestamps, headers = map(list, zip(*records, strict=True))
         task = self.tasks[place]
         task.add(Columns(*place, list(range(first, self.taken[place])), timestamps, keys, values, headers))
+        if task.timing.gated and not task.timing.mixed:
+            ends = {topic: self.taken[topic, task.partition] for topic in task.topics}
+            task.governor.offer(Watermark(time=FOREVER, ends=ends, cut=ends, wanted=-1))
         while task.process(self.now):
             pass
         self._take_outputs(task)
@@ -93,7 +98,7 @@ class Tasks:
                     committed=self.offsets[plan.name, partition],
                     policies=self.app.policies,
                     max_idle=None,
-                    is_paced=self.is_paced,
+                    timing=plan.timing if self.is_governed else None,
                     now=self.now,
                 )
                 self.tasks |= {(topic, partition): task for topic in task.topics}

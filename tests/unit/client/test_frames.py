@@ -1,12 +1,15 @@
 """What the bytecode of this Python says about the end of a loop."""
 
+import queue
 import sys
+import threading
 from contextlib import nullcontext, suppress
 from itertools import islice
 from textwrap import indent
 
 import pytest
 
+from barnabas.client.callers.caller import this_thread
 from barnabas.client.callers.frames import End, Loop, end_of_function
 from barnabas.client.consumer.loops import Watched
 
@@ -77,3 +80,17 @@ def test_a_failure_differs_from_every_other_end(text, tracer):
             sys.settrace(before)
         assert loops[-1].end is LOOPS[text]
         assert (end_of_function(frame) is End.FAILED) == (LOOPS[text] is End.FAILED)
+
+
+def test_a_thread_still_runs_if_its_generator_yields_while_its_stack_is_read(monkeypatch):
+    found, is_done = queue.Queue(), threading.Event()
+
+    def job():
+        found.put((this_thread(), [{threading.get_ident(): (sys._getframe() for _ in "ab").send(None)}]))
+        is_done.wait()
+
+    threading.Thread(target=job, daemon=True).start()
+    (caller, torn), real = found.get(), sys._current_frames
+    monkeypatch.setattr(sys, "_current_frames", lambda: torn.pop() if torn else real())
+    assert (caller.end(), torn) == (End.NOT_YET, [])
+    is_done.set()

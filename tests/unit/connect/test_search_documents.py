@@ -1,10 +1,16 @@
 """The lines of the search sink's bulk requests."""
 
 import json
+from datetime import time
+from decimal import Decimal
 
-from barnabas.connect import SinkRecord
+import pytest
+
+from barnabas.connect import DataError, Schema, SinkRecord
+from barnabas.connect.changes.headers import COLUMNS, EPOCH, Epoch, SourceColumn
 from barnabas.connect.connectors.search.documents import bulk_lines
 from barnabas.connect.connectors.search.settings import SearchSettings
+from tests.support.connect.captured import PRICE, captured
 
 TEXT = "__debezium_unavailable_value"
 PLACEHOLDERS = {
@@ -25,3 +31,42 @@ def test_an_upsert_leaves_out_the_placeholder_of_each_type():
     settings = SearchSettings.parse({"connection.url": "http://127.0.0.1:9200", "write.method": "upsert"})
     _, body = bulk_lines(record, settings).splitlines()
     assert json.loads(body)["doc"] == known
+
+
+@pytest.mark.parametrize(
+    ("record", "said", "cure"),
+    [
+        (captured(0, notes={"missing": ("v",)}, v=(PRICE, None)), "column v", {"write.method": "upsert"}),
+        (SinkRecord("t", {"v": float("nan")}, 1), "column v", {"round.fields": "v"}),
+        (
+            SinkRecord("t", {}, 1, headers=[EPOCH.header(Epoch("t", 1, (2, 1)))]),
+            "truncated",
+            {"behavior.on.truncate": "ignore"},
+        ),
+    ],
+)
+def test_what_would_make_a_wrong_document_is_refused_with_its_cure(record, said, cure):
+    config = {"connection.url": "http://127.0.0.1:9200"}
+    with pytest.raises(DataError, match=f"{said}.*{min(cure)}"):
+        bulk_lines(record, SearchSettings.parse(config))
+    assert bulk_lines(record, SearchSettings.parse(config | cure))
+
+
+def test_an_upsert_keeps_the_digits_that_a_double_would_lose():
+    record = SinkRecord("t", {"short": Decimal("1.5"), "long": Decimal("99999999999999.999999")}, 1)
+    settings = SearchSettings.parse({"connection.url": "http://127.0.0.1:9200", "write.method": "upsert"})
+    assert b'{"short":1.5,"long":"99999999999999.999999"}' in bulk_lines(record, settings)
+
+
+@pytest.mark.parametrize(("row", "total"), [({"n": 5}, None), ({"n": 5, "total": 50}, 50)])
+def test_an_upsert_keeps_no_old_value_of_a_generated_column(row, total):
+    record = SinkRecord("t", row, 1, headers=[COLUMNS.header({"total": SourceColumn("", role="generated")})])
+    settings = SearchSettings.parse({"connection.url": "http://127.0.0.1:9200", "write.method": "upsert"})
+    assert json.loads(bulk_lines(record, settings).splitlines()[1])["doc"] == {"n": 5, "total": total}
+
+
+def test_a_polled_time_of_day_is_not_cut():
+    record = captured(0, notes={"texts": {"at": "00:00:00.000001"}}, at=(Schema.time(), time()))
+    settings = SearchSettings.parse({"connection.url": "http://127.0.0.1:9200"})
+    with pytest.raises(DataError, match="column at: the value is finer"):
+        bulk_lines(record, settings, {"properties": {"at": {"type": "date"}}})

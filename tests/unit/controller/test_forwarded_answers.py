@@ -23,7 +23,7 @@ async def test_an_answer_that_cannot_be_sent_fails_alone(nursery: trio.Nursery) 
 
     def handle(envelope: Request[EnvelopeRequest]) -> None:
         topic = CreateTopicsResponse.CreatableTopicResult(name=None)  # type: ignore[arg-type]
-        open_envelope(envelope, harness.table).reply(CreateTopicsResponse(topics=[topic]))
+        open_envelope(envelope, harness.table, lambda: 0).reply(CreateTopicsResponse(topics=[topic]))
 
     harness.table.register(ApiKey.ENVELOPE, handle)
     harness.table.register(ApiKey.CREATE_TOPICS, lambda request: None)

@@ -33,21 +33,21 @@ def fetched(*records: Any) -> FetchResponse:
 
 def test_records_are_parts_of_their_own() -> None:
     first, second = memoryview(b"first"), bytearray(b"second")
-    parts = codec.encode_parts(fetched(first, None, second, b""), 12)
+    parts = codec.encode_frame(fetched(first, None, second, b""), 12, b"")
     assert [type(part) for part in parts] == [bytearray, memoryview, bytearray, bytearray, bytearray]
     assert parts[1] is first
     assert parts[3] is second
-    assert b"".join(parts) == codec.encode(fetched(first, None, second, b""), 12)  # type: ignore[arg-type]
+    assert b"".join(parts)[4:] == codec.encode(fetched(first, None, second, b""), 12)  # type: ignore[arg-type]
 
 
 def test_a_message_ending_in_records_has_no_empty_part() -> None:
-    parts = codec.encode_parts(produce(records=b"batch"), 7)
+    parts = codec.encode_frame(produce(records=b"batch"), 7, b"")
     assert parts[1:] == [b"batch"]
 
 
 def test_a_files_slice_counts_with_its_size_and_is_passed_through() -> None:
     piece = FileSlice(9, 4096, 1_000_000)
-    parts = codec.encode_parts(fetched(piece), 4)
+    parts = codec.encode_frame(fetched(piece), 4, b"")
     assert parts[1] is piece
     head = parts[0]
     assert isinstance(head, bytearray)

@@ -113,6 +113,7 @@ def to_kio(cls: type[Any], value: Any, version: int) -> Any:
 
 OUR_OWN = {
     ("EnvelopeRequest", "request_id"),
+    ("EnvelopeResponse", "metadata_offset"),
     ("ReadShareGroupStateRequest.PartitionData", "cuts"),
     ("ReadShareGroupStateSummaryResponse.PartitionResult", "waiting_letters"),
 }

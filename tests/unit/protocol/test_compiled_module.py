@@ -11,7 +11,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.protocol.records import _compiled, pure_python
-from tests.support.protocol.record_fuzz import INT64, SOURCE, compare, fuzz
+from tests.support.protocol import record_fuzz
+from tests.support.protocol.record_fuzz import INT64, SOURCE, compare
+from tests.support.protocol.sanitizers import fuzz
 
 numbers = st.integers(-100, 100) | st.integers(-INT64, INT64 - 1)
 fields = st.none() | st.binary(max_size=80) | st.just(bytes(9000))
@@ -148,9 +150,8 @@ def test_a_variable_chooses_the_twin(value, module):
 
 
 @pytest.mark.long
-@pytest.mark.long
 def test_the_sanitizers_find_nothing():
-    done = fuzz(1, 500)
+    done = fuzz(record_fuzz.__file__, SOURCE, 1, 500)
     assert done.stdout.endswith("500 seeds from 1 on passed\n"), done.stderr + done.stdout[-20:]
 
 
@@ -166,6 +167,6 @@ def test_the_sanitizers_find_nothing():
 @pytest.mark.long
 @pytest.mark.mutant
 def test_the_sanitizers_find_a_deliberate_bug(right, wrong, report, tmp_path):
-    source = tmp_path / "_compiled.c"
-    source.write_text(SOURCE.read_text().replace(right, wrong))
-    assert report in fuzz(1, 500, source).stderr
+    for name in (SOURCE.name, "_reader.h"):
+        (tmp_path / name).write_text(SOURCE.with_name(name).read_text().replace(right, wrong))
+    assert report in fuzz(record_fuzz.__file__, tmp_path / SOURCE.name, 1, 500).stderr

@@ -221,7 +221,7 @@ def test_a_zstd_frame_may_not_claim_what_it_does_not_hold() -> None:
 def test_a_stream_of_any_size_comes_in_small_pieces(codec: Compression) -> None:
     data = os.urandom(300_000) + bytes(3 << 20) + TEXT
     frame = b"".join(compress_pieces(codec, (data[at : at + 50_000] for at in range(0, len(data), 50_000))))
-    pieces = list(decompress_pieces(codec, frame, len(data), lean=True))
+    pieces = list(map(bytes, decompress_pieces(codec, frame, len(data), lean=True)))
     assert b"".join(pieces) == data
     assert max(map(len, pieces)) <= 64 << 10
     if codec is not Compression.SNAPPY:

@@ -1,5 +1,6 @@
 """Errors in each API's own shape, at each version."""
 
+import weakref
 from importlib import import_module
 
 import pytest
@@ -7,7 +8,7 @@ import pytest
 from barnabas.protocol import codec
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.error_replies import error_reply
-from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.elect_leaders import ElectLeadersRequest
 from barnabas.protocol.messages.produce import ProduceRequest
 
@@ -74,3 +75,17 @@ def test_the_error_stands_for_each_partition_that_was_asked_for():
 def test_a_list_that_means_everything_has_no_items_to_fail():
     reply = error_reply(ElectLeadersRequest(topic_partitions=None), 2, ErrorCode.NOT_CONTROLLER)
     assert (reply.error_code, reply.replica_election_results) == (ErrorCode.NOT_CONTROLLER, [])
+
+
+def test_a_kept_error_holds_nothing_of_the_error_that_led_to_it():
+    def refused(segment):
+        try:
+            try:
+                segment.remove(0)
+            except KeyError:
+                raise WireError(ErrorCode.KAFKA_STORAGE_ERROR) from None
+        except WireError as error:
+            return without_frames(error), weakref.ref(segment)
+
+    error, segment = refused(set())
+    assert (error.code, segment()) == (ErrorCode.KAFKA_STORAGE_ERROR, None)

@@ -4,12 +4,21 @@ from __future__ import annotations
 
 import random
 
+import lz4.block
 import lz4.frame
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.protocol.records.compression import Compression, CorruptRecords, DecompressionLimitExceeded, decompress
+from barnabas.protocol.records.batch import RecordBatch
+from barnabas.protocol.records.builder import build_batch
+from barnabas.protocol.records.compression import (
+    Compression,
+    CorruptRecords,
+    DecompressionLimitExceeded,
+    decompress,
+    decompress_pieces,
+)
 
 OPTIONS = st.fixed_dictionaries(
     {
@@ -58,3 +67,30 @@ def test_the_limit_is_exact(linked):
     for limit in (5_999_999, 1000):
         with pytest.raises(DecompressionLimitExceeded):
             decompress(Compression.LZ4, frame, limit)
+
+
+@pytest.mark.parametrize(
+    ("block", "flag"),
+    [
+        (lz4.block.compress(bytes(1024), store_size=True), 0),
+        (lz4.block.compress(bytes(65_537), store_size=False), 0),
+        (bytes(65_537), 1 << 31),
+    ],
+    ids=["with its size in front", "expands too much", "too large"],
+)
+def test_both_refuse_a_block_that_breaks_the_format(block, flag):
+    header = lz4.frame.compress(b"", block_linked=False, store_size=False)[:7]
+    frame = header + (len(block) | flag).to_bytes(4, "little") + block + bytes(4)
+    assert (ours(frame), theirs(frame)) == (None, None)
+
+
+def test_a_frame_has_one_buffer_and_shares_it_with_no_other():
+    frames = [lz4.frame.compress(letter * 200_000, block_linked=False) for letter in (b"a", b"b")]
+    pairs = list(zip(*(decompress_pieces(Compression.LZ4, frame, 1 << 20) for frame in frames), strict=True))
+    assert [(a[0], b[0]) for a, b in pairs] == [tuple(b"ab")] * 4
+    assert len({id(a.obj) for a, _ in pairs}) == 1
+
+
+def test_streamed_records_outlast_the_next_block():
+    batch = RecordBatch(build_batch([(0, None, b"%d" % n * 500) for n in range(200)], Compression.LZ4))
+    assert b"".join([data for data, _ in batch.stream()]) == batch.payload()

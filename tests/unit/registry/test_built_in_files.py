@@ -4,7 +4,7 @@ from importlib import import_module
 
 import pytest
 
-from barnabas.protocol.schema_languages.protobuf_built_in import built_in
+from barnabas.schemas.protobuf.built_in import built_in
 
 
 @pytest.mark.parametrize("name", ["meta", "type/decimal", "type/variant"])

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import re
+from itertools import product
 from types import SimpleNamespace
 from typing import Any
 
@@ -12,6 +14,7 @@ from barnabas.registry.comparison_budget import MOST_STEPS, TooMuchWork, Work, m
 from barnabas.registry.compatibility import Parsed
 from barnabas.registry.formats import avro
 from barnabas.registry.formats.library import Library, Limits
+from barnabas.registry.pattern_search import PatternSearch
 from barnabas.registry.records import Schema
 from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject
@@ -46,7 +49,7 @@ def json_chain(kind: str, count: int = 200) -> str:
 def json_expression(**properties: object) -> str:
     return json.dumps(
         {
-            "patternProperties": {"^(a+)+$": {}},
+            "patternProperties": {r"^(a+)+\1$": {}},
             "additionalProperties": False,
             **({"properties": properties} if properties else {}),
         }
@@ -121,6 +124,20 @@ async def test_a_property_name_is_matched_with_an_expression() -> None:
 )
 def test_the_steps_of_an_expression(expression: str, length: int, is_quick: bool) -> None:
     assert (most_steps(expression, length) < MOST_STEPS * 64) == is_quick
+
+
+@pytest.mark.parametrize("expression", ["^[A-Z0-9_]{1,64}$", "^x-[a-z]+(-[a-z]+)*$", r"^(?!_)(\p{L}+)+$"])
+def test_ordinary_expressions_are_cheap_for_long_names(expression: str) -> None:
+    assert not Work(20_000).search(expression, "delivery" * 5 + "_note")
+
+
+@pytest.mark.parametrize("part", ["a", "[^a]", "(a|b-|)", "(?:a*b?)", r"(?P<n>\b\w{2})", "((?!ab).)", "((?=a)|-$)"])
+def test_the_counted_search_agrees_with_pythons(part: str) -> None:
+    texts = ["".join(each) for length in range(5) for each in product("ab-", repeat=length)]
+    for repeat, frame in product(["", "*", "+?", "?", "{0}", "{2}", "{2,}", "{1,3}"], ["^%s$", "b%s-"]):
+        expression = frame % (part + repeat)
+        found = [text for text in texts if PatternSearch(expression, text, Work().do).finds()]
+        assert found == [text for text in texts if re.search(expression, text)], expression
 
 
 def test_steps_are_counted() -> None:

@@ -20,6 +20,10 @@ def thing(*required: str, **properties: Any) -> dict[str, Any]:
     return {"type": "object", "properties": properties, **({"required": list(required)} if required else {})}
 
 
+def patterned(base: Any, **patterns: Any) -> Any:
+    return base | {"patternProperties": patterns}
+
+
 def closed(*required: str, **properties: Any) -> dict[str, Any]:
     """An object without other properties."""
     return {**thing(*required, **properties), "additionalProperties": False}
@@ -38,7 +42,26 @@ def node(**more: Any) -> dict[str, Any]:
     return closed(next={"$ref": "#"}, **more)
 
 
+def row(*first: Any, **more: Any) -> dict[str, Any]:
+    return {**NEWEST, "type": "array", "prefixItems": list(first), **more}
+
+
+NEWEST = {"$schema": "https://json-schema.org/draft/2020-12/schema"}
+SEALED = {**NEWEST, "unevaluatedProperties": False}
 PAIRS: list[tuple[str, Any, Any, str]] = [
+    # What no other keyword evaluates
+    ("a covered item comes", row(INT, unevaluatedItems=TEXT), row(INT, TEXT, unevaluatedItems=TEXT), "both"),
+    ("an uncovered item comes", row(INT, unevaluatedItems=TEXT), row(INT, INT, unevaluatedItems=TEXT), "none"),
+    ("a sealed row grows", row(INT, unevaluatedItems=False), row(INT, INT, unevaluatedItems=False), "backward"),
+    ("a row is closed in another way", row(INT, items=False), row(INT, unevaluatedItems=False), "both"),
+    (
+        "a sealed row gets a rest",
+        row(INT, unevaluatedItems=False),
+        row(INT, items=INT, unevaluatedItems=False),
+        "backward",
+    ),
+    ("an object is closed in another way", closed(a=INT) | NEWEST, thing(a=INT) | SEALED, "both"),
+    ("a sealed object gets a rest", thing() | SEALED, partly(INT) | SEALED, "backward"),
     # Types
     ("nothing changes", INT, INT, "both"),
     ("a title comes", INT, {**INT, "title": "Amount"}, "both"),
@@ -156,6 +179,19 @@ PAIRS: list[tuple[str, Any, Any, str]] = [
     ("the same branch twice", {"anyOf": [INT, TEXT]}, {"anyOf": [INT, TEXT, TEXT]}, "both"),
     ("less is forbidden", {"not": NUMBER}, {"not": INT}, "backward"),
     ("something else is forbidden", {"not": TEXT}, {"not": INT}, "none"),
+    # Patterns
+    ("a pattern gets a wider type", patterned(closed(), x=INT), patterned(closed(), x=NUMBER), "backward"),
+    ("a pattern gets another type", patterned(thing(), x=INT), patterned(thing(), x=TEXT), "none"),
+    ("a closed object gets a pattern", closed(), patterned(closed(), x=INT), "backward"),
+    ("an open object gets a pattern", thing(), patterned(thing(), x=INT), "forward"),
+    ("a pattern narrows a property", closed(x=NUMBER), patterned(closed(x=NUMBER), x=INT), "none"),
+    (
+        "a second pattern",
+        patterned(closed(), **{"^a": INT}),
+        patterned(closed(), **{"^a": INT, "^b": TEXT}),
+        "backward",
+    ),
+    ("one that overlaps", patterned(closed(), a=INT), patterned(closed(), a=INT, b=TEXT), "none"),
     # References
     (
         "a definition gets a wider type",

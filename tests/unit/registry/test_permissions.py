@@ -103,7 +103,6 @@ async def test_lists_have_only_what_the_user_may_read(registry: MemoryRegistry) 
     assert [each["subject"] for each in await registry("GET /schemas")] == ["a", "a"]
     assert await registry("GET /schemas/ids/2/subjects") == ["a"]
     assert await registry("GET /schemas/ids/2/versions") == [{"subject": "a", "version": 2}]
-    assert (await registry("GET /schemas/ids/2?subject=other"))["subject"] == "a"
     assert await registry("GET /contexts") == ["."]
     assert await registry.refused("GET /schemas/ids/3") == (
         40301,
@@ -196,3 +195,32 @@ def test_mistakes_in_the_file(tmp_path: Path, text: str, mistake: str) -> None:
     (tmp_path / "rules").write_text(text)
     with pytest.raises(ValueError, match=mistake):
         read_permissions(tmp_path / "rules", ["anna"])
+
+
+async def test_a_missing_id_looks_like_a_forbidden_one(registry: MemoryRegistry) -> None:
+    registry.rights = rights("read a")
+    assert await registry.refused("GET /schemas/ids/99") == await registry.refused("GET /schemas/ids/3")
+    assert "maxId" not in await registry("GET /schemas/ids/1?fetchMaxId=true")
+    registry.rights = rights("read *")
+    assert (await registry.refused("GET /schemas/ids/99"))[0] == 40403
+
+
+async def test_a_resolved_schema_does_not_show_a_forbidden_reference(registry: MemoryRegistry) -> None:
+    await registry.register("item", '{"type":"record","name":"Item","fields":[]}')
+    references = [{"name": "Item", "subject": "item", "version": 1}]
+    await registry("POST /subjects/b/versions", {"schema": '{"type":"array","items":"Item"}', "references": references})
+    registry.rights = rights("read b")
+    await registry("GET /subjects/b/versions/1")
+    assert (await registry.refused("GET /subjects/b/versions/1?format=resolved"))[0] == 40301
+
+
+async def test_a_guessed_name_shows_nothing_of_another_context(registry: MemoryRegistry) -> None:
+    everything, registry.rights = registry.rights, rights("read a")
+    assert (await registry("GET /schemas/ids/1?subject=other"))["subject"] == "a"
+    registry.rights = everything
+    await registry.register(":.hidden:merger", **TEXT)
+    registry.rights = rights("read a")
+    for guess in "merger", "other":
+        assert (await registry.refused(f"GET /schemas/ids/1?subject={guess}"))[1].endswith(guess)
+    registry.rights = rights("read :.hidden:*")
+    assert (await registry("GET /schemas/ids/1?subject=merger"))["schema"] == TEXT["schema"]

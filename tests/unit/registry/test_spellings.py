@@ -10,9 +10,9 @@ import pytest
 from google.api import annotations_pb2, http_pb2
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
-from barnabas.protocol.schema_languages.patterns import compiled
 from barnabas.registry.records import Schema, SchemaVersion, encode
 from barnabas.registry.subjects import Subject
+from barnabas.schemas.json.patterns import compiled
 from tests.support.registry.memory_registry import MemoryRegistry
 
 PROTO3 = 'syntax = "proto3"; package p; '

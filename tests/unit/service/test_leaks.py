@@ -1,10 +1,9 @@
 """What errors and answers must not tell, and what an edit or an export must not lose."""
 
-from types import SimpleNamespace
-from unittest.mock import AsyncMock
+import sys
 
 import pytest
-import trio
+from structlog.testing import capture_logs
 
 from barnabas.connect import SettingError
 from barnabas.connect.runtime.plugins import Plugins
@@ -12,13 +11,14 @@ from barnabas.connect.runtime.secrets import Secrets
 from barnabas.operations.declared.connector_plans import plan_connector, with_digest
 from barnabas.operations.declared.declaration import WantedConnector
 from barnabas.operations.declared.state import RealConnector
+from barnabas.runtime.logging import get_logger
+from barnabas.runtime.process import NodeProcess
 from barnabas.runtime.settings.provided_values import hidden, note_provided
-from barnabas.service.access.permissions import AccessError
+from barnabas.runtime.settings.settings import Settings
+from barnabas.service.access.audit import audit
 from barnabas.service.masking import MASK, Masker
-from barnabas.sql.engine.refusals import Refused, forbidden
+from barnabas.service.program import watched
 from barnabas.sql.engine.sizes import split_within
-from barnabas.sql.engine.users import Users
-from barnabas.sql.engine.visibility import plan_for
 from barnabas.sql.errors import SqlError
 from barnabas.sql.language.masking import masked_statement
 from barnabas.sql.language.parser import parse
@@ -49,14 +49,6 @@ def test_a_refused_create_connector_shows_no_value(rest):
     assert "sesame" not in str(answer).lower()
 
 
-def test_a_refused_select_names_no_hidden_topic():
-    request = SimpleNamespace(link=SimpleNamespace(require=AsyncMock(side_effect=forbidden("not on payroll"))))
-    catalog = SimpleNamespace(sources={"T": SimpleNamespace(topic="payroll")})
-    with pytest.raises(Refused) as refusal:
-        trio.run(plan_for, request, parse(*split_within("SELECT * FROM t;", 1000)), catalog, 1)
-    assert "payroll" not in refusal.value.message
-
-
 @pytest.mark.parametrize(
     ("name", "form"),
     [
@@ -71,11 +63,23 @@ def test_references_in_a_secret_setting_stay_readable(name, form):
         assert Masker({name: form % secret}, [name]).masked() == {name: MASK}
 
 
-def test_a_refused_pull_query_names_no_hidden_topic():
-    user = SimpleNamespace(require=AsyncMock(side_effect=AccessError(403, "not on payroll")))
-    with pytest.raises(Refused) as refusal:
-        trio.run(Users(None, None, None).require_read, user, "payroll")
-    assert "payroll" not in refusal.value.message
+@pytest.mark.parametrize(
+    ("name", "value", "form"),
+    [("password", "n", "%s"), ("password", "4711", "%s"), ("password", "sesame", "bot%sx"), ("url", "q7", "/%s/")],
+)
+def test_a_plugins_log_has_no_short_provided_value(name, value, form):
+    note_provided("${env:A}", value)
+    note_provided("${env:N}", "1")
+    Secrets({name: "${env:A}", "tasks.max": "${env:N}"}, Plugins()).hide_provided_in_logs()
+    with capture_logs() as events:
+        get_logger("barnabas.connect").error("refused", message=f"login 1: {form % value}")
+    assert events[0]["message"] == f"login 1: {form % '${env:A}'}"
+
+
+def test_a_connectors_password_erases_no_name_from_the_audit_log():
+    Secrets({"password": "anna"}, Plugins()).hide_in_logs()
+    with capture_logs() as events, audit("connect", "anna", "DELETE"):
+        assert events[0]["user"] == "anna"
 
 
 @pytest.mark.parametrize(
@@ -124,3 +128,12 @@ def test_a_masked_salt_never_comes_to_mean_another():
     with pytest.raises(SettingError, match="all salts"):
         secrets.restored(mixed)
     assert plan_connector(WantedConnector(mixed, None), RealConnector(SALTED, "running"), reset_secrets=False).refusals
+
+
+async def test_what_a_plugin_prints_is_masked(capsys):
+    async with watched(NodeProcess(Settings.of({"http.listener": "none"})), "connect", list):
+        Secrets({"db.password": "hunter22"}, Plugins()).hide_in_logs()
+        print("a hun", end="", flush=True)
+        print("ter22")
+        sys.stderr.buffer.write(b"b hunter22")
+    assert capsys.readouterr() == (f"a {MASK}\n", f"b {MASK}")

@@ -17,7 +17,7 @@ def test_a_standstill_beyond_the_session_timeout_is_logged(caplog, seconds, warn
 
     async def main():
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(Intake(AsyncMock(Consumer), Wakeup()).attend, 6.0)
+            nursery.start_soon(Intake(AsyncMock(Consumer), Wakeup()).attend, 6.0, lambda _: False)
             await wait_all_tasks_blocked()
             clock.jump(seconds)
             await wait_all_tasks_blocked()

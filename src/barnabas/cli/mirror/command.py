@@ -213,7 +213,7 @@ def promote(
 
     Stop the producers and consumers at the source first. The command waits until the copy has every record and the
     groups' last offsets. If that does not happen, it says who is still at work, and changes nothing.
-    It also compares compacted topics, as `verify` does, or warns that it cannot.
+    It also compares topics that are or were compacted, as `verify` does, and fails if it cannot.
     """
     longest, still = parse_duration(wait, "--wait") / 1000, parse_duration(quiet, "--quiet") / 1000
     given = _source(source_config, source_bootstrap) if source_config or source_bootstrap else None

@@ -28,7 +28,7 @@ from barnabas.cli.records.source import (
     Source,
     source_of,
 )
-from barnabas.cli.schema.options import Registry
+from barnabas.cli.schema.options import BareBytes, Registry
 from barnabas.cli.terminal.progress import Progress, is_watched, progress_bar
 from barnabas.cli.terminal.streams import leave_stdout, write_stdout
 from barnabas.cli.terminal.wrapping import say
@@ -69,6 +69,7 @@ def consume(
         bool, typer.Option("--schema", help="Print values as JSON, decoded with each record's schema.")
     ] = False,
     schema_registry: Registry = None,
+    bare_bytes: BareBytes = None,
     *,
     access: Access,
 ) -> None:
@@ -88,7 +89,7 @@ def consume(
     )
     separator = parse_separator(key_separator) if key_separator is not None else HEADERS_END if print_key else None
     form = TextForm(separator, headers, null.encode())
-    deserializer = _deserializer(schema, schema_registry, access)
+    deserializer = _deserializer(schema, schema_registry, access, bare_bytes)
     interrupted = False
     try:
         in_trio(_consume, access, source, deserializer, _json if as_json else lambda record: form.line(_line(record)))
@@ -100,14 +101,16 @@ def consume(
         raise typer.Exit(EXIT_INTERRUPTED)
 
 
-def _deserializer(schema: bool, registry: str | None, access: Access) -> RecordDeserializer[Any] | None:
+def _deserializer(
+    schema: bool, registry: str | None, access: Access, bare_bytes: BareBytes
+) -> RecordDeserializer[Any] | None:
     if not schema:
-        if registry is not None:
-            raise UsageError("--registry has no meaning without --schema")
+        if registry is not None or bare_bytes:
+            raise UsageError(f"{'--bare-bytes' if bare_bytes else '--registry'} has no meaning without --schema")
         return None
     from barnabas.cli.schema.records import json_deserializer  # noqa: PLC0415 - 50 ms
 
-    return json_deserializer(registry, access)
+    return json_deserializer(registry, access, bare_bytes.value if bare_bytes else None)
 
 
 async def _consume(

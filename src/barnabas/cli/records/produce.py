@@ -25,7 +25,7 @@ from barnabas.cli.records.record_lines import (
     parse_json,
     parse_separator,
 )
-from barnabas.cli.schema.options import Registry
+from barnabas.cli.schema.options import BareBytes, Registry
 from barnabas.cli.terminal.progress import Progress, is_watched, progress_bar
 from barnabas.cli.terminal.streams import stdin_bytes, stdin_lines
 from barnabas.cli.terminal.wrapping import say
@@ -105,6 +105,7 @@ def produce(
         ),
     ] = None,
     schema_registry: Registry = None,
+    bare_bytes: BareBytes = None,
     acks: Annotated[
         AcksOption, typer.Option(help="Replicas that must have a record before it is acknowledged.")
     ] = AcksOption.ALL,
@@ -129,19 +130,23 @@ def produce(
     form = TextForm(separator, headers, None if null is None else null.encode())
     parse = partial(parse_json, has_schema=schema is not None) if as_json else form.parse
     target = Target(topic, parse, fixed, partition, blank_lines=not as_json)
-    acknowledged = in_trio(_produce, access, acks, compression, target, _serializer(schema, schema_registry, access))
+    acknowledged = in_trio(
+        _produce, access, acks, compression, target, _serializer(schema, schema_registry, access, bare_bytes)
+    )
     if sys.stdin.isatty():
         say(f"{acknowledged} records written to {topic}", err=True)
 
 
-def _serializer(schema: str | None, registry: str | None, access: Access) -> TopicSerializer[Buffer | None] | None:
+def _serializer(
+    schema: str | None, registry: str | None, access: Access, bare_bytes: BareBytes
+) -> TopicSerializer[Buffer | None] | None:
     if schema is None:
-        if registry is not None:
-            raise UsageError("--registry has no meaning without --schema")
+        if registry is not None or bare_bytes:
+            raise UsageError(f"{'--bare-bytes' if bare_bytes else '--registry'} has no meaning without --schema")
         return None
     from barnabas.cli.schema.records import JsonSerializer  # noqa: PLC0415 - 50 ms
 
-    return JsonSerializer(schema, registry, access)
+    return JsonSerializer(schema, registry, access, bare_bytes.value if bare_bytes else None)
 
 
 async def _produce(

@@ -14,7 +14,7 @@ from barnabas.client.schemas.schema import Reference, Schema
 from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.schemas.texts import parse_reference
-from barnabas.protocol.schema_languages.avro_parser import without_comments
+from barnabas.schemas.avro.parser import without_comments
 
 _TYPES: Final = {".avsc": "AVRO", ".json": "JSON", ".proto": "PROTOBUF"}
 _INVALID: Final = 42201

@@ -8,16 +8,18 @@ from __future__ import annotations
 
 import os
 import sys
-from contextlib import AbstractAsyncContextManager, nullcontext
+from collections.abc import AsyncIterator
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 
 from barnabas.cli.connection.access import Access, Asked, resolve
 from barnabas.cli.connection.local_services import local_service
-from barnabas.cli.connection.session import in_trio
+from barnabas.cli.connection.session import in_trio, telling
 from barnabas.cli.failures import UsageError
 from barnabas.cli.terminal.streams import write_stdout
 from barnabas.cli.terminal.wrapping import width_of
+from barnabas.client.admin import Admin
 from barnabas.client.security import SecuritySettings
 from barnabas.client.text_files import UnreadableText, decode_text
 from barnabas.runtime.logging import set_up_embedded
@@ -50,7 +52,7 @@ def run_shell(
             greeting = f"Statements run in this process, on {access.bootstrap}. What you declare ends with the shell."
             opening, task = _in_this_process(access, registry), replace(task, greeting=greeting, is_local=True)
     set_up_embedded()
-    return in_trio(program.run, opening, Output(Screen(_write, _note, _width), as_json=as_json), task)
+    return in_trio(program.run, opening, Output(Screen(_write, _note, _width, _height), as_json=as_json), task)
 
 
 def _on_server(server: SqlClient, task: program.Task) -> tuple[AbstractAsyncContextManager[Backend], program.Task]:
@@ -72,12 +74,17 @@ def _of_development_cluster(access: Access) -> SqlClient | None:
     return SqlClient(found.url, login=found.login and login, tls=found.tls)
 
 
-def _in_this_process(access: Access, registry: str | None) -> AbstractAsyncContextManager[Backend]:
+@asynccontextmanager
+async def _in_this_process(access: Access, registry: str | None) -> AsyncIterator[Backend]:
     from barnabas.cli.schema.session import known_registry  # noqa: PLC0415 - a server's shell does without these
     from barnabas.sql.engine.settings import Connections  # noqa: PLC0415
     from barnabas.sql.shell.local import local_backend  # noqa: PLC0415
 
-    return local_backend(Connections(access.bootstrap, access.security, known_registry(registry, access)))
+    connections = Connections(access.bootstrap, access.security, known_registry(registry, access))
+    async with Admin(access.bootstrap, timeout=access.timeout, **access.security) as admin, telling(admin, access):
+        await admin.describe_cluster()  # many statements would succeed without a cluster
+    async with local_backend(connections) as backend:
+        yield backend
 
 
 async def _write(text: str) -> None:
@@ -90,3 +97,8 @@ def _note(text: str) -> None:
 
 def _width() -> int | None:
     return width_of(sys.stdout) if sys.stdout.isatty() else None
+
+
+def _height() -> int:
+    can_move = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
+    return os.get_terminal_size(sys.stdout.fileno()).lines if can_move else 0

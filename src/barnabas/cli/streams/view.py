@@ -12,6 +12,7 @@ from barnabas.cli.terminal.output import on_one_line, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.streams.operations.overview import Overview, Progress
 from barnabas.streams.operations.reset import Reset
+from barnabas.streams.status import time_text
 
 _LISTED: Final = ("name", "state", "guarantee", "inputs", "rate", "lag", "restore", "instances")
 
@@ -34,6 +35,8 @@ def show_application(found: Overview, *, as_json: bool) -> None:
         return
     guarantee = on_one_line(found.guarantee).replace("_", " ")
     say(f"application {found.name}: {found.state}, {guarantee}, {found.rate:.0f} records/s, lag {_lag(found.lag)}")
+    for warning in sorted({it.warning for it in found.instances if it.warning}):
+        say(f"warning: {on_one_line(warning)}")
     _show_section(
         ["instance", "state", "active tasks", "commits", "seconds since report", "waits for", "error"],
         [
@@ -42,9 +45,17 @@ def show_application(found: Overview, *, as_json: bool) -> None:
         ],
     )
     _show_section(
-        ["task", "role", "instance", "lag", "restored", "waits for"],
+        ["task", "role", "instance", "lag", "restored", "watermark", "waits for"],
         [
-            [f"{it.sub_topology}-{it.partition}", it.role, it.instance, it.lag, _restored(it.restore), it.waits_for]
+            [
+                f"{it.sub_topology}-{it.partition}",
+                it.role,
+                it.instance,
+                it.lag,
+                _restored(it.restore),
+                time_text(it.watermark),
+                it.waits_for,
+            ]
             for it in found.tasks
         ],
     )
@@ -73,6 +84,14 @@ def show_reset(plan: Reset, *, dry_run: bool, as_json: bool) -> None:
         say(f"{deleted} the topic {topic}")
     for topic in plan.left:
         say(f"the topic {topic} stays: it may be a retired store's, or another application's")
+
+
+def show_rollback(name: str, *, as_json: bool) -> None:
+    """Print that the earlier release may start."""
+    if as_json:
+        show_json({"name": name})
+    else:
+        say(f"release 83a94840 may start {name}, until a later one runs it again")
 
 
 def _show_section(columns: Sequence[str], rows: Sequence[Sequence[object]]) -> None:

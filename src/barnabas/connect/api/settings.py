@@ -25,6 +25,7 @@ from typing import (
 )
 
 from barnabas.connect.api.errors import SettingError
+from barnabas.connect.api.lacks import Lack
 from barnabas.service.masking import MASK as MASK
 from barnabas.service.settings import Definition as Definition
 from barnabas.service.settings import as_text as as_text
@@ -47,6 +48,9 @@ class Settings:
 
     Each has the values that are accepted, or none if all are. The worker's log names them once.
     """
+
+    _lacks: ClassVar[tuple[Lack, ...]] = ()
+    """The long form of `without_effect`, with reasons."""
 
     def __init_subclass__(cls) -> None:
         dataclass(cls, frozen=True, kw_only=True)
@@ -92,8 +96,8 @@ class Settings:
         """The settings of a configuration, or else all that is wrong with it."""
         problems = [cls._unknown(name) for name in config if not cls.has(name)]
         for name in cls.idle_in(config):
-            if (harmless := cls.without_effect.get(name)) and config[name].strip() not in harmless:
-                problems.append(SettingError(name, f"it cannot be changed from {' or '.join(harmless)}; remove it"))
+            if (lack := cls._lack(name)) and (problem := lack.problem(config[name])):
+                problems.append(SettingError(name, problem))
         values = {}
         for definition in cls.definitions():
             try:
@@ -117,9 +121,13 @@ class Settings:
     @classmethod
     def idle_in(cls, names: Iterable[str]) -> list[str]:
         """Those of the names that are `without_effect`."""
-        prefixes = tuple(each for each in cls.without_effect if each.endswith("."))
-        listed = (name for name in names if name in cls.without_effect or name.startswith(prefixes))
-        return [name for name in listed if not cls._defines(name)]
+        return [name for name in names if cls._lack(name) and not cls._defines(name)]
+
+    @classmethod
+    def _lack(cls, name: str) -> Lack | None:
+        short = cls.without_effect.items()
+        own = (Lack(f"{each}*" if each.endswith(".") else each, values or None, "remove it") for each, values in short)
+        return next((lack for lack in (*own, *cls._lacks) if lack.covers(name)), None)
 
     @classmethod
     def _defines(cls, name: str) -> bool:

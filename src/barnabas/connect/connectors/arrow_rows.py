@@ -33,11 +33,17 @@ class ArrowRows:
         try:
             self._keep(pyarrow.RecordBatch.from_struct_array(pyarrow.array([row for _, row in rows], self._type)))
         except _MISFITS as error:
-            problem = DataError(f"a value does not fit its column: {error}")
+            problem = str(error)
         else:
             return []
+        if len(rows) == 1:
+            record, row = rows[0]
+            names = ", ".join(field.name for field in self.schema if not _fits(row.get(field.name), field.type))
+            return [
+                (record, DataError(f"a value does not fit its column {names}: {problem}; Cast can change its type"))
+            ]
         half = len(rows) // 2
-        return self.add(rows[:half]) + self.add(rows[half:]) if half else [(rows[0][0], problem)]
+        return self.add(rows[:half]) + self.add(rows[half:])
 
     def table(self) -> pyarrow.Table:
         return pyarrow.Table.from_batches([*self._merged, *self._recent], self.schema)
@@ -51,6 +57,14 @@ class ArrowRows:
             self.size += sum(map(_size, merged)) - sum(map(_size, self._recent))
             self._merged += merged
             self._recent = []
+
+
+def _fits(value: Any, type: pyarrow.DataType) -> bool:
+    try:
+        pyarrow.array([value], type)
+    except _MISFITS:
+        return False
+    return True
 
 
 def _size(batch: pyarrow.RecordBatch) -> int:

@@ -1,7 +1,6 @@
 """Connect's data model: schemas, and the records that sources make and sinks take.
 
-Values are plain Python. A schema travels beside its value, and may be `None`. This folder imports nothing else of
-Barnabas.
+Values are plain Python. A schema travels beside its value, and may be `None`.
 """
 
 from barnabas.connect.data.errors import DataError

@@ -47,6 +47,16 @@ def may_be_null(schema: Schema) -> bool:
     return schema.optional or schema.default is not None
 
 
+def replaces_null(schema: Schema, asked: bool | None) -> bool:
+    """Whether a null becomes the default. Unless a setting asks for that, it stays wherever it is a value."""
+    return not schema.optional if asked is None else asked
+
+
+def for_missing(struct: Schema, asked: bool | None) -> dict[str, Any]:
+    """What stands for each field that a value lacks."""
+    return {name: None if asked is False else field.default for name, field in struct.fields.items()}
+
+
 def struct_hint(schema: Schema, hint_of: Callable[[Schema], Any]) -> Any:
     """A TypedDict for a struct. A field that may be null may also be missing."""
     msgspec.json.encode(list(schema.fields))  # msgspec finds a key that is not ASCII only once its UTF-8 is cached

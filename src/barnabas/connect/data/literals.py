@@ -9,12 +9,13 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Iterable
-from datetime import date, datetime, time
+from datetime import date, datetime
 from decimal import Decimal
 from typing import Any, Final, TypeAlias
 
 from barnabas.connect.data.schema import Schema, Type
 from barnabas.connect.data.text import nearest_float32, parse_number, scalar_text
+from barnabas.schemas.times import time_from_iso
 
 Typed: TypeAlias = tuple[Schema | None, Any]
 
@@ -39,7 +40,10 @@ def write_literal(value: Any, schema: Schema | None = None) -> str:
         return scalar_text(value, schema)
     entries: Iterable[tuple[Any, Any, Schema | None]]
     if schema is not None and schema.type == "struct":
-        entries = ((name, field.or_default(value.get(name)), field) for name, field in schema.fields.items())
+        entries = (
+            (name, value[name] if field.optional and name in value else field.or_default(value.get(name)), field)
+            for name, field in schema.fields.items()
+        )
     else:
         entries = ((key, item, inner) for key, item in value.items())
     return "{" + ",".join(f"{_embedded(key, None)}:{_embedded(item, of)}" for key, item, of in entries) + "}"
@@ -132,7 +136,7 @@ def _temporal(text: str) -> Typed | None:
             case "date":
                 return _DATE, date.fromisoformat(text)
             case "time":
-                return _TIME, time.fromisoformat(text[:-1])
+                return _TIME, time_from_iso(text[:-1])
     except ValueError:  # such as a thirteenth month
         pass
     return None

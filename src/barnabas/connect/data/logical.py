@@ -1,25 +1,38 @@
-"""Kafka's logical types, to and from the numbers and bytes that stand for them."""
+"""What values of logical types mean, and Kafka's own four to and from their numbers and bytes."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from datetime import UTC, date, datetime, time, timedelta
-from decimal import MAX_EMAX, MIN_EMIN, Context, Decimal, Inexact, InvalidOperation
+from decimal import Decimal
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from barnabas.connect.data.errors import DataError
 from barnabas.connect.data.schema import DATE, DECIMAL, TIME, TIMESTAMP, Schema
+from barnabas.schemas import decimals
+from barnabas.schemas.logical import Logical, named
+from barnabas.schemas.times import Temporal
+from barnabas.schemas.tree import PRECISION as PRECISION
+
+_T = TypeVar("_T")
 
 EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
-PRECISION: Final = "connect.decimal.precision"
-"""The parameter in which a decimal's schema may state its number of digits."""
 MILLIS_A_DAY: Final = 86_400_000
 _EPOCH_DAY: Final = EPOCH.toordinal()
 _MILLISECOND: Final = timedelta(milliseconds=1)
-_MOST_DIGITS: Final = 150_000
-"""More than PostgreSQL's numeric has. Without a limit, the text `1e999999999` would fill the memory."""
-_EXACT: Final = Context(prec=_MOST_DIGITS, Emax=MAX_EMAX, Emin=MIN_EMIN, traps=[Inexact, InvalidOperation])
+
+
+def logical_type(schema: Schema | None) -> Logical | None:
+    """The schema's row in the table of logical types, if it has one."""
+    return None if schema is None else named(schema.name, schema.type)
+
+
+def meaning(schema: Schema | None, value: Any) -> Any:
+    """What a value stands for, as `barnabas.schemas.logical` lists it. A value of no logical type is unchanged."""
+    if schema is not None and value is not None and (logical := logical_type(schema)):
+        return _checked(logical.meaning, value, schema.parameters)
+    return Temporal.of(value) if isinstance(value, date | time) else value
 
 
 def to_base(schema: Schema) -> Callable[[Any], Any] | None:
@@ -39,28 +52,22 @@ def from_base(schema: Schema) -> Callable[[Any], Any] | None:
 
 def unscaled(value: Decimal, scale: int) -> int:
     """1250 for 12.5 with a scale of 2. Never rounds."""
-    if not isinstance(value, Decimal) or not value.is_finite():
-        raise DataError(f"a decimal must be a finite Decimal, not {_kind(value)}")
-    if value.adjusted() + scale >= _MOST_DIGITS:
-        raise DataError(f"a decimal may have {_MOST_DIGITS} digits at most")
-    try:
-        return int(_EXACT.to_integral_exact(_EXACT.scaleb(value, scale)))
-    except ArithmeticError:
-        raise DataError(f"a decimal has more digits after the point than its scale of {scale}") from None
+    return _checked(decimals.unscaled, value, scale)
 
 
 def decimal_to_bytes(value: Decimal, scale: int) -> bytes:
-    number = unscaled(value, scale)
-    return number.to_bytes((~number if number < 0 else number).bit_length() // 8 + 1, signed=True)
+    return _checked(decimals.to_bytes, value, scale)
 
 
 def decimal_from_bytes(data: bytes, scale: int) -> Decimal:
-    if not 0 < len(data) <= _MOST_DIGITS * 0.415:  # a digit needs 0.4152 bytes
-        raise DataError(f"a decimal cannot have {len(data)} bytes")
+    return _checked(decimals.from_bytes, data, scale)
+
+
+def _checked(convert: Callable[..., _T], *arguments: Any) -> _T:
     try:
-        return _EXACT.scaleb(int.from_bytes(data, signed=True), -scale)
-    except ArithmeticError:
-        raise DataError(f"a decimal cannot have a scale of {scale}") from None
+        return convert(*arguments)
+    except ValueError as error:
+        raise DataError(str(error)) from None
 
 
 def date_to_days(value: date) -> int:
@@ -108,14 +115,21 @@ def to_millis(value: date | time | datetime) -> int:
     return date_to_days(value) * MILLIS_A_DAY if isinstance(value, date) else time_to_millis(value)
 
 
+def _whole_millis(count: Callable[[Any], int], value: time | datetime) -> int:
+    millis = count(value)
+    if value.microsecond % 1000:
+        raise DataError("the value has microseconds, which its type lacks; the transform TimestampConverter cuts them")
+    return millis
+
+
 def _kind(value: object) -> str:
     return str(value) if isinstance(value, Decimal) else type(value).__name__
 
 
 _TO_BASE: Final[dict[str | None, Callable[[Any], int]]] = {
     DATE: date_to_days,
-    TIME: time_to_millis,
-    TIMESTAMP: timestamp_to_millis,
+    TIME: partial(_whole_millis, time_to_millis),
+    TIMESTAMP: partial(_whole_millis, timestamp_to_millis),
 }
 _FROM_BASE: Final[dict[str | None, Callable[[int], Any]]] = {
     DATE: date_from_days,

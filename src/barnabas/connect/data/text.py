@@ -54,11 +54,12 @@ def scalar_text(value: Any, schema: Schema | None = None) -> str:
         case bytes() | bytearray() | memoryview():
             return b64encode(value).decode()
         case datetime():
-            return timestamp_from_millis(to_millis(value)).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+            moment = timestamp_from_millis(to_millis(value)).replace(microsecond=value.microsecond)
+            return f"{moment.date()}T{scalar_text(moment.time(), None)}"
         case date():
             return value.isoformat()
         case time():
-            return value.replace(tzinfo=None).isoformat(timespec="milliseconds") + "Z"
+            return value.replace(tzinfo=None).isoformat(timespec="microseconds").removesuffix("000") + "Z"
     raise DataError(f"Connect has no type for a {type(value).__name__}")
 
 

@@ -36,6 +36,7 @@ from barnabas.service.changes import Changes
 from barnabas.service.masking import shown_names
 from barnabas.service.renamed_topics import mark_if_empty
 from barnabas.service.topic_log import Log, MemoryLog, TopicLog
+from barnabas.service.witness import Witness
 
 log = get_logger("barnabas.connect.herder")
 
@@ -46,13 +47,14 @@ _LAST_WORDS_SECONDS: Final = 5.0
 class Herder:
     """Get one from `open`. Methods raise Refusal, AccessError and ClientError. They set no time limit."""
 
-    def __init__(self, parts: Parts, settings: HerderSettings, cluster_id: str | None) -> None:
+    def __init__(self, parts: Parts, settings: HerderSettings, cluster_id: str | None, witness: Witness | None) -> None:
         self.worker: Final = parts.worker
         self.group: Final = parts.group
         self.settings: Final = settings
         self.cluster_id: Final = cluster_id
         self.loggers: Final = Loggers()
         self._parts: Final = parts
+        self._witness: Final = witness
         self._configs: Final = parts.configs
         self._runner: Final = Runner(parts)
 
@@ -61,14 +63,16 @@ class Herder:
     async def open(cls, worker: Worker, settings: HerderSettings, worker_id: str) -> AsyncIterator[Self]:
         """The block begins once the worker has joined its group. Its end drops the jobs, unless `stop` comes first."""
         async with worker.cluster(f"connect-{worker_id}") as cluster:
-            parts = _parts_of(worker, settings, worker_id, cluster)
-            herder = cls(parts, settings, (await cluster.refresh()).cluster_id)
+            parts, witness = _parts_of(worker, settings, worker_id, cluster)
+            herder = cls(parts, settings, (await cluster.refresh()).cluster_id, witness)
             async with Background() as nursery:
                 await herder._start(nursery, cluster)
                 yield herder
 
     async def _start(self, nursery: trio.Nursery, cluster: Cluster) -> None:
         self.worker.note_cluster_id(self.cluster_id)
+        if self._witness is not None:
+            await nursery.start(self._witness.watch)
         await self.worker.create_offsets_topic()
         await nursery.start(self._configs.follow)
         await nursery.start(self._parts.board.follow)
@@ -94,6 +98,8 @@ class Herder:
         await self._runner.stop()
         with trio.move_on_after(_LAST_WORDS_SECONDS):
             await self._parts.board.flush()
+            if self._witness is not None:
+                await self._witness.note()
 
     async def wait_until_member(self) -> None:
         await self._parts.changes.until(lambda: self.group.assignment)
@@ -120,12 +126,12 @@ class Herder:
     def topics_of(self, name: str) -> list[str]:
         return sorted(self._parts.board.statuses.topics.get(name, ()))
 
-    async def authorised(self, name: str, caller: Caller) -> Rights:
-        """Returns if the caller may see and change the connector as it is in `known_state`, or would if it existed."""
+    async def authorised(self, name: str, caller: Caller, *, may_create: bool = False) -> Rights:
+        """Returns if the caller may see and change the connector as it is in `known_state`."""
         rights = await Rights.of(self.worker, caller)
         while True:
             version = self._version(name)
-            await rights.require(name, self.known_state.connectors.get(name))
+            await rights.require(name, self.known_state.connectors.get(name), may_create=may_create)
             if version == self._version(name):
                 return rights
 
@@ -133,9 +139,9 @@ class Herder:
         connector = self.known_state.connectors.get(name)
         return None if connector is None else connector.version
 
-    async def _open(self, name: str, caller: Caller) -> tuple[Rights, Connector | None]:
+    async def _open(self, name: str, caller: Caller, *, may_create: bool = False) -> tuple[Rights, Connector | None]:
         await self._configs.catch_up()
-        return await self.authorised(name, caller), self.known_state.connectors.get(name)
+        return await self.authorised(name, caller, may_create=may_create), self.known_state.connectors.get(name)
 
     async def offsets(self, name: str, caller: Caller = NOBODY) -> Sequence[Mapping[str, Any]]:
         """A sink's group may also have offsets of topics that the caller may not see."""
@@ -152,13 +158,13 @@ class Herder:
 
     async def create(self, name: str, config: Config, target: Target | None = None, caller: Caller = NOBODY) -> Config:
         """Returns the config as it is stored."""
-        config = await self._checked(config, None, await self.authorised(name, caller))
+        config = await self._checked(config, None, await self.authorised(name, caller, may_create=True))
         await self._configs.write(partial(decisions.create, name, config, target))
         return config
 
     async def put(self, name: str, config: Config, caller: Caller = NOBODY) -> tuple[Config, Connector | None]:
         """Returns the config as it is stored, and the connector as it was before."""
-        rights, before = await self._open(name, caller)
+        rights, before = await self._open(name, caller, may_create=True)
         whole = await self._checked(config, before, rights)
         await self._write(
             name, before, rights, partial(decisions.put, name, whole, None if whole == config else before)
@@ -245,6 +251,8 @@ class Herder:
         self._check_unchanged(name, before, rights)
         with self._without_secrets(config):
             await (self.worker.reset_offsets(config) if offsets is None else self.worker.alter_offsets(config, offsets))
+        if self._witness is not None:
+            await self._witness.note()
 
     @contextmanager
     def _without_secrets(self, config: Config) -> Iterator[None]:
@@ -266,19 +274,25 @@ class Herder:
         return connector
 
 
-def _parts_of(worker: Worker, settings: HerderSettings, worker_id: str, cluster: Cluster) -> Parts:
-    changes = Changes()
+def _parts_of(
+    worker: Worker, settings: HerderSettings, worker_id: str, cluster: Cluster
+) -> tuple[Parts, Witness | None]:
+    """Statuses need no witness, because their workers write them again."""
+    changes, witness = Changes(), None
     group: Group
     statuses: Log
     if (membership := settings.group()) is None:
         configs, statuses = ConfigStore(MemoryLog(), changes), MemoryLog()
         group = Alone(configs, changes)
     else:
-        configs = ConfigStore(TopicLog(cluster, settings.config_topic(), f"connect-cluster-{membership.name}"), changes)
+        decided = TopicLog(cluster, settings.config_topic(), f"connect-cluster-{membership.name}")
+        witness = Witness(cluster, decided.topic, *filter(None, [worker.settings.offset_storage_topic]))
+        decided.after_commit = witness.note
+        configs = ConfigStore(decided, changes)
         statuses = TopicLog(cluster, settings.status_topic())
         group = Distributed(cluster, membership, worker_id, configs, changes)
     board = StatusBoard(statuses, worker_id, configs.state, group, changes, tracks_topics=settings.tracks_topics)
-    return Parts(worker, configs, group, board, changes)
+    return Parts(worker, configs, group, board, changes), witness
 
 
 def _invalid(errors: Sequence[SettingError]) -> BadRequest:

@@ -1,4 +1,4 @@
-"""What a caller may do with connectors. The methods raise AccessError."""
+"""What a caller may do with connectors. The methods raise AccessError and NotFound."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import Final
 from barnabas.connect.api import MASK, SettingError
 from barnabas.connect.herder.config_records import Config
 from barnabas.connect.herder.config_state import Connector
+from barnabas.connect.herder.refusals import NotFound
 from barnabas.connect.runtime.needs import Needs, to_use_name
 from barnabas.connect.runtime.plan import OWNER, owner_of, with_owner
 from barnabas.connect.runtime.validation import Validation
@@ -38,12 +39,17 @@ class Rights:
         named = await self._caller.granted(map(to_use_name, found))
         return {name: each for name, each in found.items() if to_use_name(name) in named and await self._covers(each)}
 
-    async def require(self, name: str, connector: Connector | None) -> None:
-        """The refusal names no topic. Without the right to the name, it does not tell whether the connector exists."""
-        if self.is_limited:
-            await self._caller.require([to_use_name(name)])
-            if connector is not None and not await self._covers(connector):
-                raise AccessError(403, f"{self._caller.name} lacks permissions that the connector {name} may use.")
+    async def require(self, name: str, connector: Connector | None, *, may_create: bool = False) -> None:
+        """Only an attempt to create it tells a missing connector from a forbidden one."""
+        if not self.is_limited:
+            return
+        await self._caller.require([to_use_name(name)])
+        if connector is not None and await self._covers(connector):
+            return
+        if not may_create:
+            raise NotFound(f"Connector {name} does not exist, or you may not see it")
+        if connector is not None:
+            raise AccessError(403, f"{self._caller.name} lacks permissions that the connector {name} may use.")
 
     async def _covers(self, connector: Connector) -> bool:
         """Topics that are not known yet are sure to be allowed only to the owner."""

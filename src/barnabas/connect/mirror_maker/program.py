@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+import sys
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
@@ -134,7 +135,7 @@ async def _main(flows: Sequence[Flow], idle: Sequence[str], process: NodeProcess
         if not maker.missing():
             maker.on_start = lambda: None
             process.started()
-            print(f"ready: {', '.join(map(str, flows))}", flush=True)
+            print(f"ready: {', '.join(map(str, flows))}", file=sys.__stdout__, flush=True)
 
     maker.on_start = maybe_announce
     async with watched(process, "mirrormaker", maker.missing), maker.running():

@@ -28,7 +28,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.access.audit import audit
 from barnabas.service.access.callers import Authority
 from barnabas.service.access.gate import Gate
-from barnabas.service.access.permissions import AccessError
+from barnabas.service.access.permissions import NOT_IN_FILE, AccessError
 from barnabas.service.access.policy import Access, check_origin
 from barnabas.service.web.guards import peer_of
 
@@ -46,7 +46,7 @@ class Api:
     """It answers 503 until it has a herder."""
 
     def __init__(self, settings: RestSettings, brokers: Authority | None = None) -> None:
-        self._gate: Final = Gate("Connect", settings.users, brokers)
+        self.gate: Final = Gate("Connect", settings.users, brokers)
         self.herder: Herder | None = None
         self._settings: Final = settings
 
@@ -70,7 +70,8 @@ class Api:
                 return await self._answer(request)
             return _error(500, "Request timed out")
         except AccessError as error:
-            body = (_plain_error(401) if error.status == 401 else _error(error.status, str(error))).body
+            is_plain = error.status == 401 and str(error) != NOT_IN_FILE
+            body = (_plain_error(401) if is_plain else _error(error.status, str(error))).body
             return Answer(error.status, body, error.headers)
         except Refusal as refusal:
             return _error(refusal.status, str(refusal))
@@ -94,7 +95,7 @@ class Api:
         pattern, methods = _match(path, request)
         route, handler = f"{method} {pattern}", methods.get(method)
         requirement = Access.LOGIN if handler is None else REQUIREMENTS.get(route)
-        caller = await self._gate.admit(request.headers.get("authorization", ""), peer_of(request), requirement)
+        caller = await self.gate.admit(request.headers.get("authorization", ""), peer_of(request), requirement)
         if not methods:
             return _plain_error(404)
         if handler is None:

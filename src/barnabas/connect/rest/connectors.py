@@ -170,7 +170,7 @@ def _status(call: Call, name: str, restart: Restart | None = None) -> Json:
         "connector": _job_status(itself, herder.status_of(itself) or unassigned, restart),
         "tasks": [_job_status(job, status, restart) for job in tasks if (status := herder.status_of(job))],
         "type": herder.worker.kind(state.connectors[name].config),
-        **({"owner": owner and owner.name} if call.caller.is_kafka_user else {}),
+        **({"owner": owner and owner.name} if owner or call.caller.is_kafka_user else {}),
     }
 
 

@@ -60,7 +60,9 @@ async def validate(call: Call) -> Answer:
     rights, name = await Rights.of(worker, call.caller), config.get("name", "")
     stored = (await call.herder.state()).connectors.get(name)
     if name:
-        await rights.require(name, stored)
+        await rights.require(name, None, may_create=True)
+    if stored is not None and not await rights.visible({name: stored}):
+        stored = None
     if stored is not None:
         config = await rights.unmasked(config, stored)
     _, validation = await rights.validated(config, stored)

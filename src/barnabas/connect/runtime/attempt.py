@@ -27,7 +27,7 @@ from barnabas.connect.runtime.threads import Runner, soon
 from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.owners import OwnerRights
-from barnabas.service.access.permissions import on_topic
+from barnabas.service.access.permissions import Permission, on_topic
 from barnabas.service.backoff import pause_after
 from barnabas.service.renamed_topics import belongs_to_service
 
@@ -105,6 +105,8 @@ class Attempt(Struct):
     statistics: Statistics
     show: Callable[[State], None]
     rights: OwnerRights
+    written: set[Permission]
+    """What this attempt and earlier ones have needed for their topics."""
     cluster_id: str | None
     context: TaskContext | None = None
     """Set just before the plugin's `start`."""
@@ -125,6 +127,7 @@ class Attempt(Struct):
         if why := self.worker.why_closed(topic, to_write=True, trusted=self.plan.trusted):
             raise FatalError(why)
         await self.rights.require([on_topic(AclOperation.WRITE, topic)])
+        self.written.add(on_topic(AclOperation.WRITE, topic))
         await self._refuse_renamed(topic)
         if not await self.rights.granted(to_create(topic)):
             for settings in (self.plan.producer, self.plan.admin):
@@ -225,6 +228,7 @@ class Attempt(Struct):
         self.statistics.retries += 1
         if self.statistics.held_since is None:
             self.statistics.held_since = now
+        self.statistics.held_by = self.secrets.scrubbed(str(error))
         self.warn("a task is held back", error, retry_in=round(wait, 1))
         return now + wait
 

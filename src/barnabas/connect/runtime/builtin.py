@@ -118,6 +118,16 @@ TRANSFORMS: Final[tuple[Entry, ...]] = (
     ),
     Entry("transformation", "io.debezium.transforms.outbox.EventRouter", ".transforms.outbox:EventRouter"),
     Entry("transformation", "io.confluent.connect.transforms.TombstoneHandler", ".transforms.routing:TombstoneHandler"),
+    *(
+        Entry("transformation", f"io.confluent.connect.transforms.{name}{part}", f".transforms.confluent:{name}")
+        for name, part in (
+            ("Filter", "$Value"),
+            ("ReplaceField", "$Value"),
+            ("GzipDecompress", "$Value"),
+            ("MessageTimestampRouter", ""),
+        )
+    ),
+    Entry("transformation", "io.confluent.connect.transforms.Flatten$Value", ".transforms.fields:Flatten"),
     Entry("transformation", "barnabas.connect.transforms.PythonFunction", ".transforms.function:PythonFunction"),
     *(
         Entry("predicate", f"{_KAFKA}.transforms.predicates.{name}", f".transforms.predicates:{name}")

@@ -7,6 +7,7 @@ from functools import lru_cache
 from typing import Final, Literal
 
 from barnabas.connect.api import SettingError, Settings, setting
+from barnabas.connect.api.lacks import harmless, refused
 from barnabas.connect.data import DataError
 from barnabas.connect.transforms.patterns import TopicPattern
 
@@ -17,6 +18,12 @@ _TOPIC: Final = re.compile(r"(?!\.\.?$)[A-Za-z0-9._-]{1,249}")
 
 
 class CommonSettings(Settings):
+    _lacks = (
+        *harmless("JSON has no other way to write a comment", "_* #* //*"),
+        *harmless("there is no licence to check", "confluent.license confluent.topic confluent.topic.*"),
+        *refused("it is for Confluent Cloud", "confluent.connector.type confluent.custom.*"),
+    )
+
     name: str = setting("The connector's name, unique among the workers.", group=_COMMON)
     connector_class: str = setting("The connector's class, or its short name.", group=_COMMON)
     tasks_max: int = setting("The most tasks to run.", default=1, minimum=1, importance="high", group=_COMMON)
@@ -80,8 +87,7 @@ class CommonSettings(Settings):
 
     def _check_topics(self) -> None:
         for name, topic in self.named_topics():
-            if not _TOPIC.fullmatch(topic):
-                raise SettingError(name, f"{topic!r} is not a topic's name: use letters, digits, '.', '_' and '-'")
+            check_topic(name, topic)
 
 
 class SourceSettings(CommonSettings):
@@ -160,6 +166,11 @@ class SinkSettings(CommonSettings):
         letters = self.errors_deadletterqueue_topic_name
         named = [("topics", topic) for topic in self.topics]
         return [*named, ("errors.deadletterqueue.topic.name", letters)] if letters else named
+
+
+def check_topic(name: str, topic: str) -> None:
+    if not _TOPIC.fullmatch(topic):
+        raise SettingError(name, f"{topic!r} is not a topic's name: use letters, digits, '.', '_' and '-'")
 
 
 @lru_cache(256)

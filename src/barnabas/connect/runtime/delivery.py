@@ -22,7 +22,7 @@ from barnabas.connect.clients.settings import CodecProducer
 from barnabas.connect.data import SourceRecord
 from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.common_settings import SourceSettings
-from barnabas.connect.runtime.offsets.table import OffsetStore
+from barnabas.connect.runtime.offsets.table import WriteOffsets
 from barnabas.connect.runtime.offsets.topic import TopicStore
 from barnabas.connect.runtime.pipeline import Failure, Run, Stage
 from barnabas.protocol.errors import ErrorCode
@@ -118,9 +118,9 @@ class Delivery:
 class AtLeastOnce(Delivery):
     """Stores offsets by the clock, also while the source hangs."""
 
-    def __init__(self, attempt: Attempt, producer: CodecProducer, store: OffsetStore) -> None:
+    def __init__(self, attempt: Attempt, producer: CodecProducer, write_offsets: WriteOffsets) -> None:
         super().__init__(attempt, producer)
-        self._store: Final = store
+        self._write_offsets: Final = write_offsets
         self._sent, self._waiting = trio.open_memory_channel[tuple[Batch, list[ColumnsReceipt]]](inf)
         self._in_flight = 0
         self._settled: Final = trio.Event()
@@ -196,7 +196,7 @@ class AtLeastOnce(Delivery):
                 return
             try:
                 with trio.fail_after(attempt.worker.offset_flush_timeout_ms / 1000):
-                    await self._store.write(attempt.plan.name, offsets)
+                    await self._write_offsets(attempt.plan.name, offsets)
             except (ClientError, OSError, trio.TooSlowError) as error:
                 attempt.statistics.commit_failures += 1
                 attempt.warn("offsets are not stored yet", error)

@@ -37,6 +37,7 @@ def needs_of(plan: Plan, worker: WorkerSettings) -> Needs:
     if isinstance(common, SinkSettings):
         needed.add(to_join_group(plan.group))
         reads, writes, is_complete = common.topics, [common.errors_deadletterqueue_topic_name], bool(common.topics)
+        writes += [topic.name for topic in plan.reports.topics.values()] if plan.reports else []
     else:
         reads = [topic for _, topic in common.named_topics() if topic != worker.offset_storage_topic]
         writes, is_complete = [*reads, plan.only_topic], bool(plan.only_topic)

@@ -21,9 +21,11 @@ _OF_CONNECTION: Final = ("bootstrap.servers", "security.", "sasl.", "ssl.")
 _OF_CERTIFICATE: Final = ("ssl.keystore.", "ssl.key.", "ssl.certificate.")
 
 
-def overridden(worker: WorkerSettings, role: str, overrides: Mapping[str, str], paths: AllowedPaths) -> ClientSettings:
+def overridden(
+    worker: WorkerSettings, role: str, overrides: Mapping[str, str], paths: AllowedPaths, prefix: str = ""
+) -> ClientSettings:
     """The settings of a connector's client in this role. Raises SettingError."""
-    prefix = f"{role}.override."
+    prefix = prefix or f"{role}.override."
     for name, value in overrides.items():
         _check_policy(worker, prefix, name)
         try:

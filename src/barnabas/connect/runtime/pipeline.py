@@ -14,8 +14,14 @@ from msgspec import Struct
 
 from barnabas.client.columns import Columns
 from barnabas.connect.api import ConnectError, Converter, Predicate, Transform
+from barnabas.connect.changes.sealed import Restorer, without_values
+from barnabas.connect.changes.transformed import transformed_by
 from barnabas.connect.data import DataError, Header, Record, Schema, SinkRecord, SourceRecord
 from barnabas.connect.runtime.plan import Plan
+from barnabas.runtime.logging import FieldWarning, get_logger
+from barnabas.schemas.notes import NOTES, SEAL, Values, is_stale, opened, seal_of, without_notes
+
+_log: Final = get_logger("barnabas.connect")
 
 StageName = Literal[
     "TASK_POLL", "TRANSFORMATION", "KEY_CONVERTER", "VALUE_CONVERTER", "HEADER_CONVERTER", "TASK_PUT", "KAFKA_PRODUCE"
@@ -29,6 +35,7 @@ In = TypeVar("In")
 Out = TypeVar("Out")
 R = TypeVar("R", bound=Record)
 _NO_HEADERS: Final[tuple[str, Sequence[Header], RawHeaders]] = ("", (), ())
+_STRING: Final = Schema("string")
 _FEWEST_TOGETHER: Final = 16
 _MOST_TOGETHER: Final = 256
 """So many records, and a converter's copies of them, fit into the processor's cache."""
@@ -79,6 +86,11 @@ class Pipeline:
         self._at_key: Final = Stage("KEY_CONVERTER", type(self._key))
         self._at_value: Final = Stage("VALUE_CONVERTER", type(self._value))
         self._at_header: Final = Stage("HEADER_CONVERTER", type(self._header))
+        self._warn: Final = FieldWarning(
+            get_logger("barnabas.connect"),
+            "a transform may hide a field, so the headers lose its exact value, its default or its mark as missing",
+            connector=plan.name,
+        )
         self._steps: Final[list[tuple[Stage, Transform[Any], Predicate[Any] | None, bool]]] = [
             (
                 Stage("TRANSFORMATION", step.transform.plugin),
@@ -94,6 +106,10 @@ class Pipeline:
             not self._steps and self._largest is None and type(self._value).encode_all is not Converter.encode_all
         )
         self._last_headers = _NO_HEADERS
+        self._values = Values()
+        """What `_encode_headers` has taken out of the last headers."""
+        self._restorer: Final = Restorer()
+        self._rewritten: Final[set[str]] = set()
         self.stage = self._at_value
         """The stage that has the current record."""
 
@@ -108,11 +124,16 @@ class Pipeline:
 
         def decode(raw: Raw) -> SinkRecord | None:
             offset, timestamp, key, value, headers = raw
+            sealed = opened(headers, key, value) if headers else None
+            if headers and sealed is None:
+                headers = self._without_notes(topic, headers)
             self.stage = self._at_key
             key_schema, key = key_of(topic, key)
             self.stage = self._at_value
             schema, value = value_of(topic, value)
             decoded = self._decode_headers(topic, headers) if headers else ()
+            if sealed and (sealed.texts or sealed.earlier):
+                decoded = [self._restorer.with_values(each, sealed) for each in decoded]
             stamp = timestamp if timestamp >= 0 else None
             record = SinkRecord(
                 topic, value, key, schema, key_schema, decoded, partition, stamp, offset, topic, partition
@@ -142,7 +163,8 @@ class Pipeline:
                 for record, key, value in zip(alike, keys, values, strict=True):
                     if record.headers is not headers:
                         headers, raw = record.headers, self._encode_headers(record) if record.headers else ()
-                    encoded.append((topic, record.partition, key, value, raw, record.timestamp, record))
+                    sealed = raw and self._sealed(topic, raw, key, value)
+                    encoded.append((topic, record.partition, key, value, sealed, record.timestamp, record))
         return encoded
 
     def _encode(self, original: SourceRecord) -> Encoded | None:
@@ -157,7 +179,23 @@ class Pipeline:
         value = self._value.encode(topic, record.value_schema, record.value)
         if self._largest is not None and (size := len(key or b"") + len(value or b"")) > self._largest:
             raise DataError(f"the record has {size} bytes, and max.request.size is {self._largest}")
+        headers = headers and self._sealed(topic, headers, key, value)
         return topic, record.partition, key, value, headers, record.timestamp, original
+
+    def _sealed(self, topic: str, headers: RawHeaders, key: bytes | None, value: bytes | None) -> RawHeaders:
+        """A mirrored record keeps the seal that it has."""
+        if NOTES.isdisjoint(names := dict(headers)):
+            return headers
+        if SEAL in names:
+            return without_notes(headers) if is_stale(headers, key, value) else headers
+        self.stage = self._at_header
+        return [*headers, (SEAL, self._header.encode(topic, _STRING, seal_of(key, value, self._values)))]
+
+    def _without_notes(self, topic: str, headers: RawHeaders) -> RawHeaders:
+        if topic not in self._rewritten:
+            self._rewritten.add(topic)
+            _log.warning("a program has rewritten these rows, so they lack what only their headers held", topic=topic)
+        return without_notes(headers)
 
     def _encode_headers(self, record: Record) -> RawHeaders:
         """A source may give all its records the same tuple of headers, which is then converted once for each list."""
@@ -165,23 +203,24 @@ class Pipeline:
         last_topic, last_headers, encoded = self._last_headers
         if headers is not last_headers or topic != last_topic:
             self.stage = self._at_header
-            encoded = [(each.key, self._header.encode(topic, each.schema, each.value)) for each in headers]
-            if isinstance(headers, tuple):
-                self._last_headers = topic, headers, encoded
+            is_mirrored = any(each.key == SEAL for each in headers)
+            public, self._values = (headers, Values()) if is_mirrored else without_values(headers)
+            encoded = [(each.key, self._header.encode(topic, each.schema, each.value)) for each in public]
+            self._last_headers = (topic, headers, encoded) if isinstance(headers, tuple) else _NO_HEADERS
         return encoded
 
     def _decode_headers(self, topic: str, headers: RawHeaders) -> list[Header]:
         self.stage = self._at_header
-        decoded = ((key, *self._header.decode(topic, data)) for key, data in headers)
+        decoded = ((key, *self._header.decode(topic, data)) for key, data in headers if key != SEAL)
         return [Header(key, value, schema) for key, schema, value in decoded]
 
     def _transform(self, record: R) -> R | None:
         for stage, transform, predicate, negate in self._steps:
             self.stage = stage
-            if predicate is None or predicate.test(record) != negate:
-                if (changed := transform.apply(record)) is None:
-                    return None
-                record = changed
+            applies = predicate is None or predicate.test(record) != negate
+            if (changed := transformed_by(transform if applies else None, record, self._warn)) is None:
+                return None
+            record = changed
         return record
 
 

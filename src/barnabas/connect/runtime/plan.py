@@ -18,12 +18,13 @@ import msgspec
 from msgspec import Struct
 
 from barnabas.connect.api import Definition, FatalError, SettingError, Settings, Source, setting
+from barnabas.connect.api.reporting import ReporterSettings, ReportTopic
 from barnabas.connect.api.settings import as_text, with_prefix
 from barnabas.connect.clients.settings import CLIENTS, ClientSettings, ConsumerSettings, ProducerSettings
 from barnabas.connect.runtime import topics
 from barnabas.connect.runtime.allowed_paths import NOWHERE, AllowedPaths
 from barnabas.connect.runtime.builtin import Kind
-from barnabas.connect.runtime.common_settings import CommonSettings, SinkSettings, SourceSettings
+from barnabas.connect.runtime.common_settings import CommonSettings, SinkSettings, SourceSettings, check_topic
 from barnabas.connect.runtime.overrides import overridden
 from barnabas.connect.runtime.plugins import CONNECTORS, PluginError, Plugins
 from barnabas.connect.runtime.settings import LENDS_LOGIN, REGISTRY_URL, WorkerSettings
@@ -56,6 +57,14 @@ class Step(Struct, frozen=True):
     negate: bool
 
 
+class Reports(Struct, frozen=True):
+    """Where the outcomes of a sink go."""
+
+    topics: Mapping[str, ReportTopic]
+    producer: ProducerSettings
+    admin: ClientSettings
+
+
 class Plan(Struct, frozen=True):
     connector: Part
     common: CommonSettings
@@ -69,6 +78,7 @@ class Plan(Struct, frozen=True):
     share: Any
     owner: Owner | None
     trusted: bool
+    reports: Reports | None = None
 
     @property
     def name(self) -> str:
@@ -156,6 +166,10 @@ class Reading:
             self._check_against_worker(part, common)
             if kind is not SourceSettings:
                 self._check_group(common.name)
+        reports = None
+        if part and isinstance(part.settings, ReporterSettings) and isinstance(common, SinkSettings):
+            with self._about("reporter.bootstrap.servers"):
+                reports = self._reports(part.settings, common)
         if self.problems:
             return None
         # A part is `None` only if it has noted a problem.
@@ -172,6 +186,7 @@ class Reading:
             share=share,
             owner=self._owner,
             trusted=self._trusted,
+            reports=reports,
         )
 
     # The parts of a configuration
@@ -225,6 +240,23 @@ class Reading:
         with self._about(f"{role}.override"):
             return overridden(self._worker, role, overrides, self._paths)
         return None
+
+    def _reports(self, settings: ReporterSettings, common: SinkSettings) -> Reports | None:
+        named = settings.report_topics(common.name)
+        for kind, topic in named.items():
+            name = f"reporter.{kind}.topic.name"
+            check_topic(name, topic.name)
+            if why := self._worker.why_closed(topic.name, to_write=True, trusted=self._trusted):
+                self._refuse(name, why)
+            elif common.reads(topic.name):
+                self._refuse(name, f"the connector would read its own reports from {topic.name}")
+        clients, brokers = [], settings.reporter_bootstrap_servers
+        for role, given in ("producer", settings.reporter_producer), ("admin", settings.reporter_admin):
+            is_here = brokers in ("", self._worker.of_client(role).get("bootstrap.servers"))
+            overrides = given if is_here else {"bootstrap.servers": brokers} | given
+            self.idle.extend(f"reporter.{role}.{name}" for name in CLIENTS[role].idle_in(given))
+            clients.append(overridden(self._worker, role, overrides, self._paths, f"reporter.{role}."))
+        return Reports(named, cast("ProducerSettings", clients[0]), clients[1]) if named else None
 
     def _topic_groups(self) -> list[topics.TopicGroup]:
         config = self._take_under(topics.PREFIX)

@@ -20,12 +20,14 @@ from barnabas.connect.runtime.offsets.table import OffsetStore
 from barnabas.connect.runtime.offsets.topic import TopicStore
 from barnabas.connect.runtime.plan import SHARE, Plan, Reading
 from barnabas.connect.runtime.plugins import Plugins
+from barnabas.connect.runtime.secrets import Secrets
 from barnabas.connect.runtime.settings import WorkerSettings
 from barnabas.connect.runtime.threads import Inline, PlainThread, Runner, TrioThread, is_async
 from barnabas.net.transport import Network
 from barnabas.protocol.acls import Acl
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.owners import Owners
+from barnabas.service.witness import Witness
 
 _log: Final = get_logger("barnabas.connect")
 
@@ -84,6 +86,28 @@ class Services:
 
         return TopicStore(topic, settings, connect, behind=self.offsets)
 
+    @asynccontextmanager
+    async def witness_of(self, plan: Plan) -> AsyncIterator[Witness | None]:
+        """None for a source that uses the worker's store, which the herder watches."""
+        if (store := self.offsets_of(plan)) is self.offsets:
+            yield None
+            return
+        assert isinstance(store, TopicStore)
+        async with self.cluster(self.settings, "connect-witness") as own, store.witness(plan.name, own) as witness:
+            yield witness
+
+    @asynccontextmanager
+    async def witnessed(self, plan: Plan) -> AsyncIterator[None]:
+        """Around a source's task. Raises RecordsLost if its own topic has lost offsets."""
+        async with self.witness_of(plan) as witness:
+            if witness is None:
+                yield
+                return
+            async with Background() as nursery:
+                await nursery.start(witness.watch)
+                yield
+                await witness.note()
+
     def copy_of(self, plan: Plan) -> OffsetStore | None:
         """Where a source's offsets are copied.
 
@@ -100,7 +124,10 @@ class Services:
 
     def read(self, config: Mapping[str, str]) -> Reading:
         trusted = {name: value for name, value in config.items() if name != SHARE} in self.trusted
-        return Reading(config, self.settings, self.plugins, EVERYWHERE if trusted else self._paths, trusted=trusted)
+        reading = Reading(config, self.settings, self.plugins, EVERYWHERE if trusted else self._paths, trusted=trusted)
+        if reading.plan is not None:
+            Secrets(config, self.plugins, imports=False).hide_provided_in_logs()
+        return reading
 
     def plan(self, config: Mapping[str, str]) -> Plan:
         """Raises SettingError."""

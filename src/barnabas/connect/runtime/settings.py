@@ -86,6 +86,12 @@ class WorkerSettings(ClientSettings):
         minimum=1,
         name="barnabas.connect.restart.backoff.ms",
     )
+    unhealthy_after_ms: int = setting(
+        "A task that has been held back for so long is shown as FAILED, until it works again.",
+        name="barnabas.connect.unhealthy.after.ms",
+        default=30_000,
+        minimum=1,
+    )
     restart_backoff_max_ms: int = setting(
         "The longest wait before a restart.", default=60_000, minimum=1, name="barnabas.connect.restart.backoff.max.ms"
     )

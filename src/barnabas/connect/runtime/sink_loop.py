@@ -30,6 +30,7 @@ from barnabas.connect.runtime.common_settings import SinkSettings
 from barnabas.connect.runtime.contexts import SinkTaskContext
 from barnabas.connect.runtime.dead_letters import DeadLetters
 from barnabas.connect.runtime.pipeline import Conversion, Failure, KeptRecord, Raw, Stage
+from barnabas.connect.runtime.reporter import Reporter
 from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.permissions import on_topic
@@ -58,13 +59,14 @@ async def run_sink(attempt: Attempt, settings: SinkSettings) -> None:
             cluster = await stack.enter_async_context(attempt.cluster(plan.producer, "dlq-producer"))
             letters = DeadLetters(attempt, settings, await stack.enter_async_context(plan.producer.producer(cluster)))
             await letters.create_topic()
+        reporter = await Reporter.open(attempt, plan.reports, stack) if plan.reports else None
         context = SinkTaskContext(attempt.surroundings())
         attempt.adopt(context)
         if await attempt.insist(attempt.plugin.start):
             cluster = await stack.enter_async_context(attempt.cluster(plan.consumer, "consumer"))
             if plan.consumer.client_id is None:
                 await _evict_predecessor(attempt, cluster)
-            loop = SinkLoop(attempt, settings, context, cluster, letters)
+            loop = SinkLoop(attempt, settings, context, cluster, letters, reporter)
             if not settings.topics:
                 (await stack.enter_async_context(Background())).start_soon(loop.follow_pattern, settings, cluster)
             await loop.run()
@@ -90,11 +92,13 @@ class SinkLoop:
         context: SinkTaskContext,
         cluster: Cluster,
         letters: DeadLetters | None,
+        reporter: Reporter | None,
     ) -> None:
         self._attempt: Final = attempt
         self._sink: Final[Sink[Any]] = attempt.plugin
         self._context: Final = context
         self._letters: Final = letters
+        self._reporter: Final = reporter
         self._consumer: Final = attempt.plan.consumer.consumer(
             cluster,
             attempt.plan.group,
@@ -103,6 +107,7 @@ class SinkLoop:
             on_revoked=self._revoked,
             on_lost=self._lost,
         )
+        self._consumer._rest_when_idle()
         if not settings.topics:
             self._consumer.subscribe(())
         self._left_out: set[str] = set()
@@ -289,6 +294,8 @@ class SinkLoop:
                 self._drop_batches({place})
 
     async def _heed_reports(self) -> None:
+        if self._reporter is not None:
+            await self._reporter.write()
         reports, stage = self._context.reports, Stage("TASK_PUT", type(self._sink))
         failures = []
         while reports:
@@ -330,8 +337,13 @@ class SinkLoop:
         except RetriableError:
             self._context.wants_commit = True
             raise
+        except Exception as error:
+            self._attempt.statistics.flush_error = self._attempt.secrets.scrubbed(f"{type(error).__name__}: {error}")
+            raise
         self._commit_at = trio.current_time() + self._interval
         allowed = reached if safe is None else safe
+        if allowed or not reached:
+            self._attempt.statistics.flush_error = None
         await self._commit({place: min(at, self._positions.get(place, at)) for place, at in allowed.items()})
 
     async def _commit(self, offsets: Mapping[Place, int]) -> None:

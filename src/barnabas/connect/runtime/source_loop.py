@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import AbstractAsyncContextManager, nullcontext
 from math import inf
 from typing import Any, Final
 
@@ -25,7 +26,7 @@ from barnabas.connect.runtime.delivery import (
     transaction_interval,
 )
 from barnabas.connect.runtime.offsets.copies import Copier
-from barnabas.connect.runtime.offsets.table import OffsetStore, check_flat
+from barnabas.connect.runtime.offsets.table import OffsetStore, WriteOffsets, check_flat
 from barnabas.connect.runtime.offsets.topic import TopicStore
 from barnabas.connect.runtime.pipeline import Conversion, Failure, Stage, runs_of
 from barnabas.connect.runtime.positions import offsets_of, polled_records
@@ -44,6 +45,8 @@ async def run_source(attempt: Attempt, settings: SourceSettings, store: OffsetSt
     async with (
         attempt.cluster(plan.producer, "producer") as cluster,
         plan.producer.producer(cluster, identity, transaction_interval(attempt, settings)) as producer,
+        _writer_of(store) as write_offsets,
+        nullcontext() if copy is None else _writer_of(copy) as write_copy,
         Background() as nursery,
     ):
         delivery: Delivery
@@ -51,13 +54,13 @@ async def run_source(attempt: Attempt, settings: SourceSettings, store: OffsetSt
             assert isinstance(store, TopicStore)
             delivery = ExactlyOnce(attempt, producer, store, settings)
         else:
-            delivery = AtLeastOnce(attempt, producer, store)
+            delivery = AtLeastOnce(attempt, producer, write_offsets)
         await delivery.open(nursery)
         offsets = await store.read(plan.name)
         defines_transactions = once and settings.transaction_boundary == "connector"
         context = SourceTaskContext(attempt.surroundings(), defines_transactions=defines_transactions)
         attempt.adopt(context)
-        copier = None if copy is None else Copier(attempt, copy)
+        copier = None if write_copy is None else Copier(attempt, write_copy)
         if copier is not None:
             delivery.on_stored = copier.note
             nursery.start_soon(copier.run)
@@ -65,6 +68,10 @@ async def run_source(attempt: Attempt, settings: SourceSettings, store: OffsetSt
             await SourceLoop(attempt, context, delivery).run()
         if copier is not None:
             await copier.copy()
+
+
+def _writer_of(store: OffsetStore) -> AbstractAsyncContextManager[WriteOffsets]:
+    return store.writer() if isinstance(store, TopicStore) else nullcontext(store.write)
 
 
 class SourceLoop:

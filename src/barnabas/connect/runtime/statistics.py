@@ -39,6 +39,10 @@ class Statistics(Struct):
     """When the current call of the connector began."""
     held_since: float | None = None
     """When the RetriableErrors began that still hold the task back."""
+    held_by: str = ""
+    """The last of them, without secrets."""
+    flush_error: str | None = None
+    """Why a sink's flush has failed, until one works. A sink that gathers records seems well in between."""
 
 
 class Counted(Protocol):

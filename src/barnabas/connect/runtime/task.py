@@ -9,11 +9,14 @@ from typing import Final
 
 import trio
 
+from barnabas.client.background import Background
+from barnabas.client.retries import next_round
 from barnabas.connect.api import FatalError
 from barnabas.connect.runtime.attempt import Attempt, Control
 from barnabas.connect.runtime.attempt import Listener as Listener
 from barnabas.connect.runtime.attempt import State as State
 from barnabas.connect.runtime.common_settings import SinkSettings, SourceSettings
+from barnabas.connect.runtime.health import sink_trouble, source_trouble
 from barnabas.connect.runtime.needs import needs_of
 from barnabas.connect.runtime.pipeline import Pipeline
 from barnabas.connect.runtime.secrets import Secrets
@@ -23,6 +26,7 @@ from barnabas.connect.runtime.source_loop import run_source
 from barnabas.connect.runtime.statistics import Statistics
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.owners import OwnerRights
+from barnabas.service.access.permissions import Permission
 
 _log: Final = get_logger("barnabas.connect")
 
@@ -44,7 +48,12 @@ class Task:
         self._patience = trio.CancelScope()
         self._grace: Final = services.settings.task_shutdown_graceful_timeout_ms / 1000
         self._is_over = False
+        self._is_source = False
+        self._loop_state: State = self.state
+        """What the sink's loop would show."""
         self._secrets = Secrets({}, services.plugins)
+        self._written: set[Permission] = set()
+        """It outlives a failure. An idle source would otherwise seem well until its next record."""
 
     async def run(self) -> None:
         """Run until `stop`. A cancelled task commits nothing more."""
@@ -81,7 +90,8 @@ class Task:
 
     def restart(self) -> None:
         """Stop in the same way, and start again at once."""
-        self._control.stopping = True
+        self._control.stopping, self._written = True, set()
+        self.statistics.flush_error = None
         self._patience.deadline = min(self._patience.deadline, trio.current_time() + self._grace)
         self._control.on_stop()
         self._control.wake()
@@ -128,19 +138,24 @@ class Task:
             listener=self._listener,
             secrets=self._secrets,
             statistics=self.statistics,
-            show=self._show,
+            show=self._show_health,
             rights=OwnerRights(services.owners, plan.owner),
+            written=self._written,
             cluster_id=services.cluster_id,
         )
         needs = needs_of(plan, services.settings)
         try:
-            async with attempt.rights.watched(needs.permissions):
+            async with attempt.rights.watched(needs.permissions | self._written):
                 for topic in needs.written:
                     await attempt.require_writable(topic)
-                if isinstance(plan.common, SourceSettings):
-                    await run_source(attempt, plan.common, services.offsets_of(plan), services.copy_of(plan))
-                elif isinstance(plan.common, SinkSettings):
-                    await run_sink(attempt, plan.common)
+                self._loop_state, self._is_source = self.state, isinstance(plan.common, SourceSettings)
+                async with Background() as background:
+                    background.start_soon(self._watch_health)
+                    if isinstance(plan.common, SourceSettings):
+                        async with services.witnessed(plan):
+                            await run_source(attempt, plan.common, services.offsets_of(plan), services.copy_of(plan))
+                    elif isinstance(plan.common, SinkSettings):
+                        await run_sink(attempt, plan.common)
         finally:
             await self._stop_plugin(attempt)
 
@@ -160,6 +175,20 @@ class Task:
         self.statistics.failures += 1
         if not self._control.stopping:
             self._show("FAILED", trace)
+
+    async def _watch_health(self) -> None:
+        """The task's own loop shows nothing while it starts, or while a call hangs."""
+        pause = min(1.0, self._services.settings.unhealthy_after_ms / 1000)
+        while True:
+            await trio.sleep_until(next_round(trio.current_time(), pause))
+            self._show_health(self._loop_state)
+
+    def _show_health(self, state: State) -> None:
+        self._loop_state = state
+        patience = self._services.settings.unhealthy_after_ms / 1000
+        trouble = source_trouble if self._is_source else sink_trouble
+        why = None if state == "PAUSED" else trouble(self.statistics, trio.current_time(), patience)
+        self._show(state if why is None else "FAILED", why)
 
     def _show(self, state: State, trace: str | None = None) -> None:
         if (state, trace) != (self.state, self.trace):

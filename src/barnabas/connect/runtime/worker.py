@@ -21,9 +21,10 @@ from barnabas.client.security import SecuritySettings
 from barnabas.connect.api import ConnectError, Connector, Definition, Offsets, Place, SettingError
 from barnabas.connect.clients.settings import ClientSettings
 from barnabas.connect.runtime.common_settings import SinkSettings, SourceSettings
-from barnabas.connect.runtime.needs import Needs, needs_of
+from barnabas.connect.runtime.needs import Needs, needs_of, to_create
 from barnabas.connect.runtime.offsets import requests
 from barnabas.connect.runtime.offsets.file import FileStore
+from barnabas.connect.runtime.offsets.table import OffsetStore
 from barnabas.connect.runtime.offsets.topic import TopicStore
 from barnabas.connect.runtime.plan import SHARE, Plan, Reading, common_settings_of, with_owner
 from barnabas.connect.runtime.plugins import CONNECTORS, PluginError, Plugins
@@ -37,7 +38,9 @@ from barnabas.connect.runtime.validation import Validation, validation_of
 from barnabas.net.transport import Network
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.service.access.owners import OwnerRights
 from barnabas.service.masking import shown_names
+from barnabas.service.renamed_topics import belongs_to_service
 
 Config = Mapping[str, str]
 _PATIENCE: Final = 60.0
@@ -207,7 +210,7 @@ class Worker:
     async def offsets(self, config: Config) -> list[dict[str, Any]]:
         plan = await self._plan(config)
         if isinstance(plan.common, SourceSettings):
-            return requests.listed_source_offsets(await self._services.offsets_of(plan).read(plan.name))
+            return requests.listed_source_offsets(await (await self._store(plan)).read(plan.name))
         async with self._admin(plan) as admin:
             committed = await admin.group_offsets(plan.group)
         return requests.listed_sink_offsets({place: at.offset for place, at in committed.items()})
@@ -234,8 +237,21 @@ class Worker:
             await self._ask(plan, "check_offsets", dict.fromkeys([*places, *await admin.group_offsets(plan.group)]))
             _raise_first(await admin.delete_groups([plan.group]))
 
+    async def _store(self, plan: Plan) -> OffsetStore:
+        """A source's own topic passes the checks of its tasks. Even to read a missing one creates it."""
+        for topic in {topic for _, topic in plan.common.named_topics()} - {self.settings.offset_storage_topic}:
+            why = self.settings.why_closed(topic, to_write=True, trusted=plan.trusted, is_recognised=True)
+            may_create = await OwnerRights(self.owners, plan.owner).granted(to_create(topic))
+            async with self._admin(plan, plan.producer) as admin:
+                if not may_create and isinstance((await admin.describe_topics([topic]))[topic], BrokerError):
+                    raise ValueError(f"The topic {topic} is missing, and the connector's owner lacks CREATE on it.")
+                is_here = self._services.cluster_id in (None, (await admin.cluster.refresh()).cluster_id)
+                if why and is_here and await belongs_to_service(admin.cluster, topic, offsets=False):
+                    raise ValueError(why)
+        return self._services.offsets_of(plan)
+
     async def _alter_source(self, plan: Plan, offsets: Offsets | None) -> None:
-        store = self._services.offsets_of(plan)
+        store = await self._store(plan)
         stored = await store.read(plan.name, strict=False)  # also teaches the store how Java spelled the keys
         if offsets is None:
             offsets = Offsets()
@@ -245,6 +261,9 @@ class Worker:
         await store.write(plan.name, offsets)
         if (copy := self._services.copy_of(plan)) is not None:
             await copy.write(plan.name, offsets)
+        async with self._services.witness_of(plan) as witness:
+            if witness is not None:
+                await witness.accept()
 
     async def _alter_sink(self, plan: Plan, offsets: Mapping[Place, int | None]) -> None:
         await self._ask(plan, "check_offsets", offsets)

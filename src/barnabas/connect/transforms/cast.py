@@ -1,4 +1,4 @@
-"""Cast, which changes the types of fields by Java's rules."""
+"""Cast, which changes the types of fields by Java's rules, but refuses where those give another value."""
 
 from __future__ import annotations
 
@@ -10,11 +10,19 @@ from decimal import Decimal
 from typing import Any, Final
 
 from barnabas.connect.api import SettingError, setting
+from barnabas.connect.changes.headers import ROW
 from barnabas.connect.data import DataError, Record, Schema, Type
 from barnabas.connect.data.checks import INTEGER_BITS
-from barnabas.connect.data.logical import to_base
+from barnabas.connect.data.logical import logical_type, meaning, to_base
 from barnabas.connect.data.text import nearest_float32, scalar_text
-from barnabas.connect.transforms.reshape import DefaultsSettings, Reshape, fields_of, schemas_of, with_fields
+from barnabas.connect.transforms.reshape import (
+    DefaultsSettings,
+    Reshape,
+    fields_of,
+    schemas_of,
+    typed_field,
+    with_fields,
+)
 
 _TARGETS: Final[tuple[Type, ...]] = ("int8", "int16", "int32", "int64", "float32", "float64", "boolean", "string")
 _INTEGER: Final = re.compile(r"[+-]?[0-9]{1,100}")
@@ -63,8 +71,21 @@ class Cast(Reshape[CastSettings]):
         fields = fields_of(value, schema, with_defaults=self.settings.replace_null_with_default)
         for name, target in self._targets.items():
             if schema is None or name in schema.fields:
-                fields[name] = _cast(fields.get(name), schema and schema.fields[name], target)
+                try:
+                    fields[name] = _cast_field(record, schema, name, fields.get(name), target)
+                except DataError as error:
+                    raise DataError(f"the field {name}: {error}") from None
         return fields
+
+
+def _cast_field(record: Record, schema: Schema | None, name: str, value: Any, target: Type) -> Any:
+    own, typed = typed_field(record, schema, name, value)
+    if value is None and (notes := ROW.read(record)) and (text := notes.texts.get(name)):
+        return _cast(text, None, target)  # such as NaN, for which a decimal's field has null
+    logical = logical_type(own)
+    if typed is None or (logical is not None and logical.kind == "decimal"):
+        return _cast(typed, own, target)
+    return _cast(value, schema and schema.fields[name], target)
 
 
 def _cast_schema(schema: Schema, target: Type) -> Schema:
@@ -74,6 +95,8 @@ def _cast_schema(schema: Schema, target: Type) -> Schema:
 def _cast(value: Any, schema: Schema | None, target: Type) -> Any:
     if value is None:
         return None
+    if (logical := logical_type(schema)) and logical.kind == "decimal":
+        value = meaning(schema, value)
     if target == "string":
         return scalar_text(value, schema)
     if isinstance(value, str):
@@ -83,37 +106,39 @@ def _cast(value: Any, schema: Schema | None, target: Type) -> Any:
     if not isinstance(value, int | float | Decimal):
         raise DataError(f"a {type(value).__name__} cannot be cast to {target}")
     if target == "boolean":
-        return _whole_number(value, 64) != 0
+        return value != 0
     if target in INTEGER_BITS:
         return _whole_number(value, INTEGER_BITS[target])
     if schema is not None and schema.type == "float32":
         (value,) = struct.unpack("f", struct.pack("f", nearest_float32(float(value))))
-    return _float(float(Decimal(value)), target)
+    return _float(Decimal(value), target)
 
 
 def _parsed(text: str, target: Type) -> Any:
     if target == "boolean":
+        if text.lower() not in ("true", "false"):
+            raise DataError(f"the text {text[:80]!r} is neither true nor false")
         return text.lower() == "true"
     try:
         if target not in INTEGER_BITS:
             return _float(float(text), target)
-        if _INTEGER.fullmatch(text) and _whole_number(int(text), INTEGER_BITS[target]) == int(text):
-            return int(text)
+        if _INTEGER.fullmatch(text):
+            return _whole_number(int(text), INTEGER_BITS[target])
     except ValueError:
         pass
     raise DataError(f"the text {text[:80]!r} is not a number of the type {target}")
 
 
-def _float(value: float, target: Type) -> float:
-    return nearest_float32(value) if target == "float32" else value
+def _float(value: float | Decimal, target: Type) -> float:
+    near = nearest_float32(float(value)) if target == "float32" else float(value)
+    if math.isinf(near) and Decimal(value).is_finite():
+        raise DataError(f"the number is too large for {target}; cast it to a wider type")
+    return near
 
 
 def _whole_number(value: float | Decimal, bits: int) -> int:
-    """As in Java, a float that is too large stops at the limit of an int32 or int64, and other numbers wrap around."""
-    if isinstance(value, float):
-        limit = 1 << max(bits, 32) - 1
-        value = 0 if math.isnan(value) else max(-limit, min(value, limit - 1))
-    elif isinstance(value, Decimal) and not (value.is_finite() and value.adjusted() < 400):
-        raise DataError("the decimal is too large for an integer")
+    """Without its fraction. Java would let a large number wrap around."""
     half = 1 << bits - 1
-    return (int(value) + half) % (2 * half) - half
+    if not (Decimal(value).is_finite() and -half - 1 < value < half):
+        raise DataError(f"the number does not fit int{bits}; cast it to a wider type")
+    return int(value)

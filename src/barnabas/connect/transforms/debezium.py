@@ -8,21 +8,20 @@ from typing import Any, Final, Literal, NamedTuple
 
 from barnabas.connect.api import SettingError, Settings, Transform, setting
 from barnabas.connect.api.transform import R
+from barnabas.connect.changes.events import is_envelope
 from barnabas.connect.data import DataError, Header, Schema
 from barnabas.connect.transforms.patterns import TopicPattern
 from barnabas.connect.transforms.reshape import CACHED_SCHEMAS, DefaultsSettings, fields_of, schemas_of, with_fields
+from barnabas.runtime.logging import get_logger
 
 _Mode = Literal["drop", "tombstone", "rewrite", "rewrite-with-tombstone", "delete-to-tombstone"]
+_log: Final = get_logger("barnabas.connect")
 _DELETED: Final = "__deleted"
 _PARENTS: Final = {
     **dict.fromkeys(("op", "ts_ms", "ts_us", "ts_ns"), ""),
     **dict.fromkeys(("id", "total_order", "data_collection_order"), "transaction"),
 }
 """Where a field lies if its name does not say. All others are in `source`."""
-
-
-def is_envelope(schema: Schema) -> bool:
-    return (schema.name or "").endswith(".Envelope") and {"before", "after"} <= schema.fields.keys()
 
 
 class UnwrapSettings(DefaultsSettings):
@@ -108,6 +107,8 @@ class ExtractNewRecordState(Transform[UnwrapSettings]):
             return _with_headers(record, self._tombstone_headers, {"op": "d"}) if self._keeps_tombstones else None
         if envelope is None or (plan := self._plan(envelope)) is None:
             return record
+        if event.get("op") == "t":
+            _log.warning("ExtractNewRecordState drops a TRUNCATE, so copies still have the rows", topic=record.topic)
         is_delete = event.get("after") is None
         row = event.get("before" if is_delete else "after")
         if row is None or (is_delete and self._on_delete == "drop"):  # a truncate has neither row

@@ -9,6 +9,7 @@ from typing import Any, Final, Literal
 from barnabas.connect.api import SettingError, Transform, setting
 from barnabas.connect.api.transform import R
 from barnabas.connect.data import DataError, Record, Schema
+from barnabas.connect.data.checks import replaces_null
 from barnabas.connect.transforms.reshape import CACHED_SCHEMAS, DefaultsSettings, Reshape, schemas_of
 
 _STEP: Final = re.compile(r"`(?P<quoted>.*?)(?<!\\)`(?=\.|\Z)|(?P<plain>(?!`)[^.]*)", re.DOTALL)
@@ -42,8 +43,9 @@ class FieldPath:
                 break
             if not isinstance(value, dict):
                 raise DataError(f"a {type(value).__name__} has no field {step}")
+            is_missing = step not in value and self._with_default is None
             value, schema = value.get(step), schema and schema.fields[step]
-            if schema is not None and (self._with_default or depth < len(self._steps)):
+            if schema and (is_missing or replaces_null(schema, self._with_default) or depth < len(self._steps)):
                 value = schema.or_default(value)
         return value
 

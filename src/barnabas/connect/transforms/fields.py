@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from datetime import date, datetime, time
 from decimal import Decimal
@@ -91,7 +92,7 @@ class ReplaceField(Reshape[ReplaceFieldSettings]):
         return with_fields(schema, self._kept(dict(schemas_of(schema))))
 
     def new_value(self, value: Any, schema: Schema | None, record: Record) -> Any:
-        return dict(self._kept(fields_of(value, schema, with_defaults=self.settings.replace_null_with_default)))
+        return _each_once(self._kept(fields_of(value, schema, with_defaults=self.settings.replace_null_with_default)))
 
     def _kept(self, fields: dict[str, Any]) -> list[tuple[str, Any]]:
         return [
@@ -99,6 +100,14 @@ class ReplaceField(Reshape[ReplaceFieldSettings]):
             for name, field in fields.items()
             if name not in self._exclude and (not self._include or name in self._include)
         ]
+
+
+def _each_once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    fields = dict(pairs)
+    if len(fields) < len(pairs):
+        [(name, _)] = Counter(name for name, _ in pairs).most_common(1)
+        raise DataError(f"the field {name} would exist twice: exclude or rename one")
+    return fields
 
 
 class MaskFieldSettings(DefaultsSettings):
@@ -113,8 +122,23 @@ _BLANKS: Final[dict[type, object]] = {datetime: EPOCH, date: EPOCH.date(), time:
 class MaskField(Reshape[MaskFieldSettings]):
     """Replaces the values of fields with an empty text, 0 or false, or with a value of your own."""
 
+    may_mask = True
+
     skips_null = False
     _has_looked = False
+
+    @property
+    def masked_fields(self) -> list[str]:
+        return self.settings.fields
+
+    def new_schema(self, schema: Schema) -> Schema:
+        """A default is the value of many rows. A key keeps its schema, since other bytes would move it."""
+        masked = {
+            name: field.replace(default=None if field.type == "struct" else self._masked(name, field.default))
+            for name, field in schema.fields.items()
+            if name in self.settings.fields and field.default
+        }
+        return schema.replace(fields={**schema.fields, **masked}) if masked and not self.on_key else schema
 
     def new_value(self, value: Any, schema: Schema | None, record: Record) -> Any:
         fields = fields_of(value, schema, with_defaults=self.settings.replace_null_with_default)
@@ -146,12 +170,17 @@ class MaskField(Reshape[MaskFieldSettings]):
         return kind(number)
 
 
-class FlattenSettings(Settings):
+class FlattenSettings(DefaultsSettings):
     delimiter: str = setting("The text between the names of a field and its parent.", default=".")
 
 
 class Flatten(Reshape[FlattenSettings]):
     """Lifts nested fields to the top: `{"a": {"b": 1}}` becomes `{"a.b": 1}`."""
+
+    @property
+    def row_prefix(self) -> str:
+        """What comes before the names of a change event's columns afterwards."""
+        return "after" + self.settings.delimiter
 
     def new_schema(self, schema: Schema) -> Schema:
         return with_fields(schema, list(self._flat_schemas("", schema)))
@@ -169,7 +198,9 @@ class Flatten(Reshape[FlattenSettings]):
     def new_value(self, value: Any, schema: Schema | None, record: Record) -> Any:
         fields = fields_of(value, schema, with_defaults=False)
         try:
-            return dict(self._flat_map("", fields) if schema is None else self._flat_struct("", fields, schema))
+            if schema is None:
+                return _each_once(list(self._flat_map("", fields)))
+            return dict(self._flat_struct("", fields, schema))
         except RecursionError:
             raise DataError("the value is nested too deeply") from None
 
@@ -181,13 +212,14 @@ class Flatten(Reshape[FlattenSettings]):
                 yield f"{prefix}{name}", value
 
     def _flat_struct(self, prefix: str, fields: dict[str, Any] | None, schema: Schema) -> Iterator[tuple[str, Any]]:
+        filled = fields_of(fields or {}, schema, with_defaults=self.settings.replace_null_with_default)
         for name, field in schema.fields.items():
             if field.type == "struct":
                 yield from self._flat_struct(
                     prefix + name + self.settings.delimiter, fields and fields.get(name), field
                 )
             else:
-                yield prefix + name, None if fields is None else field.or_default(fields.get(name))
+                yield prefix + name, None if fields is None else filled.get(name)
 
 
 class HoistFieldSettings(Settings):

@@ -9,17 +9,14 @@ import msgspec
 
 from barnabas.connect.api import SettingError, Settings, Transform, setting
 from barnabas.connect.api.transform import R
+from barnabas.connect.changes.events import is_envelope
 from barnabas.connect.data import DataError, Header, Schema
-from barnabas.connect.transforms.debezium import is_envelope
+from barnabas.connect.data.logical import logical_type
 from barnabas.connect.transforms.patterns import TopicPattern
 from barnabas.connect.transforms.reshape import CACHED_SCHEMAS
 from barnabas.runtime.logging import get_logger
+from barnabas.schemas.times import MILLI
 
-_TICKS_IN_A_MILLISECOND: Final[dict[str | None, int]] = {
-    "io.debezium.time.Timestamp": 1,
-    "io.debezium.time.MicroTimestamp": 1000,
-    "io.debezium.time.NanoTimestamp": 1_000_000,
-}
 _PLACEMENT: Final = "table.fields.additional.placement"
 
 _log: Final = get_logger("barnabas.connect")
@@ -153,9 +150,10 @@ class EventRouter(Transform[OutboxSettings]):
 
 
 def _milliseconds(schema: Schema, ticks: int) -> int:
-    if schema.name not in _TICKS_IN_A_MILLISECOND:
+    logical = logical_type(schema)
+    if logical is None or (logical.kind, logical.base) != ("timestamp", "int64"):
         raise DataError("table.field.event.timestamp needs a timestamp without a zone, in one of Debezium's types")
-    return ticks // _TICKS_IN_A_MILLISECOND[schema.name]
+    return ticks * logical.unit // MILLI
 
 
 def _without_nulls(value: Any) -> Any:

@@ -30,6 +30,13 @@ class TopicPattern:
         self.rewrite: Final = lru_cache(_CACHED_TOPICS)(self._rewrite)
         """The topic after the replacement, or None if the expression does not match it."""
 
+    def matches(self, text: str) -> bool:
+        """For a record's data, which is neither cached nor shown."""
+        try:
+            return self._pattern.fullmatch(text, **_LIMITS) is not None
+        except TimeoutError:
+            raise DataError(f"the expression {self.pattern} takes too long") from None
+
     def _rewrite(self, topic: str) -> str | None:
         try:
             if self._pattern.fullmatch(topic, **_LIMITS) is None:

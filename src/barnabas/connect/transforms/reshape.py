@@ -9,19 +9,27 @@ from typing import Any, ClassVar, Final
 from barnabas.connect.api import Settings, Transform, setting
 from barnabas.connect.api.settings import S
 from barnabas.connect.api.transform import R
+from barnabas.connect.changes.events import typed_fields
+from barnabas.connect.changes.headers import COLUMNS, ROW
 from barnabas.connect.data import DataError, Record, Schema
+from barnabas.connect.data.checks import replaces_null
 
 CACHED_SCHEMAS: Final = 1000
 
 
 class DefaultsSettings(Settings):
-    replace_null_with_default: bool = setting("Whether a null field takes its schema's default.", default=True)
+    replace_null_with_default: bool | None = setting(
+        "Whether a null field takes its schema's default. By default only a missing or a required one does.",
+        default=None,
+    )
 
 
 class Reshape(Transform[S]):
     """Changes a record's value, or its key. A subclass says what becomes of a schema, and what becomes of a value."""
 
     on_key: ClassVar[bool] = False
+    may_mask: ClassVar[bool] = False
+    """Whether a null or a zero that comes out unchanged may be one that it wants hidden."""
     skips_null: ClassVar[bool] = True
     """Whether a record whose value (or key) is null passes unchanged."""
 
@@ -50,14 +58,14 @@ class Reshape(Transform[S]):
         return record
 
 
-def fields_of(value: Any, schema: Schema | None, *, with_defaults: bool) -> dict[str, Any]:
+def fields_of(value: Any, schema: Schema | None, *, with_defaults: bool | None) -> dict[str, Any]:
     """A copy of a struct, or of a map without a schema, for the caller to change."""
     if not isinstance(value, dict):
         raise DataError(f"this transform needs fields, but found {'null' if value is None else type(value).__name__}")
     fields = value.copy()
-    if schema is not None and with_defaults:
+    if schema is not None and with_defaults is not False:
         for name, default in _defaults(schema):
-            if fields.get(name) is None:
+            if name not in fields or (fields[name] is None and replaces_null(schema.fields[name], with_defaults)):
                 fields[name] = default
     return fields
 
@@ -80,3 +88,11 @@ def with_fields(schema: Schema, fields: list[tuple[str, Schema]], *, optional: b
     if len(set(names)) < len(names):
         raise DataError(f"the field {max(names, key=names.count)} would exist twice")
     return schema.replace(fields=dict(fields), optional=optional, default=None)
+
+
+def typed_field(record: Record, schema: Schema | None, name: str, value: Any) -> tuple[Schema | None, Any]:
+    """A field's schema and value, as the headers of a change source complete them."""
+    notes = ROW.read(record)
+    if notes and notes.texts.get(name, "") is None:
+        value = None
+    return typed_fields(schema, {name: value}, COLUMNS.read(record))[name]

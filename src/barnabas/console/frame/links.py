@@ -57,6 +57,8 @@ class Link:
         self.cluster: Final = cluster
         self.login: Final = login
         self.grant: Final = login if isinstance(login, Grant) else None
+        self.user = self.credentials.name if self.credentials else None
+        """For a token, `sign_in` puts the brokers' name here."""
         self.trust: Final = inf if login is None or cluster.users else TRUST_SECONDS
         """The greatest `Age` of anything that is shown without asking again."""
         self.bootstrap: Final = cluster.bootstrap

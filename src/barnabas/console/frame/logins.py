@@ -42,6 +42,7 @@ async def enter(visit: Visit) -> bool:
     if visit.session is None or link is None or link.is_revoked:
         return False
     visit.entered = visit.session.logins[visit.cluster.name] = await links.open(visit.cluster, link.login)
+    visit.entered.user = link.user
     return True
 
 
@@ -128,7 +129,7 @@ async def sign_in(visit: Visit, credentials: Credentials, grant: Grant | None = 
     if not credentials.is_token and not (user and credentials.secret and len(user + credentials.secret) <= _LONGEST):
         raise Problem("Give your user name and its password.")
     try:
-        await console.gates[visit.cluster.name].log_in(credentials, peer)
+        caller = await console.gates[visit.cluster.name].log_in(credentials, peer)
     except AccessError as error:
         if error.status != 401:
             raise Problem(str(error), error.status) from None
@@ -137,7 +138,12 @@ async def sign_in(visit: Visit, credentials: Credentials, grant: Grant | None = 
             "token" if credentials.is_token else "name and password",
         )
         raise Problem(f"The {judge} refused this {what}.", 403) from None
+    try:
+        user = (await caller.named_by_brokers()).name or user
+    except AccessError as error:
+        log.warning("the brokers have not named a token's user", subject=user, reason=str(error))
     link = await console.links.open(visit.cluster, grant or credentials)
+    link.user = user
     # Somebody else may have chosen the cookie that the browser had before.
     others = visit.session.logins if visit.session else {}
     console.sessions.end(visit.token)

@@ -81,8 +81,16 @@ class Visit:
 
     @property
     def user(self) -> str | None:
-        """The name with which the user logged in."""
-        return self.entered.credentials.name if self.entered and self.entered.credentials else None
+        """The name that ACLs have for the user."""
+        return self.entered.user if self.entered else None
+
+    @property
+    def readable_name(self) -> str | None:
+        """None unless the user's tokens have one that differs from `user`."""
+        if (link := self.entered) is None or link.credentials is None:
+            return None
+        name = link.credentials.readable_name(link.grant.tokens.claims if link.grant else {})
+        return None if name == link.user else name
 
     def shared(self, make: Callable[[Link], T]) -> T:
         """The one `make(link)` for this cluster and these credentials."""

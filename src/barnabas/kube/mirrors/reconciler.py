@@ -80,7 +80,11 @@ class MirrorLinks(Reconciler[MirrorSpec, MirrorStatus]):
             raise ending.NotReady(["the link's settings have just changed"])
         if step == "promote":
             said: list[object] = []
-            ended = await ending.promote(cluster, mirror.name, wait=_PROMOTION_SECONDS, report=said.append)
+            login = await credentials_of(mirror.spec.source, Secrets(self.context, mirror))
+            async with Cluster(mirror.spec.source.bootstrap_servers, **login.security()) as source:
+                ended = await ending.promote(
+                    cluster, mirror.name, wait=_PROMOTION_SECONDS, source=source, report=said.append
+                )
             for notice in (each for each in said if isinstance(each, Notice) and each.is_warning):
                 await self.context.event(mirror, "NotChecked", notice.text, warning=True)
             if count := sum(ended.left_behind.values()):

@@ -9,6 +9,7 @@ from barnabas.kube.cluster.service_spec import Console, SchemaRegistry, Service
 from barnabas.kube.entities.connections import Credentials
 from barnabas.kube.entities.settings import merged
 from barnabas.kube.entities.workloads import FOLDER, PAGES, SCRATCH
+from barnabas.service.own_topics import witness_of
 
 REGISTRY: Final = "schema-registry"
 REGISTRY_USER: Final = "barnabas-services"
@@ -90,7 +91,8 @@ def settings_of(spec: Service, site: Site, files: Mapping[str, str]) -> dict[str
         defaults["ksql.streams.state.dir"] = f"{SCRATCH}/state"
         fixed |= client | _prefixed("listeners.https.", server)
         fixed |= _prefixed("ksql.schema.registry.", _reach(registry) | login)
-        fixed["authentication.method"] = "NONE" if spec.allow_anonymous else "BASIC"
+        if spec.allow_anonymous or spec.config.get("authentication.method") != "AUTO":
+            fixed["authentication.method"] = "NONE" if spec.allow_anonymous else "BASIC"
         fixed |= {"ksql.internal.listener": "0.0.0.0:8089", "ksql.advertised.listener": "replaced-in-each-pod:8089"}
     return merged(defaults, spec.config, fixed)
 
@@ -104,8 +106,9 @@ def registry_files(given: Mapping[str, str], password: str) -> dict[str, str]:
 def acls_of(spec: Service) -> list[Object]:
     """The rules of the service's KafkaUser. Only a console without logins has a user, and that user only reads."""
     if isinstance(spec, SchemaRegistry):
+        topic = str(spec.config.get("kafkastore.topic", "_schemas"))
         return [
-            _rule("topic", spec.config.get("kafkastore.topic", "_schemas"), "Read Write Create DescribeConfigs"),
+            *(_rule("topic", each, "Read Write Create DescribeConfigs") for each in (topic, witness_of(topic))),
             _rule("transactionalId", spec.config.get("schema.registry.group.id", REGISTRY), "Write"),
         ]
     if isinstance(spec, Console):

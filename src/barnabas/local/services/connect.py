@@ -14,6 +14,7 @@ from barnabas.local.secure.service_users import login_of, login_settings
 from barnabas.local.services.grants import OWN_TOPIC, Grant
 from barnabas.local.services.schema_registry import SchemaRegistry
 from barnabas.local.services.service import Program, Service, Site
+from barnabas.service.own_topics import witness_of
 
 if TYPE_CHECKING:
     import trio
@@ -58,6 +59,7 @@ class Connect(Service):
         group = overrides.get("group.id", _GROUP)
         return [
             *(Grant("TOPIC", overrides.get(name, topic), OWN_TOPIC) for name, topic in _TOPICS.items()),
+            Grant("TOPIC", witness_of({**_TOPICS, **overrides}["config.storage.topic"]), OWN_TOPIC),
             Grant("GROUP", group, "READ"),
             Grant("TRANSACTIONAL_ID", f"connect-cluster-{group}", "WRITE"),
             Grant("TRANSACTIONAL_ID", f"{group}-", "WRITE", is_prefix=True),

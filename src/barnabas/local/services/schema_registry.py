@@ -10,6 +10,7 @@ from barnabas.local.secure.protection import AUTHORITY_FILE, NODE_FILE, write_se
 from barnabas.local.secure.service_users import login_of, login_settings, takes_kafka_users
 from barnabas.local.services.grants import OWN_TOPIC, Grant
 from barnabas.local.services.service import Program, Service, Site
+from barnabas.service.own_topics import witness_of
 
 if TYPE_CHECKING:
     import trio
@@ -47,8 +48,9 @@ class SchemaRegistry(Service):
         }
 
     def grants(self, overrides: Mapping[str, str]) -> Sequence[Grant]:
+        topic = overrides.get("kafkastore.topic", "_schemas")
         return [
-            Grant("TOPIC", overrides.get("kafkastore.topic", "_schemas"), OWN_TOPIC),
+            *(Grant("TOPIC", each, OWN_TOPIC) for each in (topic, witness_of(topic))),
             Grant("TRANSACTIONAL_ID", overrides.get("schema.registry.group.id", "schema-registry"), "WRITE"),
         ]
 

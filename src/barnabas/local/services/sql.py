@@ -50,7 +50,7 @@ class Sql(Service):
         return settings | {
             "listeners.https.ssl.keystore.type": "PEM",
             "listeners.https.ssl.keystore.location": str(site.security_directory / NODE_FILE),
-            "authentication.method": "BASIC",
+            "authentication.method": "BASIC" if "barnabas.http.users.file" in site.overridden else "AUTO",
             **login_of(self.role, site.access).service_settings(),
         }
 

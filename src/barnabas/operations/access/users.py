@@ -8,9 +8,12 @@ from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.operations.access.acls import authorizer_of
 
+JOBS_STOP: Final = (
+    "connectors and queries stop, unless it created them as an administrator, in an earlier release or without a SCRAM "
+    "password"
+)
 WHAT_REMAINS: Final = (
-    "Its open connections, ACLs and quotas stay. Its connectors and queries stop, unless it created them as an "
-    "administrator, in an earlier release or without a SCRAM password. Remove its ACLs too, and run `barnabas doctor`."
+    f"Its open connections, ACLs and quotas stay. Its {JOBS_STOP}. Remove its ACLs too, and run `barnabas doctor`."
 )
 """After a user's passwords are removed."""
 

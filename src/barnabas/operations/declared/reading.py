@@ -31,7 +31,7 @@ from barnabas.operations.errors import InvalidInput
 from barnabas.operations.schemas.subjects import LEVELS
 from barnabas.protocol.acls import ANYTHING, CLUSTER_NAME, Acl, AclOperation, AclPattern, AclPermission, text_of
 from barnabas.protocol.errors import WireError
-from barnabas.protocol.schema_languages.avro_parser import without_comments
+from barnabas.schemas.avro.parser import without_comments
 
 T = TypeVar("T")
 ENTITY_KEYS: Final = ("user", "client-id", "ip")

@@ -59,6 +59,7 @@ class _Visit:
         self._endpoint, self._patience, self._role = endpoint, patience, role
         self.report: Final = ServiceReport(role, endpoint.url)
         self.name: Final = f"{role} at {endpoint.url}"
+        self.has_users_file = False
 
     async def run(self) -> None:
         _, loss, check = _ROLES[self._role]
@@ -67,6 +68,7 @@ class _Visit:
                 lacks = self.read(answer, _Readiness, 503).missing or ["its start"]
                 raise _Trouble("unready", f"waits for {_line(listed(lacks))}", _READ_LOG)
             if (b"barnabas-users", b"file") in (await self.ask("/", logs_in=False)).headers:
+                self.has_users_file = True
                 why = "its users have the service's own rights, whatever the cluster's ACLs say"
                 advice = "on a secure cluster, let Kafka's users log in instead; see docs/operate/services.md"
                 self.found(Severity.NOTE, "service-users-file", self.name, "has a file of users", why, advice)
@@ -135,12 +137,12 @@ async def _console(visit: _Visit) -> str:
     return "ready"
 
 
-def _note_ownerless(visit: _Visit, jobs: Sequence[str]) -> None:
-    """Only a service with Kafka's logins names owners."""
-    if jobs:
+def _note_ownerless(visit: _Visit, owners: Mapping[str, str | None]) -> None:
+    """An owner is empty if the answer has none. Only Kafka's users are told None."""
+    if jobs := [job for job, owner in owners.items() if owner is None or (visit.has_users_file and not owner)]:
         problem = f"runs {_line(listed(sorted(jobs)))} with its own rights"
         why = "what an administrator or an earlier release has created goes on when its creator is removed"
-        advice = "to tie one to a user's ACLs, let that user replace it; see docs/connect/rights.md"
+        advice = "to tie one to a user's ACLs, let that user replace it with a Kafka login; see docs/connect/rights.md"
         visit.found(Severity.NOTE, "no-owner", visit.name, problem, why, advice)
 
 
@@ -164,7 +166,7 @@ async def _connect(visit: _Visit) -> str:
     if (health := await visit.ask("/health")).status >= 500:
         visit.read(health, object)
     connectors = visit.read(await visit.ask("/connectors?expand=status"), dict[str, _Connector])
-    _note_ownerless(visit, [name for name, each in connectors.items() if each.status and each.status.owner is None])
+    _note_ownerless(visit, {name: each.status.owner for name, each in connectors.items() if each.status})
     for name, each in sorted(connectors.items()):
         parts = [each.status.connector, *each.status.tasks] if each.status else []
         if failed := [part for part in parts if part.state == "FAILED"]:
@@ -189,6 +191,7 @@ class _Health(msgspec.Struct, rename="camel"):
 
 class _Query(msgspec.Struct, rename="camel"):
     id: str
+    query_type: str = "PERSISTENT"
     status_count: dict[str, int] = {}
     owner: str | None = ""
 
@@ -213,7 +216,7 @@ async def _sql(visit: _Visit) -> str:
         raise _Trouble("unready", f"fails its health check: {_line(', '.join(ailing))}", _READ_LOG)
     answers = visit.read(await visit.ask("/ksql", b'{"ksql": "SHOW QUERIES;"}'), list[_Queries])
     queries = [query for answer in answers for query in answer.queries]
-    _note_ownerless(visit, [query.id for query in queries if query.owner is None])
+    _note_ownerless(visit, {query.id: query.owner for query in queries if query.query_type == "PERSISTENT"})
     for query in queries:
         if servers := query.status_count.get("ERROR"):
             visit.found(

@@ -18,7 +18,7 @@ from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report, ignore
 from barnabas.operations.mirror.completeness import gaps
 from barnabas.operations.mirror.readiness import obstacles
-from barnabas.operations.mirror.requests import alter_topics, compacted_among, named, reach_source, sync
+from barnabas.operations.mirror.requests import alter_topics, compacted_among, named, sync
 from barnabas.operations.mirror.status import LinkStatus, TopicStatus, link_status, wait_for
 from barnabas.operations.mirror.verify import verify
 from barnabas.operations.notation import duration_text
@@ -28,9 +28,8 @@ from barnabas.protocol.mirror_actions import TopicAction
 QUIET_SECONDS: Final = 2.0
 """How long the source must stand still before a promotion."""
 _SEAL_SECONDS: Final = 60.0
-_CONTACT_SECONDS: Final = 5.0
-"""The applications are stopped meanwhile, and this machine may lack the source's login."""
 _REMINDER_SECONDS: Final = 10.0
+_COMPARISONS: Final = 3
 
 
 class NotReady(OperationError):
@@ -71,14 +70,20 @@ async def promote(
 ) -> Ended:
     """Promote these topics, or the whole link. Raises NotReady if the source has not come to rest in `wait` seconds.
 
-    With a client for the `source`, compacted topics are compared first.
+    Topics that may have been compacted must first prove equal to the `source`. Without one, they only get a warning.
     """
     link = await link_status(cluster, name)
     if _copying(link, topics) or not (topics or link.is_closing):
         groups = _Groups(waits_for_groups, only_copied_groups, moved)
         link = await _wait_until_ready(cluster, name, topics, wait, quiet, groups, report)
-        if await _check_tombstones(Admin(cluster), source, link, topics, report):
-            link = await _wait_until_ready(cluster, name, topics, wait, quiet, groups, report)
+        for _ in range(_COMPARISONS):
+            if not await _check_tombstones(Admin(cluster), source, link, topics, report):
+                break
+            compared, link = link, await _wait_until_ready(cluster, name, topics, wait, quiet, groups, report)
+            if _copied(link, topics) == _copied(compared, topics):
+                break
+        else:
+            raise NotReady(["the source received more records during each comparison. Stop its producers"])
     chosen = link.chosen(topics)
     await alter_topics(cluster, name, TopicAction.PROMOTE, map(named, chosen), closes=not topics)
     ended = await _writable(cluster, name, topics)
@@ -96,34 +101,30 @@ async def _check_tombstones(
 ) -> bool:
     """A source tells only its present settings, so only the records show what an earlier one has done.
 
-    Returns whether this took time. Raises OperationError for a difference.
+    Returns whether this took time. Raises OperationError for a difference, or if it cannot compare.
     """
-    doubtful = [topic.name for topic in _copying(link, names)]
+    topics = _copying(link, names)
+    doubtful = [topic.name for topic in topics]
+    earlier = {topic.name for topic in topics if any(each.was_compacted for each in topic.partitions)}
     with suppress(BrokerError):  # without their settings, any of them may be compacted
-        doubtful = sorted(await compacted_among(admin, doubtful))
+        doubtful = sorted(earlier | await compacted_among(admin, doubtful))
     if not doubtful:
         return False
-    doubt = (
-        f"{listed(doubtful)} may lack tombstones if the source had a shorter delete.retention.ms while the link was "
-        f"behind. `barnabas mirror verify {link.name}` finds that"
-    )
     if source is None:
-        report(Notice(doubt))
+        report(Notice(f"{listed(doubtful)} may lack tombstones. `barnabas mirror verify {link.name}` finds that"))
         return False
     report(Notice(f"comparing {listed(doubtful)} with the source", is_warning=False))
     try:
-        with trio.move_on_after(_CONTACT_SECONDS) as contact:
-            await reach_source(source)
-        if contact.cancelled_caught:
-            raise OperationError("the source does not answer here; --source-config gives its address, TLS and login")
         compared = (await verify(admin, source, link, doubtful)).compared
     except (ClientError, OperationError) as error:
-        report(Notice(f"{doubt}. Nothing was compared: {error}"))
-        return True
+        raise OperationError(
+            f"nothing was promoted: {listed(doubtful)} could not be compared: {error}. To accept that deleted keys may "
+            "remain, run `barnabas mirror promote` with --no-compare"
+        ) from error
     if found := [f"{each.topic}-{each.partition}: {each.difference}" for each in compared if each.difference]:
         raise OperationError(
             f"nothing was promoted: {listed(found, most=3)}. Delete the topic here to have it copied again, or accept "
-            "that with --no-compare"
+            "that by running `barnabas mirror promote` with --no-compare"
         )
     return True
 
@@ -148,6 +149,10 @@ async def rehearse_promotion(
     )
     await _check_tombstones(Admin(cluster), source, link, topics, report)
     return [topic.name for topic in _copying(link, topics)]
+
+
+def _copied(link: LinkStatus, names: Sequence[str]) -> dict[Place, int | None]:
+    return {(topic.name, each.index): each.copied_offset for topic in link.chosen(names) for each in topic.partitions}
 
 
 def _copying(link: LinkStatus, names: Sequence[str]) -> list[TopicStatus]:

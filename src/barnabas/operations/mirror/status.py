@@ -62,6 +62,7 @@ class PartitionStatus:
     lag_seconds: float | None = None
     seconds_since_contact: float | None = None
     open_transactions: int = 0
+    was_compacted: bool = False
     problem: str = ""
 
     @property
@@ -311,6 +312,7 @@ def _partition(
         lag_seconds=_seconds(led.lag_ms),
         seconds_since_contact=_seconds(led.ms_since_contact),
         open_transactions=led.open_transactions,
+        was_compacted=led.was_compacted,
         problem=led.problem,
     )
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final
 
-from barnabas.client.schemas.avro_bounds import checked_size
-from barnabas.protocol.schema_languages.avro_types import AvroType
 from barnabas.protocol.types import decode_varint
+from barnabas.schemas.avro.bounds import checked_size
+from barnabas.schemas.avro.types import AvroType
 
 _DEEPEST: Final = 200
 _MOST_VALUES: Final = 400_000

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, cast
 from barnabas.client.schemas.formats import format_of, written_with
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import WithReferences
+from barnabas.operations.records.bare import Bare
 from barnabas.operations.records.json_text import json_of
 from barnabas.operations.records.limits import aside
 
@@ -29,7 +30,7 @@ async def for_editing(registry: SchemaRegistry, id: int, subject: str, body: byt
     if written.schema.type == "PROTOBUF":
         return None, await aside(lambda: _protobuf(written).name_in(body))
     if written.schema.type == "AVRO":
-        return await aside(lambda: json_of(_avro(written).decode_exact_json(body), _LONGEST_TEXT)), ""
+        return await aside(lambda: json_of(_exact_avro(written, body), _LONGEST_TEXT)), ""
     return None, ""
 
 
@@ -37,5 +38,6 @@ def _protobuf(written: WithReferences) -> ProtobufFormat:
     return cast("ProtobufFormat", format_of(written))
 
 
-def _avro(written: WithReferences) -> AvroFormat:
-    return cast("AvroFormat", format_of(written))
+def _exact_avro(written: WithReferences, body: bytes) -> object:
+    bare = Bare.of(written)
+    return bare.decode_json(body) if bare else cast("AvroFormat", format_of(written)).decode_exact_json(body)

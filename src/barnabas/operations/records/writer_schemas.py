@@ -14,9 +14,10 @@ from barnabas.client.errors import ClientError, SchemaRegistryError
 from barnabas.client.schemas.formats import format_of, written_with
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import WithReferences
+from barnabas.operations.records.bare import Bare
 from barnabas.operations.records.bounds import check_avro, check_protobuf
 from barnabas.operations.records.limits import aside
-from barnabas.protocol.schema_languages.avro_parser import parse_avro
+from barnabas.schemas.avro.parser import parse_avro
 
 _PATIENCE: Final = 3.0
 _MOST_KEPT: Final = 200
@@ -78,10 +79,12 @@ def _prepared(written: WithReferences) -> WriterSchema:
     kind = written.schema.type
     if kind == "JSON":
         return WriterSchema(kind, None)  # validation would run the schema's patterns, which may never end
-    decode = format_of(written).decode_json
+    decode = (Bare.of(written) or format_of(written)).decode_json
     check: Callable[[bytes], None] = check_protobuf
     if kind == "AVRO":
         type = parse_avro(written.schema.text, [each.text for each in written.references.values()]).type
+        if type.kind == "bytes":
+            return WriterSchema(kind, decode)
         check = partial(check_avro, type)
 
     def checked(data: bytes) -> Any:

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Final
 
-from barnabas.protocol.schema_languages.avro_parser import without_comments
+from barnabas.schemas.avro.parser import without_comments
 
 _REASON: Final = re.compile(
     r"""\{errorType:['"](?P<kind>\w+)['"], description:(['"])(?P<text>.*?)\2"""

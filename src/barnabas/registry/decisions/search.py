@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from barnabas.protocol.schema_languages.protobuf_names import is_built_in
 from barnabas.registry.compatibility import Parsed
 from barnabas.registry.contracts import as_given, has_contract_of, inherited
 from barnabas.registry.errors import RegistryError, invalid_schema
@@ -14,6 +13,7 @@ from barnabas.registry.records import LATEST, Reference, Schema, SchemaVersion
 from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject
 from barnabas.registry.traits import Traits
+from barnabas.schemas.protobuf.names import is_built_in
 
 
 class Wanted:

@@ -7,12 +7,12 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from barnabas.protocol.schema_languages.avro_parser import parse_avro, without_comments
-from barnabas.protocol.schema_languages.avro_types import AvroField, AvroType, named_types
-from barnabas.protocol.schema_languages.avro_writer import avro_text, essence
 from barnabas.registry.formats.avro_reading import differences
 from barnabas.registry.records import Schema
 from barnabas.registry.traits import Traits, digest, stored_form
+from barnabas.schemas.avro.parser import parse_avro, without_comments
+from barnabas.schemas.avro.text import avro_text, essence
+from barnabas.schemas.avro.types import AvroField, AvroType, named_types
 
 _READ_DIFFERENTLY: Final = re.compile(r'"__|"namespace"\s*+:\s*+[^"n]')
 

@@ -4,8 +4,8 @@ specification. Each reason names its place, as Java's library does: `/fields/2/t
 
 from __future__ import annotations
 
-from barnabas.protocol.schema_languages.avro_types import AvroField, AvroType, simple_name
 from barnabas.registry.comparison_budget import Work
+from barnabas.schemas.avro.types import AvroField, AvroType, simple_name
 
 _PROMOTIONS = {
     "long": {"int"},

@@ -144,9 +144,32 @@ class _Comparison:
             else:
                 found = self.compare(old.child(olds[name]), new.child(news[name]))
             reasons += _below(("properties", name), found)
-        reasons += self._compare_dependencies(old, new)
-        reasons += self._compare_rest(old, new, "additionalProperties", "ADDITIONAL_PROPERTIES")
-        return reasons + self._compare_rest(old, new, "unevaluatedProperties", "UNEVALUATED_PROPERTIES")
+        reasons += self._compare_dependencies(old, new) + self._compare_patterns(old, new)
+        if "additionalProperties" in new.raw:
+            before = old.raw.get("additionalProperties", _unevaluated(old, "unevaluatedProperties"))
+            return reasons + self._compare_rest(old.child(before), new, "additionalProperties", "ADDITIONAL_PROPERTIES")
+        before = old.raw.get("additionalProperties", old.raw.get("unevaluatedProperties", True))
+        return reasons + self._compare_rest(old.child(before), new, "unevaluatedProperties", "UNEVALUATED_PROPERTIES")
+
+    def _compare_patterns(self, old: JsonType, new: JsonType) -> list[Reason]:
+        olds, news = (each.raw.get("patternProperties", {}) for each in (old, new))
+        reasons: list[Reason] = []
+        for pattern in {**olds, **news}:
+            if pattern not in news:
+                rest = new.raw.get("additionalProperties", new.raw.get("unevaluatedProperties", True))
+                fits = self._fits(old.child(olds[pattern]), new.child(rest))
+                found = [] if fits else [Reason("PROPERTY_REMOVED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL")]
+            elif pattern not in olds:
+                self.work.do(len(olds))
+                met = [old.raw.get("additionalProperties", _unevaluated(old, "unevaluatedProperties"))]
+                met += [each for other, each in olds.items() if _may_overlap(pattern, other)]
+                met += [each for name, each in old.raw.get("properties", {}).items() if self.work.search(pattern, name)]
+                fits = all(self._fits(old.child(each), new.child(news[pattern])) for each in met)
+                found = [] if fits else [Reason("PROPERTY_ADDED_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL")]
+            else:
+                found = self.compare(old.child(olds[pattern]), new.child(news[pattern]))
+            reasons += _below(("patternProperties", pattern), found)
+        return reasons
 
     def _removed(self, property: JsonType, new: JsonType, name: str) -> list[Reason]:
         others = _others(new, "additionalProperties", "unevaluatedProperties", name, self.work)
@@ -192,9 +215,9 @@ class _Comparison:
                 reasons.append(Reason(f"DEPENDENCY_ARRAY_{kind}", place))
         return reasons
 
-    def _compare_rest(self, old: JsonType, new: JsonType, name: str, kind: str) -> list[Reason]:
+    def _compare_rest(self, before: JsonType, new: JsonType, name: str, kind: str) -> list[Reason]:
         """Compare the rules for properties or items that have no schema of their own."""
-        before, after = (each.child(each.raw.get(name, True)) for each in (old, new))
+        after = new.child(new.raw.get(name, True))
         if after.kind == "anything" or before.kind == "nothing":
             return []
         if after.kind == "nothing":
@@ -207,7 +230,9 @@ class _Comparison:
         reasons: list[Reason] = []
         if new.raw.get("uniqueItems") and not old.raw.get("uniqueItems"):
             reasons.append(Reason("UNIQUE_ITEMS_ADDED", ("uniqueItems",)))
-        (first_olds, olds), (first_news, news) = _items(old), _items(new)
+        (first_olds, old_rest), (first_news, new_rest) = _items(old), _items(new)
+        olds = old_rest or old.child(_unevaluated(old, "unevaluatedItems"))
+        news = new_rest or new.child(new.raw.get("unevaluatedItems", True))
         for number in range(max(len(first_olds), len(first_news))):
             if number >= len(first_news):
                 found = self._item_removed(old.child(first_olds[number]), news)
@@ -216,7 +241,10 @@ class _Comparison:
             else:
                 found = self.compare(old.child(first_olds[number]), new.child(first_news[number]))
             reasons += _below(("items", str(number)), found)
-        if olds.kind != "nothing" and news.kind == "nothing":
+        if new_rest is None:
+            before = old_rest or old.child(old.raw.get("unevaluatedItems", True))
+            reasons += self._compare_rest(before, new, "unevaluatedItems", "UNEVALUATED_ITEMS")
+        elif olds.kind != "nothing" and news.kind == "nothing":
             reasons.append(Reason("ADDITIONAL_ITEMS_REMOVED", ("additionalItems",)))
         elif olds.kind == "anything" and news.kind != "anything":
             is_list = bool(first_olds or first_news)
@@ -224,7 +252,7 @@ class _Comparison:
             reasons.append(Reason("ADDITIONAL_ITEMS_NARROWED" if is_list else "SCHEMA_ADDED", (place,)))
         else:
             reasons += self.compare(olds, news, "items")
-        return reasons + self._compare_rest(old, new, "unevaluatedItems", "UNEVALUATED_ITEMS")
+        return reasons
 
     def _item_removed(self, item: JsonType, others: JsonType) -> list[Reason]:
         if others.kind == "nothing":
@@ -324,14 +352,26 @@ def _others(object: JsonType, additional: str, unevaluated: str, name: str, work
     return object.child(object.raw.get(unevaluated, True))
 
 
-def _items(array: JsonType) -> tuple[Sequence[Any], JsonType]:
-    """The schemas of the first items, and that of all others."""
-    items = array.raw.get("items", True)
-    if "prefixItems" in array.raw:
-        return array.raw["prefixItems"], array.child(items)
-    if isinstance(items, list) or "items" not in array.raw:
-        return items if isinstance(items, list) else (), array.child(array.raw.get("additionalItems", True))
-    return (), array.child(items)
+def _may_overlap(*patterns: str) -> bool:
+    """Two patterns are known to share no name only if they begin with different texts, as `^S_` and `^I_` do."""
+    one, other = (
+        re.match(r"\^[\w-]*(?![*?{])", each) if len(each) < 1000 and "|" not in each else None for each in patterns
+    )
+    return not one or not other or one[0].startswith(other[0]) or other[0].startswith(one[0])
+
+
+def _items(array: JsonType) -> tuple[Sequence[Any], JsonType | None]:
+    """The schemas of the first items, and that of all others, unless they are left to `unevaluatedItems`."""
+    first, rest = array.raw.get("prefixItems", ()), array.raw.get("items")
+    if "prefixItems" not in array.raw and (rest is None or isinstance(rest, list)):
+        first, rest = rest or (), array.raw.get("additionalItems")
+    return first, None if rest is None else array.child(rest)
+
+
+def _unevaluated(old: JsonType, name: str) -> Any:
+    """What old data is sure to fit. Other keywords may have evaluated a value, which then need not."""
+    others = ("allOf", "anyOf", "oneOf", "if", "contains", "dependentSchemas")
+    return old.raw.get(name, True) if old.raw.keys().isdisjoint(others) else True
 
 
 def _dependencies(object: JsonType) -> dict[str, Any]:

@@ -6,12 +6,12 @@ import json
 from collections.abc import Mapping
 from typing import Final
 
-from barnabas.protocol.schema_languages.json_documents import documents, read_schema
 from barnabas.registry.formats.json_reading import Reason, differences
 from barnabas.registry.formats.json_text import exact, json_text
 from barnabas.registry.formats.json_types import JsonType, root_type
 from barnabas.registry.records import Schema
 from barnabas.registry.traits import Traits, digest, stored_form
+from barnabas.schemas.json.documents import documents, read_schema
 
 
 class JsonSchema:

@@ -16,12 +16,12 @@ import grpc_tools
 from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
 from grpc_tools import protoc
 
-from barnabas.protocol.schema_languages.protobuf_built_in import built_in
 from barnabas.registry.formats.protobuf_dialect import corrected, imports, mark_entries, mended
 from barnabas.registry.formats.protobuf_options import Options
 from barnabas.registry.formats.protobuf_text import Layout, file_text
 from barnabas.registry.formats.protobuf_undefined import Undefined, missing_files, without_undefined
 from barnabas.registry.long_work import LONG
+from barnabas.schemas.protobuf.built_in import built_in
 
 ROOT: Final = "barnabas.registry.root.proto"
 _MOST_ERRORS: Final = 20

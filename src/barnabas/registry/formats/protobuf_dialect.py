@@ -16,7 +16,7 @@ from typing import Final
 
 from google.protobuf.descriptor_pb2 import DescriptorProto
 
-from barnabas.protocol.schema_languages.protobuf_built_in import built_in
+from barnabas.schemas.protobuf.built_in import built_in
 
 _MOST_IMPORTS: Final = 100
 _TOO_LONG: Final = 1000

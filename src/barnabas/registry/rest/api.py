@@ -21,6 +21,7 @@ from barnabas.registry.decisions.settings_changes import delete_config, delete_m
 from barnabas.registry.errors import (
     MAX_VERSION,
     RegistryError,
+    denied,
     invalid_schema,
     invalid_version,
     no_such_page,
@@ -28,7 +29,7 @@ from barnabas.registry.errors import (
 from barnabas.registry.formats.library import Library
 from barnabas.registry.permissions import EVERYTHING, Operation, Rights, TopicRights, Undecided, permissions_for
 from barnabas.registry.records import AVRO, LATEST, Schema, SchemaVersion, as_text, read_references
-from barnabas.registry.rest.routes import check
+from barnabas.registry.rest.routes import check, is_change
 from barnabas.registry.state import LEVEL, State
 from barnabas.registry.subjects import DEFAULT_CONTEXT, EVERY_CONTEXT, Subject
 from barnabas.registry.workers import Workers
@@ -118,6 +119,14 @@ class Api:
 
     async def answer(self, call: Call) -> Json | Plain:
         """The response to a call. Raises RegistryError and AccessError."""
+        call = _in_context(call)
+        if not is_change(call.method, call.path):
+            return await self._with_rights(call)
+        caller = await call.caller.named_by_brokers()
+        with audit("registry", caller.name, f"{call.method} /{'/'.join(call.path)}"):
+            return await self._with_rights(call)
+
+    async def _with_rights(self, call: Call) -> Json | Plain:
         while True:
             try:
                 return await self._workers.finish(partial(self._answer, call))
@@ -135,15 +144,10 @@ class Api:
         granted = await call.caller.granted(wanted)
         known.update({each: each in granted for each in wanted})
 
-    async def _write(self, call: Call, decide: Callable[[State], Decision[T]]) -> T:
-        caller = await call.caller.named_by_brokers()
-        with audit("registry", caller.name, f"{call.method} /{'/'.join(call.path)}"):
-            return await self._log.write(decide)
-
     def _posted(self, call: Call, subject: Subject) -> Schema:
         """The reasons against a schema quote the subject's earlier versions too."""
         schema = _schema(call, subject)
-        if not call.caller.is_kafka_user:
+        if not call.rights.are_limited:
             return schema
         for each in schema, *(version.schema for version in self._log.state.versions(subject)):
             self._check_references(call, subject, each)
@@ -151,7 +155,7 @@ class Api:
 
     def _check_references(self, call: Call, subject: Subject, schema: Schema) -> None:
         """Before an answer that may quote what a schema refers to, directly or not."""
-        waiting, seen = [(subject, schema)] if call.caller.is_kafka_user else [], set[tuple[Subject, int]]()
+        waiting, seen = [(subject, schema)] if call.rights.are_limited else [], set[tuple[Subject, int]]()
         while waiting:
             subject, schema = waiting.pop()
             for key in {(subject.beside(each.subject), each.version) for each in schema.references} - seen:
@@ -161,7 +165,6 @@ class Api:
                 waiting += [(key[0], each.schema) for each in versions if key[1] in (each.version, LATEST)]
 
     async def _answer(self, call: Call) -> Json | Plain:
-        call = _in_context(call)
         check(call.rights, call.method, call.path)
         match call.method, *call.path:
             case ("GET",):
@@ -227,7 +230,7 @@ class Api:
                 return self._shown(call, await self._ask(partial(lookup, normalize=normalize, deleted=deleted)))
             case "DELETE", name:
                 subject, permanent = Subject.read(name), call.flag("permanent")
-                return await self._write(call, partial(delete_subject, subject=subject, permanent=permanent))
+                return await self._log.write(partial(delete_subject, subject=subject, permanent=permanent))
             case "GET", name, "metadata":
                 wanted = dict(zip(call.query.get("key", ()), call.query.get("value", ()), strict=False))
                 ask = partial(queries.latest_with, subject=Subject.read(name), properties=wanted, deleted=deleted)
@@ -250,7 +253,7 @@ class Api:
         wanted = Registration(
             schema, version if version >= LATEST else 0, id, call.flag("normalize"), call.flag("force")
         )
-        found = await self._write(call, partial(register, library=self._library, subject=subject, wanted=wanted))
+        found = await self._log.write(partial(register, library=self._library, subject=subject, wanted=wanted))
         return {"id": found.id, "version": found.version, **self._content(call, found)}
 
     async def _version(self, call: Call, subject: Subject, version: int | str, rest: Sequence[str]) -> Json | Plain:
@@ -269,8 +272,8 @@ class Api:
                 return _page(call, list(dict.fromkeys(each.id for each in referrers)))
             case ("DELETE",):
                 permanent = call.flag("permanent")
-                return await self._write(
-                    call, partial(delete_version, subject=subject, number=number, permanent=permanent)
+                return await self._log.write(
+                    partial(delete_version, subject=subject, number=number, permanent=permanent)
                 )
         raise no_such_page()
 
@@ -292,7 +295,7 @@ class Api:
                         return {
                             **owner,
                             **self._content(call, found[0]),
-                            **(most if call.flag("fetchMaxId") else {}),
+                            **(most if call.flag("fetchMaxId") and _may_know_ids(call, self._log.state) else {}),
                         }
                     case ["schema"]:
                         return Plain(self._text(call, found[0]))
@@ -302,7 +305,7 @@ class Api:
                         pairs = sorted((str(each.subject), each.version) for each in active)
                         return _page(call, [{"subject": subject, "version": version} for subject, version in pairs])
             case ["guids", guid, *what]:
-                found = await self._ask(lambda state: call.rights.readable(queries.with_guid(state, wanted=guid)))
+                found = await self._ask(partial(_readable, call, partial(queries.with_guid, wanted=guid)))
                 if not what:
                     return self._content(call, found[0])
                 if what == ["ids"]:
@@ -330,11 +333,11 @@ class Api:
                 return dict(await self._ask(partial(queries.config, subject=subject, in_effect=in_effect)))
             case "PUT":
                 changes = _changes(call.body)
-                config = dict(await self._write(call, partial(set_config, subject=subject, changes=changes)))
+                config = dict(await self._log.write(partial(set_config, subject=subject, changes=changes)))
                 level = {"compatibility": config.pop(LEVEL)} if LEVEL in config else {}
                 return {**level, **config}
             case "DELETE":
-                return dict(await self._write(call, partial(delete_config, subject=subject)))
+                return dict(await self._log.write(partial(delete_config, subject=subject)))
         raise no_such_page()
 
     async def _mode(self, call: Call, subject: Subject | None) -> Json:
@@ -345,13 +348,13 @@ class Api:
             case "PUT":
                 mode = _object(call.body).get("mode")
                 change = partial(set_mode, subject=subject, mode=mode, force=call.flag("force"))
-                return {"mode": await self._write(call, change)}
+                return {"mode": await self._log.write(change)}
             case "DELETE":
                 if call.flag("recursive"):
                     raise RegistryError(
                         422, "recursive has no effect in this registry. Delete the mode of each subject"
                     )
-                return {"mode": await self._write(call, partial(delete_mode, subject=subject))}
+                return {"mode": await self._log.write(partial(delete_mode, subject=subject))}
         raise no_such_page()
 
     async def _check(self, call: Call, subject: Subject, version: int | str) -> Json:
@@ -377,11 +380,29 @@ def read_json(body: bytes) -> Json:
 
 
 def _with_id(call: Call, id: int, subject: str | None, state: State) -> list[SchemaVersion]:
-    """A forbidden id gets 403: after a 404, readers would skip its records as damaged."""
     named = Subject.read(subject or "")
-    if call.caller.is_kafka_user and named.name and state.contexts - {DEFAULT_CONTEXT}:
+    others = [Subject(context, named.name) for context in state.contexts - {DEFAULT_CONTEXT}]
+    has_one = named.context == DEFAULT_CONTEXT and any(call.rights.allow(Operation.READ, each) for each in others)
+    if named.name and others and (call.caller.is_kafka_user or not has_one):
         call.rights.check(Operation.READ, named)  # or the status would show whether some context has that name
-    return call.rights.readable(queries.with_id(state, id=id, subject=subject))
+    return _readable(call, partial(queries.with_id, id=id, subject=subject), state)
+
+
+def _readable(call: Call, find: Callable[[State], list[SchemaVersion]], state: State) -> list[SchemaVersion]:
+    """A forbidden id gets 403: after a 404, readers would skip its records. So an unknown one must look the same."""
+    try:
+        if found := [each for each in find(state) if call.rights.allow(Operation.READ, each.subject)]:
+            return found
+    except RegistryError:
+        if _may_know_ids(call, state):
+            raise
+    raise denied(Operation.READ.value, "every subject with this schema")
+
+
+def _may_know_ids(call: Call, state: State) -> bool:
+    """The first question keeps the answer for most users the same, whichever subjects exist."""
+    allow = partial(call.rights.allow, Operation.READ)
+    return not call.rights.are_limited or (allow(Subject.read("*")) and all(map(allow, state.subjects)))
 
 
 def _in_context(call: Call) -> Call:

@@ -17,7 +17,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.runtime.settings.properties import read_properties
 from barnabas.service.access.callers import Authority, Caller
 from barnabas.service.access.gate import Gate
-from barnabas.service.access.permissions import AccessError
+from barnabas.service.access.permissions import NOT_IN_FILE, AccessError
 from barnabas.service.access.policy import Access, Hosts, check_origin, is_from_browser
 from barnabas.service.access.users_file import read_users
 
@@ -63,6 +63,8 @@ def guarded(
             return await pages(rights_for(caller), caller)(request)
         except AccessError as error:
             message = "Unauthorized" if error.status == 401 else str(error)
+            if str(error) == NOT_IN_FILE:
+                message += f". {error}"
             answer = json_answer(error.status, {"error_code": error.status, "message": message})
             return Answer(answer.status, answer.content_type, answer.body, tuple(error.headers.items()))
 

@@ -94,6 +94,11 @@ def find_route(method: str, path: Sequence[str]) -> str:
     return _match(method, path).route
 
 
+def is_change(method: str, path: Sequence[str]) -> bool:
+    """RegistryError if there is no such page."""
+    return method != "GET" and _match(method, path).value in (WRITE, DELETE, CONFIGURE)
+
+
 def check(rights: Rights, method: str, path: Sequence[str]) -> None:
     """RegistryError if there is no such page, or the user may not make this request."""
     found = _match(method, path)

@@ -24,7 +24,7 @@ import msgspec
 from msgspec.structs import replace
 
 from barnabas.metadata.log_cuts import within_cuts
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.share_snapshot_key import ShareSnapshotKey
 from barnabas.protocol.messages.share_snapshot_value import ShareSnapshotValue
 from barnabas.protocol.messages.share_update_key import ShareUpdateKey
@@ -115,7 +115,7 @@ class ShareCoordinator:
                     self._check_exists(key)
                     records += [tombstone(key)] if key in self.states else []
         except WireError as error:
-            outcome = error.with_traceback(None)
+            outcome = without_frames(error)
         return Result(records, [(waiter, outcome)])
 
     def _initialize(self, call: Initialize, now_ms: int) -> list[Record]:

@@ -1,4 +1,4 @@
-"""Puts a password in front of the HTTP routes that change a node (`barnabas.test.controls.password.file`).
+"""Puts a password in front of the HTTP routes that change a node, or that show names.
 
 Clients send it with basic authentication, under any user name: `curl -u admin:PASSWORD`.
 """
@@ -32,6 +32,17 @@ def behind_password(handlers: Mapping[str, Handler], settings: Settings) -> Mapp
     if not password:
         raise SettingsError([f"{settings.place(SETTING)}: {SETTING}: {path} is empty"])
     return {prefix: _guarded(handler, password) for prefix, handler in handlers.items()}
+
+
+def with_private_names(full: Handler, public: Handler, password: bytes) -> Handler:
+    """`public` answers probes, which send no login. `/metrics` refuses, so that a scrape fails in plain sight."""
+    guarded = _guarded(full, password)
+
+    async def handle(request: HttpRequest) -> Answer:
+        needs_it = request.path == "/metrics" or (request.path == "/status" and request.header("authorization"))
+        return await (guarded if needs_it else public)(request)
+
+    return handle
 
 
 def _guarded(handler: Handler, password: bytes) -> Handler:

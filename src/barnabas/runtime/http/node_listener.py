@@ -29,11 +29,14 @@ async def bind_pages(
     address = http_address(settings)
     if address is None:
         return None
-    from barnabas.runtime.http.control_password import behind_password  # noqa: PLC0415 - saves 20 ms at start
-    from barnabas.runtime.http.node_pages import node_pages, show  # noqa: PLC0415 - saves 20 ms at start
+    from barnabas.runtime.http.control_password import behind_password, with_private_names  # noqa: PLC0415 - as below
+    from barnabas.runtime.http.node_pages import node_pages, public_pages, show  # noqa: PLC0415 - saves 20 ms at start
     from barnabas.runtime.http.server import HttpServer  # noqa: PLC0415 - saves 20 ms at start
 
     controls = behind_password(others(), settings)
-    http = HttpServer(network, address, show(node_pages(metrics, missing, status), controls))
+    handler = show(node_pages(metrics, missing, status), controls)
+    if password := settings.optional_str("barnabas.metrics.password"):
+        handler = with_private_names(handler, show(public_pages(missing, status), controls), password.encode())
+    http = HttpServer(network, address, handler)
     await http.bind()
     return http

@@ -29,6 +29,19 @@ def node_pages(
     return {**probe_pages(metrics, missing), "/status": lambda: json_answer(200, hidden_within(status()))}
 
 
+def public_pages(missing: Callable[[], Sequence[str]], status: Callable[[], Mapping[str, object]]) -> dict[str, Page]:
+    """The pages for those who may learn no names."""
+    return {**health_pages(missing), "/status": lambda: json_answer(200, _figures(status()))}
+
+
+def _figures(status: Mapping[str, object]) -> dict[str, object]:
+    return {
+        name: _figures(value) if isinstance(value, Mapping) else value
+        for name, value in status.items()
+        if isinstance(value, int) or name in ("role", "state", "controller")
+    }
+
+
 def probe_pages(metrics: Metrics, missing: Callable[[], Sequence[str]]) -> dict[str, Page]:
     """The pages that a service also has on the port of its API."""
 

@@ -7,9 +7,11 @@ several nodes.
 
 from __future__ import annotations
 
+import os
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
+from hashlib import blake2s
 from importlib import import_module
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
@@ -115,6 +117,10 @@ class Metrics:
 
     def __init__(self) -> None:
         self._sources: list[Callable[[], Iterable[Metric | None]]] = []
+        self.private_labels: Sequence[str] = ()
+        """Pages have aliases for their values. The series stay, so that alerts work without a login."""
+        self.alias_key = b""
+        """Secret, so that nobody can test a guess. Without one, the first page makes one."""
 
     def gauge(self, name: str, text: str, read: Callable[[], Reading], labels: Sequence[str] = ()) -> None:
         """A value that goes up and down. With labels, `read` returns the values by tuples of label values."""
@@ -145,15 +151,26 @@ class Metrics:
         for source in self._sources:
             yield from source()
 
+    def _read_with_aliases(self) -> Iterator[Metric | None]:
+        for family in self._read():
+            if family is not None and self.private_labels:
+                family.samples = [each._replace(labels=self._aliased(each.labels)) for each in family.samples]
+            yield family
+
+    def _aliased(self, labels: dict[str, str]) -> dict[str, str]:
+        key = self.alias_key = self.alias_key or os.urandom(32)
+        private = {name: labels[name].encode() for name in self.private_labels if name in labels}
+        return labels | {name: f"alias-{blake2s(key + it, digest_size=8).hexdigest()}" for name, it in private.items()}
+
     def render(self) -> bytes:
         """The page, in Prometheus' text format, UTF-8."""
-        return _text(filter(None, self._read()))
+        return _text(filter(None, self._read_with_aliases()))
 
-    async def page(self) -> bytes:
+    async def page(self, *, with_names: bool = False) -> bytes:
         """Like `render`, but yields to other tasks, because a page with many topics is a lot of work."""
         await in_thread(partial(import_module, "prometheus_client"))  # the first time, this takes a tenth of a second
         families: list[Metric | None] = []
-        for family in self._read():
+        for family in self._read() if with_names else self._read_with_aliases():
             families.append(family)
             await trio.lowlevel.checkpoint()
         return await in_thread(partial(_text, filter(None, families)))

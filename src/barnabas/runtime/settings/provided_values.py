@@ -6,7 +6,7 @@ reference back in the value's place. So the author of a message need not know wh
     hunter22 is not a type of store    becomes    ${env:TYPE} is not a type of store
 
 Messages often quote only an item of a list, a line or a word, and in another case, so those are hidden too. Very short
-values are not, because they would match unrelated text.
+values are not, because they would match unrelated text. Only a worker's log pays that price, for its plugins' sake.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from __future__ import annotations
 import base64
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
 _SHORTEST: Final = 4
@@ -24,6 +24,8 @@ _COMMON: Final = re.compile(r"true|false|\d{1,5}|-----.*")
 _ITEM: Final = re.compile(r"[^,;\r\n]+")
 _QUOTED: Final = re.compile(r"""["']([^"']+)["']""")
 _WORD: Final = re.compile(r"""[^\s,;=:"'\[\]]+""")
+_WORD_START: Final = r"(?<![^\W_])"
+_WORD_END: Final = r"(?![^\W_])"
 _BASIC_LOGIN: Final = re.compile(r"(Basic(?: |%20))((?:[A-Za-z0-9+]|\\*+/){4,}+)=*", re.IGNORECASE)
 
 _in_words: set[str] = set()
@@ -33,6 +35,8 @@ _references: dict[str, str] = {}
 _pattern: re.Pattern[str] | None = None
 _values: Final[dict[str, frozenset[str]]] = {}
 """All that each reference has stood for."""
+_short: Final[dict[str, str]] = {}
+"""What the log shows for each pattern of `note_short`."""
 
 
 def note_provided(reference: str, value: str, *, is_in_word: bool = False) -> None:
@@ -47,12 +51,29 @@ def note_provided(reference: str, value: str, *, is_in_word: bool = False) -> No
         _pattern = re.compile("|".join(map(_matcher, sorted(_references, key=len, reverse=True))), re.IGNORECASE)
 
 
+def note_short(reference: str, value: str, *, in_words: bool = False) -> None:
+    """Keep a value out of the log, although `hidden` may find it too short or too common."""
+    if 0 < len(value) < _SURELY_NO_WORD:
+        _short[re.escape(value) if in_words else _as_word(value)] = reference
+
+
+def hidden_in_log(text: str) -> str:
+    """Like `hidden`, and without the short values."""
+    text = hidden(text)
+    if not (short := _short.copy()):
+        return text
+    patterns = sorted(short, key=lambda each: -len(each.removeprefix(_WORD_START).removesuffix(_WORD_END)))
+    either = "|".join([r"\$\{[^{}]*\}|\[hidden\]", *(f"({each})" for each in patterns)])
+    return re.sub(either, lambda found: short[patterns[found.lastindex - 1]] if found.lastindex else found[0], text)
+
+
 def forget_provided() -> None:
     """Hide nothing any more. For tests, which share a process."""
     global _pattern, _references
     _pattern, _references = None, {}
     _in_words.clear()
     _values.clear()
+    _short.clear()
 
 
 def provided_for(reference: str, *, is_secret: bool) -> set[str]:
@@ -62,7 +83,7 @@ def provided_for(reference: str, *, is_secret: bool) -> set[str]:
 
 def has_provided() -> bool:
     """Whether there is anything to hide."""
-    return _pattern is not None
+    return _pattern is not None or bool(_short)
 
 
 def hidden(text: str, *, known: str = "") -> str:
@@ -83,16 +104,16 @@ def hidden(text: str, *, known: str = "") -> str:
     return _pattern.sub(replacement, text)
 
 
-def hidden_within(value: Any) -> Any:
+def hidden_within(value: Any, hide: Callable[[str], str] = hidden) -> Any:
     """Like `hidden`, for a value of a log event. An object that shows a provided value becomes its text."""
     if value is None or isinstance(value, int | float):
         return value
     if isinstance(value, Mapping):
-        return {hidden_within(name): hidden_within(each) for name, each in value.items()}
+        return {hidden_within(name, hide): hidden_within(each, hide) for name, each in value.items()}
     if isinstance(value, list | tuple):
-        return [hidden_within(each) for each in value]
+        return [hidden_within(each, hide) for each in value]
     text = value if isinstance(value, str) else repr(value)
-    return value if (shown := hidden(text)) == text else shown
+    return value if (shown := hide(text)) == text else shown
 
 
 def _forms(text: str) -> set[str]:
@@ -108,7 +129,11 @@ def _pieces(value: str) -> Iterator[str]:
 
 
 def _matcher(piece: str) -> str:
-    return re.escape(piece) if piece in _in_words else rf"(?<![^\W_]){re.escape(piece)}(?![^\W_])"
+    return re.escape(piece) if piece in _in_words else _as_word(piece)
+
+
+def _as_word(piece: str) -> str:
+    return _WORD_START + re.escape(piece) + _WORD_END
 
 
 def _is_no_word(piece: str) -> bool:

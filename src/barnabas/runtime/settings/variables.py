@@ -14,7 +14,9 @@ OWN_PREFIX: Final = "BARNABAS_"
 KAFKA_PREFIX: Final = "KAFKA_"
 _CLUSTER_ID: Final = "CLUSTER_ID"
 # The command line and the codec read these, and they may be set where a node is started.
-_NOT_SETTINGS: Final = frozenset({"BARNABAS_BOOTSTRAP", "BARNABAS_PROFILE", "BARNABAS_PURE_PYTHON"})
+_NOT_SETTINGS: Final = frozenset(
+    {"BARNABAS_BOOTSTRAP", "BARNABAS_PLAIN_TRIO", "BARNABAS_PROFILE", "BARNABAS_PURE_PYTHON"}
+)
 _OF_SERVICES: Final = ("BARNABAS_REGISTRY_", "BARNABAS_CONNECT_", "BARNABAS_SQL_", "BARNABAS_CONSOLE_")
 _FOR_SCRIPTS: Final = frozenset(
     {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from copy import copy
+from operator import attrgetter
 from typing import Any, Final
 
 from barnabas.protocol.acls import AclOperation, AclResource
@@ -24,6 +25,8 @@ from barnabas.server.rights import Action, on_cluster
 
 _FIRST_FETCH_WITH_REPLICA_STATE: Final = 15
 _FIRST_METADATA_BY_ID: Final = 12
+_TOPIC_ID: Final = attrgetter("topic_id")
+_AS_NODE: Final = on_cluster(AclOperation.CLUSTER_ACTION)
 _DESCRIBED: Final = Each(AclOperation.DESCRIBE, AclResource.TOPIC, "topics/name")
 _CREATED: Final = Each(AclOperation.CREATE, AclResource.TOPIC, "topics/name", unless=AclOperation.CREATE)
 
@@ -36,8 +39,7 @@ def fetch(request: Request) -> bool:
     body = request.body
     by_state = request.version >= _FIRST_FETCH_WITH_REPLICA_STATE
     replica_id = body.replica_state.replica_id if by_state else body.replica_id
-    of_metadata = any(each.topic_id == METADATA_TOPIC_UUID for each in body.topics)
-    if (replica_id < 0 and not of_metadata) or asks(request, on_cluster(AclOperation.CLUSTER_ACTION)):
+    if (replica_id < 0 and METADATA_TOPIC_UUID not in map(_TOPIC_ID, body.topics)) or asks(request, _AS_NODE):
         return True
     request.reply(part_reply(body, request.version, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
     return False

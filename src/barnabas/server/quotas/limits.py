@@ -15,6 +15,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+import msgspec
+
 from barnabas.metadata.quotas import (
     CLIENT_ID,
     CONNECTION_CREATION_RATE,
@@ -42,9 +44,14 @@ _KEYS: Final[tuple[str, ...]] = (
 
 
 class Quota:
-    """One kind of quota, such as `producer_byte_rate`. `new_bucket` makes a bucket for a limit."""
+    """One kind of quota, such as `producer_byte_rate`. `new_bucket` makes a bucket for a limit. `forgot` is called
+    when buckets were dropped.
+    """
 
-    def __init__(self, key: str, new_bucket: Callable[[float], TokenBucket]) -> None:
+    def __init__(
+        self, key: str, new_bucket: Callable[[float], TokenBucket], forgot: Callable[[], None] = lambda: None
+    ) -> None:
+        self._forgot: Final = forgot
         self.key: Final = key
         self._new_bucket: Final = new_bucket
         self._limits: dict[Entity, float] = {}
@@ -87,9 +94,20 @@ class Quota:
             if len(self._buckets) >= self._forget_above:
                 self._buckets = {key: each for key, each in self._buckets.items() if not each.is_full(now)}
                 self._forget_above = max(2 * len(self._buckets), _FORGET_ABOVE)
+                self._forgot()
             bucket = self._buckets[entity] = self._new_bucket(limit)
         bucket.limit = limit
         return bucket
+
+
+class Account(msgspec.Struct, eq=False):
+    """The buckets of a user with a client id. A connection keeps it while `ClientQuotas.edition` stays the same."""
+
+    client_id: str | None
+    produced: TokenBucket | None
+    consumed: TokenBucket | None
+    worked: TokenBucket | None
+    edition: int
 
 
 class ClientQuotas:
@@ -104,13 +122,14 @@ class ClientQuotas:
         """Requests after which a client had to pause, by the quota with the longest pause."""
         self.pauses: Final[dict[str, float]] = dict.fromkeys(_KEYS, 0.0)
         """The seconds of these pauses."""
-        self._produced: Final = Quota(PRODUCER_BYTE_RATE, forgetful)
-        self._consumed: Final = Quota(CONSUMER_BYTE_RATE, strict)
-        self._worked: Final = Quota(REQUEST_PERCENTAGE, forgetful)
+        self._produced: Final = Quota(PRODUCER_BYTE_RATE, forgetful, self._outdate)
+        self._consumed: Final = Quota(CONSUMER_BYTE_RATE, strict, self._outdate)
+        self._worked: Final = Quota(REQUEST_PERCENTAGE, forgetful, self._outdate)
         self._connections: Final = Quota(CONNECTION_CREATION_RATE, strict)
         self._window: Final = window_seconds
         self.is_on = False
         """Whether any limit is set."""
+        self.edition = 0
         self._configured = QuotasImage()
 
     def configure(self, quotas: QuotasImage) -> None:
@@ -120,27 +139,38 @@ class ClientQuotas:
             self.is_on = bool(quotas.limits)
             for quota in (self._produced, self._consumed, self._worked, self._connections):
                 quota.configure(quotas)
+            self._outdate()
 
-    def worked(self, user: str, client_id: str, seconds: float, now: float) -> None:
+    def _outdate(self) -> None:
+        self.edition += 1
+
+    def account(self, user: str, client_id: str | None, now: float) -> Account:
+        """Find out which limits apply to a client."""
+        produced, consumed, worked = (
+            quota.of(user, client_id or "", now) for quota in (self._produced, self._consumed, self._worked)
+        )
+        return Account(client_id, produced, consumed, worked, self.edition)
+
+    def worked(self, account: Account, seconds: float, now: float) -> None:
         """Record that the node spent this many seconds on a client's request."""
-        if (bucket := self._worked.of(user, client_id, now)) is not None:
-            bucket.take(100 * seconds, now)
+        if account.worked is not None:
+            account.worked.take(100 * seconds, now)
 
-    def produced(self, user: str, client_id: str, size: int, now: float) -> float:
+    def produced(self, account: Account, size: int, now: float) -> float:
         """Record that a Produce request of this many bytes has arrived. Returns the seconds until the next one may."""
-        bucket = self._produced.of(user, client_id, now)
+        bucket = account.produced
         if bucket is None:
             return 0.0
         bucket.take(size, now)
         return bucket.pause(now)
 
-    def may_consume(self, user: str, client_id: str, now: float, *, has_paused: bool) -> int | None:
+    def may_consume(self, account: Account, now: float, *, has_paused: bool) -> int | None:
         """The most bytes of records for a consumer's next answer. 0: none, not even one batch. None: it has no quota.
 
         A consumer that has used up its quota gets nothing on a new connection. A connection that `has_paused` gets its
         turn even if another one was quicker, so that consumers who share a quota do not starve each other.
         """
-        bucket = self._consumed.of(user, client_id, now)
+        bucket = account.consumed
         if bucket is None:
             return None
         if bucket.pause(now) >= _SHORTEST_PAUSE + (self._burst if has_paused else 0.0):
@@ -149,8 +179,7 @@ class ClientQuotas:
 
     def pause_after(
         self,
-        user: str,
-        client_id: str,
+        account: Account,
         now: float,
         *,
         has_produced: bool = False,
@@ -160,16 +189,16 @@ class ClientQuotas:
         """The seconds for which a client must pause after an answer. `consumed` is the size of an answer to Fetch. The
         controller may have `asked` for a pause.
         """
-        pauses = {CONTROLLER_MUTATION_RATE: asked}
-        if has_produced and (bucket := self._produced.of(user, client_id, now)) is not None:
-            pauses[PRODUCER_BYTE_RATE] = bucket.pause(now)
-        if consumed is not None and (bucket := self._consumed.of(user, client_id, now)) is not None:
+        key, longest = CONTROLLER_MUTATION_RATE, asked
+        if has_produced and (bucket := account.produced) is not None and (pause := bucket.pause(now)) > longest:
+            key, longest = PRODUCER_BYTE_RATE, pause
+        if consumed is not None and (bucket := account.consumed) is not None:
             bucket.take(consumed, now)
-            pauses[CONSUMER_BYTE_RATE] = min(bucket.pause(now), self._burst + self._window)
-        if (bucket := self._worked.of(user, client_id, now)) is not None:
-            pauses[REQUEST_PERCENTAGE] = min(bucket.pause(now), self._window)
-        key = max(pauses, key=pauses.__getitem__)
-        return self._counted(key, pauses[key])
+            if (pause := bucket.pause(now)) and (pause := min(pause, self._burst + self._window)) > longest:
+                key, longest = CONSUMER_BYTE_RATE, pause
+        if (bucket := account.worked) is not None and (pause := min(bucket.pause(now), self._window)) > longest:
+            key, longest = REQUEST_PERCENTAGE, pause
+        return longest and self._counted(key, longest)
 
     def pause_after_connecting(self, host: str, now: float) -> float:
         """The seconds to wait before refusing a new connection if this host has opened too many. Otherwise 0."""

@@ -29,6 +29,8 @@ class TokenBucket:
 
     def pause(self, now: float) -> float:
         """Seconds until the bucket is no longer overdrawn. A pause too short for the clock counts as zero."""
+        if self._tokens >= 0:
+            return 0.0
         self._fill(now)
         pause = -self._tokens / self.limit
         return pause if now + pause > now else 0.0
@@ -44,7 +46,8 @@ class TokenBucket:
         return self._tokens >= self.limit * self._burst
 
     def _fill(self, now: float) -> None:
-        self._tokens = min(self._tokens + self.limit * (now - self._filled_at), self.limit * self._burst)
+        tokens, most = self._tokens + self.limit * (now - self._filled_at), self.limit * self._burst
+        self._tokens = tokens if tokens < most else most
         self._filled_at = now
 
 
@@ -62,21 +65,25 @@ class ForgetfulBucket(TokenBucket):
         super().__init__(limit, (count - 1) * window)
         self._window: Final = window
         self._memory: Final = count * window
-        self._windows: Final[deque[tuple[float, float]]] = deque()  # when each began, and what was taken in it
+        self._windows: Final[deque[list[float]]] = deque()  # when each began, and what was taken in it
         self._recent = 0.0
 
     def take(self, amount: float, now: float) -> None:
-        super().take(amount, now)
-        windows = self._windows
-        began, taken = windows.pop() if windows and now < windows[-1][0] + self._window else (now, 0.0)
-        windows.append((began, taken + amount))
+        self._fill(now)
+        self._tokens -= amount
         self._recent += amount
+        windows = self._windows
+        if windows and now < windows[-1][0] + self._window:
+            windows[-1][1] += amount
+        else:
+            windows.append([now, amount])
 
     def _fill(self, now: float) -> None:
-        super()._fill(now)
-        while self._windows and self._is_old(*self._windows[0], now):
-            self._recent -= self._windows.popleft()[1]
-        self._tokens = max(self._tokens, -self._recent) if self._windows else self.limit * self._burst
-
-    def _is_old(self, began: float, taken: float, now: float) -> bool:
-        return began + taken / self.limit + self._memory <= now
+        TokenBucket._fill(self, now)
+        windows = self._windows
+        while windows and windows[0][0] + windows[0][1] / self.limit + self._memory <= now:
+            self._recent -= windows.popleft()[1]
+        if not windows:
+            self._tokens = self.limit * self._burst
+        elif self._tokens < -self._recent:
+            self._tokens = -self._recent

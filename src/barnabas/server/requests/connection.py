@@ -1,9 +1,9 @@
 """One client's connection: frames in, replies out in order. `dispatch` turns the frames into requests.
 
-The shell around `FrameReader` and `Pipeline`. One task reads. The requests that one read brought are one piece of
-work, during which no other task runs: their handlers may do a step for all of them at once (`defer`), and all replies
-leave together at the end (`outbox.py`). A later reply is sent directly from the call of `Request.reply`. If the socket
-does not take everything, a writer task sends the rest, and exits when the queue is empty.
+The shell around `FrameReader` and `Pipeline`. The requests that one read brought are one piece of work, during which
+no task runs: their handlers may do a step for all of them at once (`defer`), and their replies leave together at the
+end (`outbox.py`). A single or later reply is sent directly from the call of `Request.reply`. If the socket does not
+take everything, a writer task sends the rest, and exits when the queue is empty.
 
 A client that does not read its replies, or sends half a frame, holds up only its own connection.
 """
@@ -34,7 +34,7 @@ from barnabas.server.timers import Timer, Timers
 if TYPE_CHECKING:
     from barnabas.runtime.monitoring.connection_warnings import Complaints
     from barnabas.server.authentication.login import Logins
-    from barnabas.server.quotas.limits import ClientQuotas
+    from barnabas.server.quotas.limits import Account, ClientQuotas
     from barnabas.server.requests.request_memory import RequestMemory
     from barnabas.server.rights import Subject
 
@@ -51,16 +51,6 @@ class ConnectionLimits(msgspec.Struct, frozen=True):
     max_idle: float = 600.0
     max_in_flight: int = MAX_IN_FLIGHT
     max_queued_bytes: int = MAX_BYTES
-
-
-class KnownHeader(msgspec.Struct, frozen=True):
-    """A request's header without the correlation id. `rest` is its bytes after that id, up to `body_offset`."""
-
-    api_key: int
-    version: int
-    client_id: str | None
-    rest: bytes
-    body_offset: int
 
 
 class ConnectionContext(msgspec.Struct, frozen=True, eq=False):
@@ -98,6 +88,7 @@ class Connection:
         "_held",
         "_holds",
         "_idle_timer",
+        "_is_at_end",
         "_is_handling",
         "_only_api",
         "_outbox",
@@ -107,14 +98,16 @@ class Connection:
         "_transport",
         "_unmute_timer",
         "_writing",
+        "account",
         "active_at",
         "clock",
         "close_reason",
         "closed",
         "has_paused",
-        "last_header",
+        "last_api",
         "listener",
         "login",
+        "open",
         "peer",
         "principal",
         "quotas",
@@ -134,12 +127,14 @@ class Connection:
         self.login: Final = None if context.logins is None else context.logins.begin()
         """The client's login, if the listener has SASL."""
         self.quotas: Final = context.quotas
+        self.account: Account | None = None
+        """The quotas of the last request's sender, if anybody has one."""
         self.has_paused = False
         """Whether the client has sat out a pause on this connection."""
         self.software = ""
         """The client's name and version, if it has sent them with ApiVersions."""
-        self.last_header: KnownHeader | None = None
-        """The header of the last request. The next one often differs only in its correlation id."""
+        self.last_api = -1
+        """The API key of the last request."""
         self.closed = False
         self.close_reason: str | None = None
         limits = context.limits
@@ -148,6 +143,8 @@ class Connection:
         most = limits.max_request_bytes
         self._frames = FrameReader(most if context.logins is None else min(most, context.logins.max_bytes))
         self._pipeline = Pipeline(limits.max_in_flight, limits.max_queued_bytes)
+        self.open: Final = self._pipeline.open
+        """A request has arrived. Its reply leaves after those of earlier requests."""
         self._close_hooks: list[Callable[[Connection], None]] = []
         self.clock: Final = trio.lowlevel.current_clock().current_time
         """Like `trio.current_time`, but at a third of the cost."""
@@ -164,12 +161,12 @@ class Connection:
         self._deferred: Callable[[], None] | None = None
         self._holds = 0
         self._only_api = b""  # the API key with which a frame must begin while there are holds
-        self._draining = False
+        self._draining = self._is_at_end = False
         self._writing = False
 
     def logged_in(self, user: Principal) -> None:
         """The client has proved that it is this user, and may send larger requests from now on."""
-        self.principal, self.subject = user, None
+        self.principal, self.subject, self.account = user, None, None
         self._frames.max_bytes = self._context.limits.max_request_bytes
 
     def on_close(self, hook: Callable[[Connection], None]) -> None:
@@ -226,35 +223,12 @@ class Connection:
         self._reading.cancel()
 
     async def _read(self) -> None:
-        frames, transport, memory = self._frames, self._transport, self._context.memory
-        requests = size = 0
+        """Does the waiting. `_work` does all else."""
+        frames, memory = self._frames, self._context.memory
         while not self.closed:
-            if requests >= _BEFORE_YIELD_REQUESTS or size >= _BEFORE_YIELD_BYTES:
-                requests = size = 0
-                await trio.lowlevel.checkpoint()
-            if frames.drained and not frames.frames:
-                frames.drained = False
-                requests = size = 0
-                await transport.wait_readable()
-            if not self._pipeline.may_read or (self._holds and self._next_is_held()):
-                await self._wait_for_room()
-                continue
-            if frames.frames:
-                requests += self._handle_frames(_BEFORE_YIELD_REQUESTS - requests)
-                if self._held and frames.target is None:
-                    self._give_back()
-                continue
-            if memory is not None and frames.target is not None and not self._held:
-                size_of_request = frames.begun_bytes
-                await memory.take(size_of_request)
-                self._held = size_of_request
-                continue
             try:
-                count = frames.receive_nowait(transport)
-            except BlockingIOError:
-                requests = size = 0
-                await transport.wait_readable()
-                continue
+                if self._work():
+                    await self._transport.serve(self._work)
             except (FrameTooLarge, NoMemoryForFrame):
                 while frames.frames and not self.closed:  # these requests came before it
                     if self._next_is_held():
@@ -262,28 +236,61 @@ class Connection:
                     else:
                         self._handle_frames(1)
                 raise
-            self.active_at = self.clock()
-            if frames.target is None:
-                self._begun_at = inf
-            elif self._begun_at == inf:
-                self._begun_at = self.active_at
-            size += count
-            if not count:
+            if self._is_at_end:
                 if frames.partial:
                     self.close("the client closed in the middle of a request")
                 while self._pipeline.owes_receipt:
                     await self._wait_for_room()
                 self._close("closed by the client", cause=False)
+            elif not self._pipeline.may_read() or self._next_is_held():
+                await self._wait_for_room()
+            elif memory is not None and frames.target is not None and not self._held and not frames.frames:
+                size = frames.begun_bytes
+                await memory.take(size)
+                self._held = size
+            else:
+                await trio.lowlevel.checkpoint()
+
+    def _work(self) -> bool:
+        """Read and handle requests. Returns True if the socket is empty, and False to wait for anything else."""
+        reader, requests, size = self._frames, _BEFORE_YIELD_REQUESTS, _BEFORE_YIELD_BYTES
+        frames = reader.frames
+        while requests > 0 and size > 0 and not self.closed and self._pipeline.may_read():
+            if not frames:
+                if reader.target is not None and self._context.memory is not None and not self._held:
+                    return False
+                try:
+                    count = reader.receive_nowait(self._transport)
+                except BlockingIOError:
+                    return True
+                if not count:
+                    self._is_at_end = True
+                    return False
+                size -= count
+                self.active_at = self.clock()
+                if reader.target is None:
+                    self._begun_at = inf
+                elif self._begun_at == inf:
+                    self._begun_at = self.active_at
+            if frames:
+                if self._holds and self._next_is_held():
+                    return False
+                requests -= self._handle_frames(requests)
+                if self._held and reader.target is None:
+                    self._give_back()
+            if reader.drained and not frames:
+                reader.drained = False
+                return not self.closed
+        return False
 
     def _handle_frames(self, most: int) -> int:
         """Handle up to `most` frames, and at least one, as one piece of work. Returns their number."""
-        frames, pipeline, handle = self._frames.frames, self._pipeline, self._context.handle
-        self._outbox.open()
-        self._is_handling = True
+        frames, handle, outbox = self._frames.frames, self._context.handle, self._outbox
+        outbox.is_open = self._is_handling = True
         try:
             handle(self, frames.popleft())
             count = 1
-            while frames and count < most and pipeline.may_read and not self.closed:
+            while frames and count < most and self._pipeline.may_read() and not self.closed:
                 if self._holds and self._next_is_held():
                     break
                 handle(self, frames.popleft())
@@ -291,9 +298,12 @@ class Connection:
         finally:
             self._is_handling = False
             try:
-                self.catch_up()
+                if self._deferred is not None:
+                    self.catch_up()
             finally:
-                self._outbox.send()
+                outbox.is_open = False
+                if outbox.senders:
+                    outbox.send()
         return count
 
     def defer(self, step: Callable[[], None]) -> None:
@@ -348,10 +358,6 @@ class Connection:
         self.has_paused = True
         self._maybe_resume()
 
-    def open(self, slot: Slot) -> None:
-        """A request has arrived. Its reply leaves after those of earlier requests."""
-        self._pipeline.open(slot)
-
     def spawn(self, run: Callable[..., Awaitable[object]], *args: object) -> None:
         """Run an async handler. It keeps running even if this connection closes."""
         self._context.nursery.start_soon(run, *args)
@@ -360,8 +366,27 @@ class Connection:
 
     def complete(self, slot: Slot, parts: list[Part]) -> None:
         """Send the reply to an open request when its turn comes. No parts means that no reply is sent."""
-        if self._pipeline.complete(slot, parts) or self._paused is not None:
-            self._outbox.add(self)
+        pipeline = self._pipeline
+        if self._frames.frames or not pipeline.complete_alone(slot, parts):
+            if pipeline.complete(slot, parts) or self._paused is not None:
+                self._outbox.add(self)
+            return
+        try:  # no other reply can leave with this one, so it passes the queues
+            count = self._transport.send_nowait(parts)
+        except (OSError, MemoryError) as error:
+            self._lost(error)
+            return
+        self.active_at = self.clock()
+        if count < slot.size:
+            pipeline.keep_rest(slot, count)
+            self._write_later()
+        if self._paused is not None:
+            self._maybe_resume()
+
+    def _write_later(self) -> None:
+        if not self._writing:
+            self._writing = True
+            self._context.nursery.start_soon(self._write)
 
     def send_replies(self) -> None:
         """Send the replies whose turn has come."""
@@ -372,8 +397,7 @@ class Connection:
                 self._lost(error)
                 return
             if self._pipeline.queue.size:
-                self._writing = True
-                self._context.nursery.start_soon(self._write)
+                self._write_later()
         if self._paused is not None:
             self._maybe_resume()
 
@@ -408,7 +432,7 @@ class Connection:
             self._begun_at = trio.current_time()
 
     def _maybe_resume(self) -> None:
-        if self._paused is not None and (self._pipeline.idle if self._draining else self._pipeline.may_read):
+        if self._paused is not None and (self._pipeline.idle if self._draining else self._pipeline.may_read()):
             self._paused.set()
 
     async def _finish(self) -> None:

@@ -30,7 +30,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import ApiStatistics
 from barnabas.runtime.principal import Principal
 from barnabas.server.requests.apis import APIS, OWN, served_request_class
-from barnabas.server.requests.connection import Connection, KnownHeader
+from barnabas.server.requests.connection import Connection
 from barnabas.server.requests.response_order import Slot
 from barnabas.server.requests.throttling import count_arrival, count_work, throttled
 
@@ -58,7 +58,6 @@ _ID_END: Final = _KEY_VERSION_ID.size
 _ANNOUNCED_MIN: Final = {ApiKey.PRODUCE: 0}
 _ANY_NODE: Final = -1
 _OWN_SOFTWARE: Final = "barnabas"
-_LONGEST_KNOWN_HEADER: Final = 1024
 _LOGIN: Final = {ApiKey.SASL_HANDSHAKE: "handle_handshake", ApiKey.SASL_AUTHENTICATE: "handle_authenticate"}
 _BEFORE_LOGIN: Final = frozenset((ApiKey.API_VERSIONS, *_LOGIN))
 _SOFTWARE: Final = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?")
@@ -122,7 +121,7 @@ class Request(Slot, Generic[M]):
                 self._failed(error)
                 return
         if (quotas := connection.quotas) is not None and quotas.is_on:
-            parts = throttled(self, message, parts)
+            parts = throttled(self, quotas, message, parts)
         connection.complete(self, parts)
         statistics = self.api.statistics
         statistics.bytes_out += self.size
@@ -297,33 +296,20 @@ class ApiTable:
                 f"{api.name} v{version}, which is not served (only v{api.min_version} to v{api.max_version})"
             )
         if login is not None and api_key not in _BEFORE_LOGIN:
-            login.check(api.name, trio.current_time())
-        known = connection.last_header
-        if (
-            known is not None
-            and known.api_key == api_key
-            and known.version == version
-            and known.rest == frame[_ID_END : known.body_offset]
-        ):
-            header, offset = RequestHeader(api_key, version, correlation_id, known.client_id), known.body_offset
-        else:
+            login.check(api.name, connection.clock())
+        if api_key != connection.last_api:
             connection.catch_up()
-            header, offset = framing.decode_request_header(frame)
-            if offset <= _LONGEST_KNOWN_HEADER:
-                rest = bytes(frame[_ID_END:offset])
-                connection.last_header = KnownHeader(api_key, version, header.client_id, rest, offset)
-            else:
-                connection.last_header = None
+            connection.last_api = api_key
+        header, offset = framing.decode_request_header(frame)
         body, _ = codec.decode(served_request_class(api.key), version, frame, offset)
         request: Request = Request(header, body, connection, api, connection.active_at, size)
         api.statistics.bytes_in += size
         connection.open(request)
-        if (quotas := connection.quotas) is not None and quotas.is_on:
-            started = trio.current_time()
-            count_arrival(request, started)
+        if (quotas := connection.quotas) is not None and quotas.is_on and count_arrival(request, quotas):
+            started = connection.clock()
             request.give_to(api)
             connection.catch_up()  # the deferred step is this client's work too
-            count_work(request, started)
+            count_work(request, quotas, started)
         else:
             request.give_to(api)
 

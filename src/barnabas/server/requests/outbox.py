@@ -16,28 +16,23 @@ class Sender(Protocol):
 
 
 class Outbox:
-    """The connections of a node that have replies to send. Nothing may wait between `open` and `send`."""
+    """The connections of a node that have replies to send. While it `is_open`, they are kept back for `send`."""
 
-    __slots__ = ("_senders", "is_open")
+    __slots__ = ("is_open", "senders")
 
     def __init__(self) -> None:
         self.is_open = False
-        self._senders: dict[Sender, None] = {}
-
-    def open(self) -> None:
-        """Keep replies back until `send`."""
-        self.is_open = True
+        self.senders: dict[Sender, None] = {}
 
     def add(self, sender: Sender) -> None:
         """This connection has replies. It sends them at once unless the outbox is open."""
         if self.is_open:
-            self._senders[sender] = None
+            self.senders[sender] = None
         else:
             sender.send_replies()
 
     def send(self) -> None:
-        """Send all replies, and keep no more back."""
-        self.is_open = False
-        senders, self._senders = self._senders, {}
+        """Send the replies that were kept back."""
+        senders, self.senders = self.senders, {}
         for sender in senders:
             sender.send_replies()

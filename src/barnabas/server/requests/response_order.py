@@ -60,7 +60,6 @@ class Pipeline:
         self._max_in_flight = max_in_flight
         self._max_bytes = max_bytes
 
-    @property
     def may_read(self) -> bool:
         return (
             len(self._waiting) + len(self._sending) < self._max_in_flight
@@ -103,6 +102,24 @@ class Pipeline:
                 self._sending.append(size)
                 self._bytes -= size
         return self.queue.size > 0
+
+    def complete_alone(self, slot: Slot, reply: Sequence[Part]) -> bool:
+        """In place of `complete`, if no other request is open. Returns whether that is so. The shell then sends the
+        reply itself, and calls `keep_rest` unless the socket takes it all.
+        """
+        waiting = self._waiting
+        if len(waiting) != 1 or self._sending or waiting[0] is not slot or not reply:
+            return False
+        waiting.pop()
+        self._bytes = 0
+        slot.reply_parts, slot.size = reply, len(reply[0]) if len(reply) == 1 else sum(map(len, reply))
+        return True
+
+    def keep_rest(self, slot: Slot, sent: int) -> None:
+        """The socket took only `sent` bytes of the reply after `complete_alone`."""
+        self.queue.extend(slot.reply_parts or ())
+        self._sending.append(slot.size)
+        self.sent(sent)
 
     def abandon(self) -> None:
         """The connection has closed. Forget its requests: they refer to the connection, and both would stay in memory

@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-import trio
-
 from barnabas.protocol import framing
 from barnabas.protocol.api_keys import ApiKey
 
@@ -18,10 +16,11 @@ if TYPE_CHECKING:
     from barnabas.protocol.framing import RequestHeader
     from barnabas.protocol.message import ResponseMessage
     from barnabas.protocol.types import Part
-    from barnabas.runtime.principal import Principal
+    from barnabas.server.quotas.limits import Account, ClientQuotas
     from barnabas.server.requests.connection import Connection
 
 _LONGEST_MS: Final = 2**31 - 1
+_PRODUCE: Final = ApiKey.PRODUCE
 _FETCHES: Final = (ApiKey.FETCH, ApiKey.SHARE_FETCH)
 _OF_NODES: Final = frozenset(
     {
@@ -33,6 +32,7 @@ _OF_NODES: Final = frozenset(
         ApiKey.READ_SHARE_GROUP_STATE_SUMMARY,
     }
 )
+_ALSO_OF_NODES: Final = _OF_NODES | {ApiKey.FETCH, ApiKey.OFFSET_FOR_LEADER_EPOCH}
 
 
 class Charged(Protocol):
@@ -49,25 +49,29 @@ class Charged(Protocol):
     @property
     def connection(self) -> Connection: ...
 
-    @property
-    def principal(self) -> Principal: ...
+
+def account_of(request: Charged, quotas: ClientQuotas) -> Account:
+    """The sender's quotas. They are looked up again after a new limit, a new login or another client id."""
+    connection, client_id = request.connection, request.header.client_id
+    account = connection.account
+    if account is None or account.edition != quotas.edition or account.client_id != client_id:
+        account = connection.account = quotas.account(connection.principal.name, client_id, connection.clock())
+    return account
 
 
-def throttled(request: Charged, message: ResponseMessage | None, parts: list[Part]) -> list[Part]:
+def throttled(request: Charged, quotas: ClientQuotas, message: ResponseMessage | None, parts: list[Part]) -> list[Part]:
     """The encoded answer, which says how long the client must pause if it has used too much."""
     connection, key = request.connection, request.header.api_key
-    if connection.quotas is None or _is_from_node(request):
+    if key in _ALSO_OF_NODES and _is_from_node(request):
         return parts
-    pause = connection.quotas.pause_after(
-        request.principal.name,
-        request.header.client_id or "",
-        trio.current_time(),
-        has_produced=key == ApiKey.PRODUCE,
+    pause = quotas.pause_after(
+        account_of(request, quotas),
+        connection.clock(),
+        has_produced=key == _PRODUCE,
         consumed=_consumed(message, parts) if key in _FETCHES else None,
         asked=getattr(message, "throttle_time_ms", 0) / 1000,
     )
-    milliseconds = min(round(1000 * pause), _LONGEST_MS)
-    if not milliseconds:
+    if not pause or not (milliseconds := min(round(1000 * pause), _LONGEST_MS)):
         return parts
     connection.mute(milliseconds / 1000)
     if message is None:
@@ -78,8 +82,11 @@ def throttled(request: Charged, message: ResponseMessage | None, parts: list[Par
 
 def _consumed(message: Any, parts: list[Part]) -> int:
     """An answer without records is free. Otherwise consumers that wait for their quota would use it up by asking."""
-    has_records = any(data.records for topic in message.responses for data in topic.partitions)
-    return sum(map(len, parts)) if has_records else 0
+    for topic in message.responses:
+        for data in topic.partitions:
+            if data.records:
+                return sum(map(len, parts))
+    return 0
 
 
 def consumer_quota(request: Charged) -> Callable[[], int | None] | None:
@@ -87,17 +94,18 @@ def consumer_quota(request: Charged) -> Callable[[], int | None] | None:
     connection, quotas = request.connection, request.connection.quotas
     if quotas is None or not quotas.is_on:
         return None
-    user, client_id = request.principal.name, request.header.client_id or ""
-    return lambda: quotas.may_consume(user, client_id, trio.current_time(), has_paused=connection.has_paused)
+    return lambda: quotas.may_consume(account_of(request, quotas), connection.clock(), has_paused=connection.has_paused)
 
 
-def count_arrival(request: Charged, now: float) -> None:
-    """Charge a producer for its request. If that was too much, read no more of its requests for now."""
-    quotas = request.connection.quotas
-    if quotas is not None and request.header.api_key == ApiKey.PRODUCE:
-        pause = quotas.produced(request.principal.name, request.header.client_id or "", request.size, now)
-        if pause:
-            request.connection.mute(pause)
+def count_arrival(request: Charged, quotas: ClientQuotas) -> bool:
+    """Charge a producer for its request. If that was too much, read no more of its requests for now.
+
+    Returns whether the client must also pay for the node's time, with `count_work`.
+    """
+    account, connection = account_of(request, quotas), request.connection
+    if request.header.api_key == _PRODUCE and (pause := quotas.produced(account, request.size, connection.clock())):
+        connection.mute(pause)
+    return account.worked is not None and not _is_from_node(request)
 
 
 def ask_to_pause(message: Any, milliseconds: int) -> None:
@@ -106,16 +114,15 @@ def ask_to_pause(message: Any, milliseconds: int) -> None:
         message.throttle_time_ms = milliseconds
 
 
-def count_work(request: Charged, started: float) -> None:
+def count_work(request: Charged, quotas: ClientQuotas, started: float) -> None:
     """Charge the client for the time that the node has spent on the request since `started`."""
-    quotas, now = request.connection.quotas, trio.current_time()
-    if quotas is not None and not _is_from_node(request):
-        quotas.worked(request.principal.name, request.header.client_id or "", now - started, now)
+    now = request.connection.clock()
+    quotas.worked(account_of(request, quotas), now - started, now)
 
 
 def _is_from_node(request: Charged) -> bool:
     """Whether the request is the cluster's own work, which has no quotas."""
     body, key = request.body, request.header.api_key
     if key == ApiKey.FETCH:
-        return bool(max(body.replica_id, body.replica_state.replica_id) >= 0)
+        return bool(body.replica_id >= 0 or body.replica_state.replica_id >= 0)
     return key in _OF_NODES or bool(key == ApiKey.OFFSET_FOR_LEADER_EPOCH and body.replica_id >= 0)

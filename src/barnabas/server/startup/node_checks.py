@@ -106,6 +106,14 @@ def notes(settings: Settings, role: Role) -> Iterator[str]:
         )
 
 
+def exposes_names(settings: Settings) -> bool:
+    """Whether the node's pages show other hosts the names that its ACLs hide."""
+    address = http_address(settings)
+    if address is None or is_loopback(parse_host_port(address)[0]):
+        return False
+    return authorizer(settings) is not None and not settings.optional_str("barnabas.metrics.password")
+
+
 def _raise(mistakes: Iterator[str] | dict[str, None]) -> None:
     if found := list(mistakes):
         raise SettingsError(found)

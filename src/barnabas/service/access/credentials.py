@@ -55,6 +55,12 @@ class Credentials:
         name, _, password = text.partition(":")
         return cls(name, password) if scheme == "basic" and name and password else None
 
+    def readable_name(self, claims: Mapping[str, Any]) -> str | None:
+        """From an ID token's `claims`, or from this token. People may choose it themselves, so it proves nothing."""
+        kinds = ("preferred_username", "name", "email") if self.is_token else ()
+        names = (claims.get(kind) or _claim(self.secret, kind) for kind in kinds)
+        return next((name[:60] for name in names if isinstance(name, str) and name.strip()), None)
+
     @property
     def expires(self) -> float:
         """Seconds since 1970. Infinite for a password, and for a token that does not say."""

@@ -14,7 +14,7 @@ from barnabas.client.background import Background
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.callers import NOBODY, Authority, Caller
 from barnabas.service.access.credentials import Credentials
-from barnabas.service.access.permissions import AccessError, Permission
+from barnabas.service.access.permissions import NOT_IN_FILE, AccessError, Permission
 from barnabas.service.access.policy import Access, LoginThrottle, Requirement, login_limits
 from barnabas.service.access.users_file import User, has_password
 
@@ -77,7 +77,7 @@ class Gate:
         if self._users and not credentials.is_token and has_password(self._users, credentials.name, credentials.secret):
             return Caller(credentials)
         if self._authority is None:
-            raise AccessError(401, "This server has refused this name and password.")
+            raise AccessError(401, NOT_IN_FILE)
         await self._authority.granted(credentials)
         return Caller(credentials, self._authority)
 

@@ -46,4 +46,5 @@ class AccessError(Exception):
         self.headers: Final = dict(headers or {})
 
 
+NOT_IN_FILE: Final = "This name and password are not in the server's users file, and it does not take Kafka's users."
 SEES_CLUSTER: Final = on_cluster(AclOperation.DESCRIBE)

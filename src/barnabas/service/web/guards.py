@@ -17,10 +17,12 @@ from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from barnabas.net.addresses import is_loopback
+from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.http.node_pages import health_pages
 from barnabas.runtime.monitoring.metrics import Histogram, Metrics
-from barnabas.service.access.permissions import AccessError
-from barnabas.service.access.policy import Hosts
+from barnabas.service.access.gate import Gate
+from barnabas.service.access.permissions import AccessError, on_cluster
+from barnabas.service.access.policy import Access, Hosts
 from barnabas.service.web.settings import WebSettings
 
 HEADERS: Final = {
@@ -43,8 +45,14 @@ class Guards:
     """ASGI middleware. The application sees paths without the prefix of the public URL."""
 
     def __init__(
-        self, app: ASGIApp, settings: WebSettings, metrics: Metrics, missing: Callable[[], Sequence[str]]
+        self,
+        app: ASGIApp,
+        settings: WebSettings,
+        metrics: Metrics,
+        missing: Callable[[], Sequence[str]],
+        gate: Gate | None = None,
     ) -> None:
+        self._gate: Final = gate
         self._health: Final = health_pages(missing)
         self._app: Final = app
         self._settings: Final = settings
@@ -105,8 +113,20 @@ class Guards:
         if most is not None and length.isdecimal() and (len(length) > 18 or int(length) > most):
             return self._refusal(413, _too_large(most))
         if scope["path"] == "/metrics":
-            return Response(await self._metrics.page(), media_type="text/plain; version=0.0.4")
+            return await self._metrics_page(Request(scope))
         return None
+
+    async def _metrics_page(self, request: Request) -> Response:
+        with_names = False
+        if self._gate and self._metrics.private_labels and (login := request.headers.get("authorization")):
+            try:
+                caller = await self._gate.admit(login, peer_of(request), Access.LOGIN)
+                with_names = bool(await caller.granted([on_cluster(AclOperation.DESCRIBE_CONFIGS)]))
+            except AccessError as error:
+                refusal = self._refusal(error.status, str(error))
+                refusal.headers.update(error.headers)
+                return refusal
+        return Response(await self._metrics.page(with_names=with_names), media_type="text/plain; version=0.0.4")
 
     def _refusal(self, status: int, message: str) -> Response:
         if self._settings.refuses_in_json:

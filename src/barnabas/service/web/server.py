@@ -34,6 +34,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.connection_warnings import Complaints
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.runtime.settings.settings import SettingsError
+from barnabas.service.access.gate import Gate
 from barnabas.service.web.guards import Guards
 from barnabas.service.web.settings import WebSettings
 
@@ -116,8 +117,9 @@ class WebServer:
         tls: TlsListener | None = None,
         metrics: Metrics | None = None,
         missing: Callable[[], Sequence[str]] = tuple,
+        gate: Gate | None = None,
     ) -> None:
-        """`missing` says what the application still waits for."""
+        """`missing` says what the application still waits for. `gate` logs in those who want metrics with names."""
         self._settings: Final = settings
         self._tls: Final = tls
         self._open: Final[set[trio.SocketStream]] = set()
@@ -131,7 +133,7 @@ class WebServer:
         self._config.errorlog.addHandler(_ToOurLog())
         metrics = metrics or Metrics()
         metrics.gauge("barnabas_web_connections", "Open HTTP connections.", lambda: len(self._open))
-        self._guarded: Final = Guards(app, settings, metrics, missing)
+        self._guarded: Final = Guards(app, settings, metrics, missing, gate)
         self._app: Final = ASGIWrapper(cast(Any, self._guarded))
 
     async def serve(self, *, task_status: trio.TaskStatus[str] = trio.TASK_STATUS_IGNORED) -> None:

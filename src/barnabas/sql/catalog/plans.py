@@ -48,6 +48,8 @@ class Filter(_Step, frozen=True):
     """A stream loses the rows that fail. In a table they become deletions."""
 
     condition: Expression
+    has_changed: bool = False
+    """Whether the topic may have rows that only an earlier condition has passed."""
 
 
 class Select(_Step, frozen=True):
@@ -82,6 +84,8 @@ class Repartition(_Step, frozen=True):
 
     name: str
     format: Format | None = None
+    gathers: bool = False
+    """Whether the records of one key may come from several partitions."""
 
 
 class Keep(_Step, frozen=True):
@@ -91,6 +95,8 @@ class Keep(_Step, frozen=True):
     key: tuple[Field, ...]
     columns: tuple[Field, ...]
     drops_absent: bool = False
+    has_grown: bool = False
+    """Whether stored structs may lack fields, which are then NULL."""
 
 
 class Regroup(_Step, frozen=True):
@@ -159,6 +165,8 @@ class Write(_Step, frozen=True):
     """The key and the row have the target's key columns and value columns."""
 
     target: Source
+    keeps_versions: bool = False
+    """Whether an aggregate takes its rows in the order of time, and writes each update."""
 
 
 Step = (
@@ -186,6 +194,11 @@ class QueryPlan(msgspec.Struct, frozen=True):
         """What it writes. The query of a source table, and one that answers a client, write nothing."""
         last = self.steps[-1]
         return last.target if isinstance(last, Write) else None
+
+    @property
+    def keeps_versions(self) -> bool:
+        """See `Write`."""
+        return any(isinstance(step, Write) and step.keeps_versions for step in self.steps)
 
 
 def all_steps(steps: tuple[Step, ...]) -> Iterator[Step]:

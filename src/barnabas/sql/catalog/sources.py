@@ -7,6 +7,7 @@ from typing import Final, Literal
 import msgspec
 
 from barnabas.sql.formats import Format
+from barnabas.sql.formats.layouts import Units
 from barnabas.sql.types import BIGINT, BYTES, INTEGER, STRING, ArrayType, Field, SqlType, StructType
 
 PSEUDO_COLUMNS: Final[dict[str, SqlType]] = {"ROWTIME": BIGINT, "ROWPARTITION": INTEGER, "ROWOFFSET": BIGINT}
@@ -59,6 +60,8 @@ class Source(msgspec.Struct, frozen=True, omit_defaults=True):
     is_read_only: bool = False
     is_derived: bool = False
     sql: str = ""
+    units: Units = ()
+    """Of the integers that were times in the topic's schemas when they were declared."""
 
     @property
     def key_columns(self) -> tuple[Field, ...]:

@@ -8,6 +8,7 @@ from barnabas.sql.catalog import Catalog
 from barnabas.sql.engine.commands.log import CommandLog
 from barnabas.sql.engine.open_queries import OpenQueries
 from barnabas.sql.engine.persistent.supervisor import Supervisor
+from barnabas.sql.engine.placement import Placement
 from barnabas.sql.engine.processing_log import ProcessingLog
 from barnabas.sql.engine.session import Session
 from barnabas.sql.engine.settings import EngineSettings, Properties
@@ -26,6 +27,7 @@ class Context(msgspec.Struct, frozen=True, kw_only=True):
     supervisor: Supervisor
     processing_log: ProcessingLog
     open_queries: OpenQueries
+    placement: Placement
     state_dir: str
 
 

@@ -32,6 +32,7 @@ from barnabas.sql.engine.internal_listener import open_channel
 from barnabas.sql.engine.open_queries import OpenQueries
 from barnabas.sql.engine.persistent.cleanup import clean_up
 from barnabas.sql.engine.persistent.supervisor import Supervisor
+from barnabas.sql.engine.placement import Placement
 from barnabas.sql.engine.processing_log import ProcessingLog
 from barnabas.sql.engine.progress import wait_for_input
 from barnabas.sql.engine.refusals import translated
@@ -135,9 +136,10 @@ class Engine:
         id = f"TRANSIENT_{self._token.upper()}_{next(self._numbers)}"
         with translated():
             known = self._templates.find(text, context.commands.state.catalog)
+            if known and not await context.users.admits_reader(session.user, known.reader.query.source.topic):
+                known = None
             prepared = known or await self._prepare(session, text, properties)
             if isinstance(prepared, Lookup):
-                await context.users.require_read(session.user, prepared.reader.query.source.topic)
                 with context.open_queries.place("pull"):
                     if properties[WAITS_FOR_INPUT]:
                         await wait_for_input(context, [prepared.reader.query.source.topic], properties)
@@ -163,7 +165,7 @@ class Engine:
     def close_query(self, session: Session, id: str) -> None:
         """End a push query or a PRINT of this user on this server."""
         if not self.context.open_queries.close(session.user, id):
-            raise SqlError(f"There is no open query {id:.200} on this server.")
+            raise SqlError(f"You have no open query {id:.200} on this server.")
 
     async def wait_for(self, number: int) -> None:
         """Until this server has replayed the command with this `commandSequenceNumber`."""
@@ -246,6 +248,7 @@ class Engine:
             supervisor=supervisor,
             processing_log=processing_log,
             open_queries=OpenQueries(settings.properties),
+            placement=Placement(own.cluster),
             state_dir=state_dir,
         )
         nursery = await stack.enter_async_context(Background())
@@ -281,7 +284,7 @@ class Engine:
     async def _prepare(
         self, session: Session, text: str, properties: Properties
     ) -> Lookup | tuple[tree.Query | tree.Print, str]:
-        """Plans a pull query on a table, which needs no connection. Returns any other statement with its text."""
+        """Plans a pull query on a table that the user may read. Returns any other statement with its text."""
         pieces, commands = (
             await _for_text(partial(split_within, text, self._limits.characters), text),
             self.context.commands,
@@ -296,7 +299,8 @@ class Engine:
         if not _reads_state(statement, commands.state.catalog):
             await commands.catch_up()
         while _reads_state(statement, catalog := commands.state.catalog):
-            await self.context.users.require_read(session.user, catalog.sources[statement.source.name].topic)
+            if not await self.context.users.admits_reader(session.user, catalog.sources[statement.source.name].topic):
+                break
             if catalog is commands.state.catalog:
                 return await self._plan_pull(statement, text, session, properties)
         return statement, sql
@@ -330,7 +334,8 @@ async def _reading(request: Request, statement: tree.Query | tree.Print, id: str
     if isinstance(statement, tree.Print):
         return open_print(request, statement, id)
     catalog, names = request.catalog, [statement.source.name, *(join.right.name for join in statement.joins)]
-    await request.link.require(AclOperation.READ, [catalog.sources[n].topic for n in names if n in catalog.sources])
+    topics = [catalog.sources[name].topic for name in names if name in catalog.sources]
+    await request.link.require(AclOperation.READ, await request.link.allowed(AclOperation.DESCRIBE, topics))
     query = await plan_for(request, statement, catalog, 0)
     if not isinstance(query, PushQuery):
         raise SqlError(f"{statement.source.name} has just become a table. Send the query again.")

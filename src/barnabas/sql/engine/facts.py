@@ -116,8 +116,8 @@ async def _undeclared(link: Link, name: str) -> dict[str, Topic]:
     """The topic with this name, or else with it in lower case. A user seldom has permissions on both."""
     spellings = list(dict.fromkeys((name, name.lower())))
     allowed = await link.allowed(AclOperation.DESCRIBE, spellings)
-    for topic in [each for each in spellings if each in allowed] or spellings:
-        if found := await describe(link, [topic], with_retention=False):
+    for topic in spellings:
+        if topic in allowed and (found := await describe(link, [topic], with_retention=False)):
             return found
     return {}
 

@@ -14,7 +14,7 @@ from barnabas.sql.engine.context import Context, Request
 from barnabas.sql.engine.statements.queries import server_name, visible_queries
 from barnabas.sql.engine.transient.routing import Routing
 from barnabas.streams.assignment.plan import TaskId
-from barnabas.streams.runtime.metrics import metrics_of
+from barnabas.streams.runtime.reporting.metrics import metrics_of
 from barnabas.streams.runtime.session import Session
 
 if TYPE_CHECKING:
@@ -66,6 +66,7 @@ def _work(role: str, tasks: list[TaskId], session: Session) -> dict[str, Any]:
 def register(metrics: Metrics, context: Context, routing: Routing) -> None:
     """Each persistent query also has the metrics of a streams application, with the label `query`."""
     state, queries, runs = context.commands.state, context.open_queries, context.supervisor.runs
+    metrics.alias_key = (state.secret or "").encode()  # so all servers have the same alias for a query
 
     def by_label(counts: Mapping[Any, int], *labels: str) -> dict[tuple[str, ...], float]:
         return {(label,): counts.get(label, 0) for label in labels}

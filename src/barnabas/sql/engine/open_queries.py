@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import Final, Literal, NamedTuple, TypeAlias
 
 from barnabas.service.access.callers import Caller
-from barnabas.sql.engine.refusals import forbidden, too_many
+from barnabas.sql.engine.refusals import too_many
 from barnabas.sql.engine.results import Rows
 from barnabas.sql.engine.settings import Properties
 
@@ -58,11 +58,9 @@ class OpenQueries:
             del self.listed[rows.id]
 
     def close(self, user: Caller | None, id: str) -> bool:
-        """Returns whether there was such a query. Raises Refused if it is another user's."""
+        """Returns whether the user had such a query."""
         listed = self.listed.get(id.upper())
-        if listed is None:
+        if listed is None or not listed.belongs_to(user):
             return False
-        if not listed.belongs_to(user):
-            raise forbidden(f"The query {id} belongs to another user.")
         listed.rows.close()
         return True

@@ -45,17 +45,6 @@ def unavailable(message: str) -> Refused:
 
 
 @contextmanager
-def naming_no_topic(operation: str) -> Iterator[None]:
-    """For a check of topics whose names the user did not give, and may have no right to know."""
-    try:
-        yield
-    except (Refused, AccessError) as error:
-        if error.status != 403:
-            raise
-        raise forbidden(f"You lack the permission {operation} on the topic of a stream or table here.") from None
-
-
-@contextmanager
 def translated() -> Iterator[None]:
     """Turns the errors of clients and of streams into SqlError and Refused."""
     try:

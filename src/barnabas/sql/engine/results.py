@@ -52,12 +52,20 @@ class Rows:
         self.id: Final = id
         self.kind: Final = kind
         self.columns: Final = columns
+        self.identity: tuple[int, ...] | None = None
+        """See `PushQuery`."""
         self.ending = LIMIT_REACHED if limit == 0 else ""
         """Why it has ended, once it has."""
+        self.doubt: Callable[[], str] = str
+        """Says why the rows so far may be wrong, if they may."""
         self.skipped = 0
         """How many records could not be read or processed."""
         self.first_trouble = ""
         """The place and the cause of the first of them."""
+        self.caution = ""
+        """What its user should know before the first row."""
+        self.held: dict[str, int] = {}
+        """The watermarks of the tasks that wait for earlier ones."""
         self._fetch: Final = fetch
         self._room = limit
         self._waiting = trio.CancelScope()

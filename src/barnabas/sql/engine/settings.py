@@ -113,6 +113,24 @@ SETTINGS: Final = {
     "ksql.streams.max.task.idle.ms": Setting(
         "0", _seconds(-1), "How long a join waits for an input that is silent. With -1 it never waits.", True
     ),
+    "barnabas.sql.input.keys": Setting(
+        "check",
+        _one_of("check", "repartition", "trust"),
+        "`check` stops a query whose keys are misplaced, `repartition` moves them, and `trust` does neither.",
+        True,
+    ),
+    "barnabas.sql.aggregate.updates": Setting(
+        "latest",
+        _one_of("latest", "all"),
+        "With `all`, a new aggregate writes each update in the order of time, so a stream's join with it is exact.",
+        True,
+    ),
+    "barnabas.sql.max.ahead.ms": Setting(
+        "86400000",
+        lambda text: _number(1000)(text) / 1000,
+        "Windows and joins of streams take no row whose time is further ahead of the clock.",
+        True,
+    ),
     "ksql.streams.statestore.cache.max.bytes": Setting(
         str(16 << 20),
         _number(0, 1 << 30),

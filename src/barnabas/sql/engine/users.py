@@ -18,7 +18,7 @@ from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.brokers import Brokers, granted_to
 from barnabas.service.access.callers import Caller
 from barnabas.service.access.permissions import Permission, on_cluster, on_topic
-from barnabas.sql.engine.refusals import naming_no_topic, translated
+from barnabas.sql.engine.refusals import translated
 from barnabas.sql.engine.settings import EngineSettings
 from barnabas.streams.runtime.environment import Environment
 
@@ -66,10 +66,13 @@ class Users:
         self._environment: Final = environment
         self._own: Final = own
 
-    async def require_read(self, user: Caller | None, topic: str) -> None:
-        """Raises Refused."""
-        with naming_no_topic("READ"):
-            await _require(user, [on_topic(AclOperation.READ, topic)])
+    async def admits_reader(self, user: Caller | None, topic: str) -> bool:
+        """It needs no connection while the grant is remembered. Raises AccessError and Refused."""
+        wanted = [on_topic(AclOperation.READ, topic)]
+        if user is not None and not await user.granted(wanted):
+            return False
+        await _require(user, wanted)
+        return True
 
     @asynccontextmanager
     async def acting_as(self, user: Caller | None) -> AsyncIterator[Link]:

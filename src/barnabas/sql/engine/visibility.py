@@ -10,7 +10,7 @@ from barnabas.sql.catalog import Catalog, Change, QueryPlan
 from barnabas.sql.engine.commands.state import needs_of
 from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.facts import find_facts
-from barnabas.sql.engine.refusals import forbidden, naming_no_topic
+from barnabas.sql.engine.refusals import forbidden
 from barnabas.sql.engine.users import Link
 from barnabas.sql.errors import SqlError, did_you_mean
 from barnabas.sql.language import statements as tree
@@ -42,16 +42,27 @@ async def plan_for(
     request: Request, statement: tree.Statement, catalog: Catalog, number: int
 ) -> Change | NewRow | PushQuery | PullQuery:
     """Raises SqlError, Refused and ClientError. The caller authorises what the plan does."""
-    named = [catalog.sources[name].topic for name in _sources_in(statement) if name in catalog.sources]
-    with naming_no_topic("DESCRIBE"):
-        await request.link.require(AclOperation.DESCRIBE, named)
-    try:
-        return await _plan(request, statement, catalog, number)
-    except SqlError:
-        if (visible := await visible_part(request.link, catalog)) == catalog:
-            raise
-    await _plan(request, statement, visible, number)
+    if isinstance(statement, tree.Terminate) and statement.query_id is None:
+        catalog = await visible_part(request.link, catalog)
+    if await _sees_all_named(request.link, statement, catalog):
+        try:
+            return await _plan(request, statement, catalog, number)
+        except SqlError:
+            if (visible := await visible_part(request.link, catalog)) == catalog:
+                raise
+    else:
+        visible = await visible_part(request.link, catalog)
+    planned = await _plan(request, statement, visible, number)
+    if isinstance(planned, PushQuery) or (isinstance(planned, Change) and planned.is_warning):
+        return planned  # it changes nothing in the catalog
     raise forbidden("The statement conflicts with a stream, a table or a query that you may not see.")
+
+
+async def _sees_all_named(link: Link, statement: tree.Statement, catalog: Catalog) -> bool:
+    if isinstance(statement, tree.Terminate) and (query := catalog.queries.get((statement.query_id or "").upper())):
+        return bool(await visible_plans(link, [query]))
+    topics = {catalog.sources[name].topic for name in _sources_in(statement) if name in catalog.sources}
+    return topics == await link.allowed(AclOperation.DESCRIBE, topics)
 
 
 def _sources_in(statement: tree.Statement) -> list[str]:
@@ -85,10 +96,7 @@ async def _plan(
 
 
 def _missing_topic(error: SqlError, statement: tree.Statement, catalog: Catalog, facts: Facts) -> str | None:
-    if (
-        not error.message.startswith(("There is no topic", "There is no stream or table"))
-        or "Did you mean" in error.message
-    ):
+    if not error.message.startswith(("There is no topic", "The stream or table")) or "Did you mean" in error.message:
         return None
     wanted = needs(statement, catalog, facts.properties)
     names = wanted.topics if isinstance(statement, tree.CreateSource) else wanted.samples

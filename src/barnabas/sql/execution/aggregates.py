@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from barnabas.sql.catalog.plans import Aggregate, Regroup, Windows
 from barnabas.sql.execution.codecs import stored_keys
@@ -19,6 +19,12 @@ from barnabas.streams.serdes import Serde
 from barnabas.streams.steps import tables
 from barnabas.streams.steps.aggregates.windowed import FINAL, PER_COMMIT
 from barnabas.streams.steps.stateless import Function
+
+_IN_ANY_ORDER: Final = frozenset(
+    {"ATTR", "AVG", "CORRELATION", "COUNT", "COUNT_DISTINCT", "HISTOGRAM", "MAX", "MIN"}
+    | {"STDDEV_SAMP", "STDDEV_SAMPLE", "SUM", "SUM_LIST", "TOPK", "TOPKDISTINCT"}
+)
+"""Rows need not wait for the watermark if their aggregates are all among these."""
 
 
 class _States(Serde[Any]):
@@ -35,12 +41,20 @@ def regrouped(flow: Flow, step: Regroup, columns: Sequence[Field]) -> Flow:
         return None if None in key else key
 
     pairs = flow.then("regroup", lambda context: tables.Regroup(context, Function(group_of)), step.name)
+    pairs.node.retracts = True
     key = stored_keys([columns[position] for position in positions], None)
     return pairs.but(key=key, value=tables.pairs_of(flow.stored_value)).repartitioned(step.name)
 
 
 def aggregated(flow: Flow, step: Aggregate, *, of_table: bool) -> Flow:
     """The updates of the store. Their values are states, which the next fused step turns into results."""
+    updates = _updates(flow, step, of_table=of_table)
+    if all(isinstance(it.expression, Call) and it.expression.name in _IN_ANY_ORDER for it in step.calls):
+        updates.node.needs_order = ""
+    return updates.then("final", None, outlet=FINAL) if step.windows and step.is_final else updates
+
+
+def _updates(flow: Flow, step: Aggregate, *, of_table: bool) -> Flow:
     functions = aggregates_of(step)
     state = _States("sql aggregates", functions.encode, functions.decode)
     flow = flow.but(key=stored_keys(step.key, None))
@@ -54,12 +68,10 @@ def aggregated(flow: Flow, step: Aggregate, *, of_table: bool) -> Flow:
         return groups.aggregate(functions.initial, functions.add, name=step.store, value=state)._flow
     windowed = groups.window(_windows(step.windows), retention=step.windows.retention_ms / 1000)
     if step.is_total:
-        updates = windowed.sum(_amount(step), name=step.store)._flow
-    else:
-        updates = windowed.aggregate(
-            functions.initial, functions.add, merge=functions.merge, name=step.store, value=state
-        )._flow
-    return updates.then("final", None, outlet=FINAL) if step.is_final else updates
+        return windowed.sum(_amount(step), name=step.store)._flow
+    return windowed.aggregate(
+        functions.initial, functions.add, merge=functions.merge, name=step.store, value=state
+    )._flow
 
 
 def latest_per_commit(updates: Flow, step: Aggregate) -> Flow:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from barnabas.java.dates import DatePattern
 from barnabas.sql.catalog import EventTime, KeyWindow, Source
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.formats import codec, store_codec
+from barnabas.sql.formats.codecs import Codec
 from barnabas.sql.types import Field
 from barnabas.streams.serdes import Serde, session_keys, window_keys
 
@@ -18,12 +20,11 @@ if TYPE_CHECKING:
 
 def codecs_of(
     source: Source, registry: Registry | None = None, needed: Collection[str] | None = None
-) -> tuple[Serde[Any], Serde[Any]]:
+) -> tuple[Serde[Any], Codec]:
     """The key's and the value's serde. Keys are tuples, inside `Windowed` if the source has windows."""
-    key = codec(source.key_format, source.key_columns, is_key=True, topic=source.topic, registry=registry)
-    value = codec(
-        source.value_format, source.value_columns, is_key=False, topic=source.topic, registry=registry, needed=needed
-    )
+    make = partial(codec, topic=source.topic, registry=registry, units=source.units)
+    key = make(source.key_format, source.key_columns, is_key=True)
+    value = make(source.value_format, source.value_columns, is_key=False, needed=needed)
     return _in_windows(key, source.window), value
 
 

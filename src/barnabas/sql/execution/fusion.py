@@ -39,6 +39,14 @@ _PLACE: Final = "(failures, index)"
 _NO_WINDOW: Final[Any] = Windowed(None, None, None)  # type: ignore[arg-type]  # a null key has null bounds
 
 
+class NullKey(Exception):
+    """Among a program's failures, it stands for a row that was left out."""
+
+
+def _skipping(source: Source, condition: str, why: str) -> list[str]:
+    return [f"if {condition}:", f"    failures.append((index, {source.constant(NullKey(why))}))", "    continue"]
+
+
 class Shape(msgspec.Struct, frozen=True):
     """What is known about records."""
 
@@ -57,7 +65,7 @@ class Program(msgspec.Struct, frozen=True):
 
     run: Callable[..., tuple[list[Any], ...]]
     shape: Shape
-    filters: bool
+    drops_absent: bool
     repeats: bool
 
 
@@ -79,13 +87,14 @@ def fuse(steps: Sequence[Stateless], shape: Shape, *, drops_empty: bool) -> Prog
         "def run(keys, values, timestamps, headers, offsets, partition, failures):",
         "    kept, rows, new_keys, new_times = [], [], [], []",
         "    for index, row in enumerate(values):",
-        *_indented(["if keys[index] is None:", "    continue"] if needs_key else [], 2),
+        *_indented(_skipping(source, "keys[index] is None", "the primary key is NULL") if needs_key else [], 2),
         "        if row is None:",
         *_indented([*empty.lines(), "continue"], 3),
         *_indented(full.lines(), 2),
         "    return kept, rows, new_keys, new_times",
     ]
-    return Program(source.build(lines, "run"), full.shape(), filters, repeats)
+    drops_absent = filters and not any(isinstance(step, Filter) and step.has_changed for step in steps)
+    return Program(source.build(lines, "run"), full.shape(), drops_absent, repeats)
 
 
 class _Path:
@@ -221,7 +230,7 @@ class _Path:
         self._is_windowed = False
         self._new_key = _tuple(parts) if parts else "None"
         if step.is_grouping:
-            self._write(f"group = {self._new_key}", "if None in group:", "    continue")
+            self._write(f"group = {self._new_key}", *_skipping(self._source, "None in group", "GROUP BY gives NULL"))
             self._new_key = "group"
         elif len(parts) == 1:
             self._write(f"part = {parts[0]}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
-from barnabas.sql.execution.fusion import Program
+from barnabas.sql.execution.fusion import NullKey, Program
 from barnabas.streams.serdes import Windowed
 from barnabas.streams.steps.batch import Batch
 from barnabas.streams.steps.step import Context, Step
@@ -23,8 +23,13 @@ class Fused(Step):
     def process(self, batch: Batch) -> None:
         failures: list[tuple[int, Exception]] = []
         kept, rows, keys, timestamps = self._run(batch, batch.values, failures)
+        failed = set[int]()
         for row, error in failures:
-            self.context.failed(batch, row, error)
+            if not isinstance(error, NullKey):
+                failed.add(row)
+                self.context.failed(batch, row, error)
+            elif row not in failed:
+                self.context.null(batch, row, str(error))
         if len(kept) == len(batch) and not self._program.repeats:
             result = Batch(
                 keys or batch.keys, rows, timestamps or batch.timestamps, batch.headers, batch.offsets, batch.source
@@ -32,7 +37,7 @@ class Fused(Step):
         else:
             keys = keys or [batch.keys[row] for row in kept]
             result = batch.caused(kept, keys, rows, timestamps or [batch.timestamps[row] for row in kept])
-        if self._program.filters and batch.olds is not None and None in rows:
+        if self._program.drops_absent and batch.olds is not None and None in rows:
             result = result.where(self._are_changes(batch, kept, rows))
         self.forward(result)
 

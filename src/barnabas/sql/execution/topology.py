@@ -12,13 +12,16 @@ from itertools import dropwhile
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.client.partitioner import partition_for_key
-from barnabas.sql.catalog import QueryPlan, Source, plans
+from barnabas.sql.catalog import QueryPlan, plans
 from barnabas.sql.execution.aggregates import aggregated, latest_per_commit, regrouped
 from barnabas.sql.execution.codecs import codecs_of, event_time, stored_keys, stored_rows
 from barnabas.sql.execution.fusion import Shape, Stateless, fuse
 from barnabas.sql.execution.joins import Side, joined
+from barnabas.sql.execution.review import Review
 from barnabas.sql.execution.steps import Deliver, DropAbsent, DropEmpty, Fused, Receiver
+from barnabas.sql.execution.uses import Uses
 from barnabas.sql.formats import codec
+from barnabas.sql.formats.codecs import grown_rows
 from barnabas.sql.planning import PushQuery
 from barnabas.sql.types import Field
 from barnabas.streams import App
@@ -40,7 +43,7 @@ def build(plan: QueryPlan, app: App, registry: Registry | None = None, *, per_co
     """
     after = dropwhile(lambda step: not isinstance(step, plans.Aggregate), plan.steps)
     has_having = any(isinstance(step, plans.Filter) for step in after)  # `COUNT(*) = 5` must see every count
-    _Chain(app._graph, plan.steps, registry, per_commit=per_commit and not has_having)
+    _Chain(app._graph, plan.steps, registry, per_commit=per_commit and not has_having and not plan.keeps_versions)
 
 
 def build_push(query: PushQuery, app: App, deliver: Receiver, registry: Registry | None = None) -> None:
@@ -54,17 +57,25 @@ class _Chain:
     """Follows the records from one source. Stateless steps wait until a step needs their result."""
 
     def __init__(
-        self, graph: Graph, steps: Sequence[plans.Step], registry: Registry | None, *, per_commit: bool = False
+        self,
+        graph: Graph,
+        steps: Sequence[plans.Step],
+        registry: Registry | None,
+        *,
+        per_commit: bool = False,
+        query: Sequence[plans.Step] = (),
     ) -> None:
         read = steps[0]
         assert isinstance(read, plans.Read)
         source = read.source
         self._registry: Final = registry
         self._per_commit: Final = per_commit
-        self.flow = _read(graph, read, registry)
+        self._query: Final = query or steps
+        self.flow = _read(graph, read, Uses(read, self._query), registry)
         self._key = source.key_columns
         self._window = source.window
         self._is_table = source.kind == "TABLE"
+        self._has_new_keys: Final = any(isinstance(step, plans.Rekey) for step in plans.all_steps(tuple(steps)))
         self._view: View | None = None
         self._columns: tuple[Field, ...] = ()
         self._waiting: list[Stateless] = [read]
@@ -86,7 +97,7 @@ class _Chain:
             case plans.Join():
                 self._join(step)
             case plans.Write():
-                self._write(step.target)
+                self._write(step)
             case plans.Read():
                 raise AssertionError("only the first step reads")
 
@@ -105,6 +116,9 @@ class _Chain:
 
     def _repartition(self, step: plans.Repartition) -> None:
         self.settle(drops_empty=not self._is_table)
+        if step.gathers and self._is_table:
+            self.flow, self._view = self.flow.gathered(step.name), None
+            return
         flow, graph = self.flow, self.flow.graph
         topic = graph.add_repartition_topic(step.name)
         key = flow.stored_key if step.format is None else codec(step.format, self._key, is_key=True)
@@ -114,6 +128,8 @@ class _Chain:
 
     def _keep(self, step: plans.Keep) -> None:
         self.settle(drops_empty=False)
+        if step.has_grown:
+            self.flow = self.flow.but(value=grown_rows(self._columns))
         table = materialized(self.flow, step.store, "rows")
         self.flow, self._view = table._flow, table._view
         if step.drops_absent:
@@ -129,7 +145,7 @@ class _Chain:
         self._waiting = [step]
 
     def _join(self, step: plans.Join) -> None:
-        right = _Chain(self.flow.graph, step.right, self._registry)
+        right = _Chain(self.flow.graph, step.right, self._registry, query=self._query)
         if step.within is None and not self._is_table:
             self._pass_decoded_rows()
         result = joined(self._side(), right._side(), step, right._placing(step.right))
@@ -156,11 +172,21 @@ class _Chain:
             return codecs_of(read.source, self._registry)[0]
         return self.flow.stored_key
 
-    def _write(self, target: Source) -> None:
+    def _write(self, step: plans.Write) -> None:
+        target = step.target
         self.settle(drops_empty=False)
         key, value = codecs_of(target, self._registry)
         partition = _by_inner_key(16 if target.window.kind == "SESSION" else 8) if target.window else None
-        self.flow.graph.add_sink(self.flow.node, nodes.Sink(target.topic, key, value, partition, partitions_bytes=True))
+        sink = nodes.Sink(
+            target.topic,
+            key,
+            value,
+            partition,
+            partitions_bytes=True,
+            keeps_versions=step.keeps_versions,
+            is_rekeyed=self._has_new_keys and target.kind == "STREAM",
+        )
+        self.flow.graph.add_sink(self.flow.node, sink)
 
 
 def _by_inner_key(window_bytes: int) -> Callable[[bytes | None, Any, int], int]:
@@ -168,7 +194,7 @@ def _by_inner_key(window_bytes: int) -> Callable[[bytes | None, Any, int], int]:
     return lambda key, _, count: partition_for_key(key[:-window_bytes] if key else b"", count)
 
 
-def _read(graph: Graph, read: plans.Read, registry: Registry | None) -> Flow:
+def _read(graph: Graph, read: plans.Read, uses: Uses, registry: Registry | None) -> Flow:
     source = read.source
     needed = {name for _, name in read.columns} | ({source.timestamp.column} if source.timestamp else set())
     key, value = codecs_of(source, registry, needed)
@@ -176,4 +202,5 @@ def _read(graph: Graph, read: plans.Read, registry: Registry | None) -> Flow:
     node = graph.add_source(
         nodes.Source(source.topic, key, value, timestamp, source.kind == "TABLE", is_timestamp_in_key=is_in_key)
     )
-    return Flow(graph, node, source.topic, None, None)
+    review = partial(Review, source=source, uses=uses, remarks=value.remarks)
+    return Flow(graph, node, source.topic, None, None).then("filter", review, "review")

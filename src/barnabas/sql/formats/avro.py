@@ -1,30 +1,28 @@
 """SQL values in Avro. See `schemas.Language`.
 
-fastavro sees only the plain types. We apply the logical ones ourselves, because SQL's times are numbers already, and
-some of them lie outside Python's calendar. A union of several types is a struct with a field for each.
+A union of several types is a struct with a field for each.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
-from decimal import Decimal
-from io import BytesIO
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import partial
 from typing import Any, Final
 
-from fastavro import schemaless_reader, schemaless_writer
-
-from barnabas.client.schemas.avro_bounds import checked_size, is_unbounded
-from barnabas.client.schemas.avro_tables import FIELD, logical_type, tables
 from barnabas.client.schemas.schema import Schema, WithReferences
-from barnabas.protocol.schema_languages.avro_parser import parse_avro
-from barnabas.protocol.schema_languages.avro_types import AvroField, AvroType, simple_name
+from barnabas.schemas.avro import reading, writing
+from barnabas.schemas.avro.defaults import Defaults
+from barnabas.schemas.avro.parser import parse_avro
+from barnabas.schemas.avro.resolving import default_as_read, logical_of, resolve, without_parts
+from barnabas.schemas.avro.types import AvroField, AvroType, simple_name
+from barnabas.schemas.tree import Node
 from barnabas.sql import types
-from barnabas.sql.formats.conversions import Convert, converter, from_unscaled, matching, to_unscaled
-from barnabas.sql.formats.format import Format, identifier
-from barnabas.sql.formats.schemas import Budget
+from barnabas.sql.formats.conversions import Convert, converter, matching, to_unscaled
+from barnabas.sql.formats.format import Format, Row, identifier
+from barnabas.sql.formats.resolved import PLAIN, WHOLE_VALUE, interpreter, or_null, sql_type, unchanged
 from barnabas.sql.types import ArrayType, DecimalType, Field, MapType, SqlType, StructType
-from barnabas.sql.types.model import MAX_PRECISION
 
 DEFAULT_NAME: Final = "io.confluent.ksql.avro_schemas.KsqlDataSourceSchema"
 _DESCRIPTIONS: Final[dict[str, Any]] = {
@@ -38,30 +36,6 @@ _DESCRIPTIONS: Final[dict[str, Any]] = {
     "TIME": {"type": "int", "logicalType": "time-millis"},
     "TIMESTAMP": {"type": "long", "logicalType": "timestamp-millis"},
 }
-_TYPES: Final[dict[str, SqlType]] = {
-    "boolean": types.BOOLEAN,
-    "int": types.INTEGER,
-    "long": types.BIGINT,
-    "float": types.DOUBLE,
-    "double": types.DOUBLE,
-    "string": types.STRING,
-    "enum": types.STRING,
-    "bytes": types.BYTES,
-    "fixed": types.BYTES,
-    "date": types.DATE,
-    "time-millis": types.TIME,
-    "timestamp-millis": types.TIMESTAMP,
-    "local-timestamp-millis": types.TIMESTAMP,
-}
-_PER_MILLISECOND: Final = {
-    **dict.fromkeys(("time-micros", "timestamp-micros", "local-timestamp-micros"), 1000),
-    **dict.fromkeys(("io.debezium.time.MicroTime", "io.debezium.time.MicroTimestamp"), 1000),
-    **dict.fromkeys(("timestamp-nanos", "local-timestamp-nanos"), 1_000_000),
-    **dict.fromkeys(("io.debezium.time.NanoTime", "io.debezium.time.NanoTimestamp"), 1_000_000),
-}
-_MOST_VALUES: Final = 1_000_000
-_DEEPEST: Final = 200
-_FASTAVRO_ERRORS: Final = (EOFError, IndexError, KeyError, OverflowError, TypeError, AttributeError, MemoryError)
 
 
 def schema_of(type: SqlType, format: Format) -> Schema:
@@ -103,155 +77,197 @@ def _parse(written: WithReferences) -> AvroType:
         raise ValueError("the schema is nested too deeply") from None
 
 
-def _present(avro: AvroType) -> list[AvroType]:
-    """The types that a value may have if it is not null."""
-    return [each for each in (avro.branches if avro.kind == "union" else [avro]) if each.kind != "null"]
-
-
 def _branch_name(avro: AvroType) -> str:
     return simple_name(avro.name) if avro.name else avro.kind
 
 
 def _entry(avro: AvroType) -> AvroType | None:
     """The record of key and value, if this is an array of them. Connect and ksqlDB write maps like that."""
-    inner = _present(avro.inner) if avro.kind == "array" and avro.inner else []
+    inner = avro.inner.present if avro.kind == "array" and avro.inner else []
     return inner[0] if len(inner) == 1 and [field.name for field in inner[0].fields] == ["key", "value"] else None
 
 
+def tree_of(written: WithReferences, name: str | None) -> Node:
+    return resolve(_parse(written))
+
+
 def type_of(written: WithReferences, name: str | None) -> SqlType | None:
-    return _type(_parse(written), (), Budget())
+    return sql_type(tree_of(written, name))
 
 
-def _type(avro: AvroType, around: tuple[AvroType, ...], budget: Budget) -> SqlType | None:
-    if avro in around:
-        raise ValueError(f"{avro.name} contains itself")
-    budget.spend(len(around))
-    around = (*around, avro)
-    match avro.kind:
-        case "union" if len(_present(avro)) == 1:
-            return _type(_present(avro)[0], around, budget)
-        case "union" | "record":
-            parts = [(each.name, each.type) for each in avro.fields] or [
-                (_branch_name(each), each) for each in _present(avro)
-            ]
-            return StructType(tuple(Field(name, type) for name, part in parts if (type := _type(part, around, budget))))
-        case "array" if (entry := _entry(avro)) and "MapEntry" in (
-            simple_name(entry.name),
-            entry.properties.get("connect.internal.type"),
-        ):
-            key, value = (_type(field.type, around, budget) for field in entry.fields)
-            return MapType(types.STRING, value) if key and value else None
-        case "array" | "map":
-            inner = _type(avro.inner, around, budget) if avro.inner else None
-            return inner and (ArrayType(inner) if avro.kind == "array" else MapType(types.STRING, inner))
-    logical = logical_type(avro)
-    if "precision" in logical:
-        return DecimalType(logical["precision"], logical["scale"]) if logical["precision"] <= MAX_PRECISION else None
-    return _TYPES.get(logical.get("logicalType", ""), _TYPES.get(avro.kind))
+def lacking(written: WithReferences, type: SqlType) -> int:
+    """How many of the type's fields, at any depth, the schema does not have."""
+    return _lacking(_parse(written), type)
 
 
-def _plain_tables(avro: AvroType, *, marks_branches: bool = False) -> dict[str, Any]:
-    """Takes the logical types out of `avro`.
-
-    fastavro does not tell which branch of a union it has read. With `marks_branches`, each of several becomes a record
-    whose only field has the branch's name. Such a record has the same bytes.
-    """
-    waiting, seen = [avro], {avro}
-    while waiting:
-        type = waiting.pop()
-        type.properties.pop("logicalType", None)
-        inside = {*type.branches, *(field.type for field in type.fields), *([type.inner] if type.inner else [])} - seen
-        seen |= inside
-        waiting += inside
-        if marks_branches and len(_present(type)) > 1:
-            type.branches = [each if each.kind == "null" else _marked(each) for each in type.branches]
-    try:
-        return tables(avro, inside=True)
-    except RecursionError:
-        raise ValueError("the schema is nested too deeply") from None
+def distance(written: WithReferences, type: SqlType, expected: WithReferences) -> tuple[int, int] | None:
+    """How many of the type's fields a reader's schema lacks, and how many written ones. None for another record."""
+    old, new = _parse(written), _parse(expected)
+    if old.kind == new.kind == "record" and not _is_named_alike(old, new):
+        return None
+    return _lacking(new, type), _unresolved(old, new, set())
 
 
-def _marked(branch: AvroType) -> AvroType:
-    field = AvroField(branch.name or branch.kind, branch, None, False, None, "ascending", (), {})
-    return AvroType("record", f"branch {id(field)}", fields=[field])
+def _unresolved(written: AvroType, expected: AvroType, seen: set[int]) -> int:
+    count = 0
+    for old in written.present:
+        if id(old) not in seen and (new := _counterpart(old, expected)):
+            seen.add(id(old))
+            pairs = [(field, _field(new, field.name)) for field in old.fields]
+            count += sum(_unresolved(field.type, its.type, seen) if its else 1 for field, its in pairs)
+            count += _unresolved(old.inner, new.inner, seen) if old.inner and new.inner else 0
+    return count
 
 
-def reader(written: WithReferences, type: SqlType) -> Callable[[bytes], Any]:
+def _is_named_alike(written: AvroType, expected: AvroType) -> bool:
+    return simple_name(written.name) in map(simple_name, (expected.name, *expected.aliases))
+
+
+def _lacking(avro: AvroType | None, type: SqlType) -> int:
+    present = avro.present if avro else []
+    only = present[0] if len(present) == 1 else None
+    match type:
+        case StructType(fields) if len(present) > 1:
+            branches = {_branch_name(branch): branch for branch in present}
+            named = [(branches[name], field.type) for field in fields if (name := matching(field.name, branches))]
+            return sum(_lacking(*pair) for pair in named or [(branch, type) for branch in present])
+        case StructType(fields):
+            found = [(_field(only, identifier(field.name)), field.type) for field in fields]
+            return sum(_lacking(its.type, inner) if its else 1 + _lacking(None, inner) for its, inner in found)
+        case ArrayType(inner) | MapType(_, inner):
+            return _lacking(_items(only, type), inner)
+        case _:
+            return 0
+
+
+def _field(record: AvroType | None, *names: str) -> AvroField | None:
+    """The field with one of these names, or else with such an alias."""
+    fields = record.fields if record else []
+    for known in {it.name: it for it in fields}, {alias: it for it in fields for alias in it.aliases}:
+        for name in names:
+            if found := matching(name, known):
+                return known[found]
+    return None
+
+
+def _items(avro: AvroType | None, type: SqlType) -> AvroType | None:
+    entry = _entry(avro) if avro and isinstance(type, MapType) else None
+    return entry.fields[1].type if entry else avro and avro.inner
+
+
+def _counterpart(avro: AvroType, expected: AvroType | None) -> AvroType | None:
+    alike = [each for each in expected.present if each.kind == avro.kind] if expected else []
+    if len(alike) > 1:
+        alike = [it for it in alike if _is_named_alike(avro, it)]
+    return alike[0] if alike else None
+
+
+def reader(written: WithReferences, type: SqlType, expected: WithReferences | None = None) -> Callable[[bytes], Any]:
+    """`expected` is the reader's schema, whose aliases and defaults supply the fields that `written` lacks."""
     avro = _parse(written)
-    convert = _reader(avro, type)
+    convert = _reader(avro, type, _parse(expected) if expected else None)
     if avro.kind == "bytes":
         return convert  # other clients write bare bytes, and so a bare decimal, without a length
-    needs_check, schema = is_unbounded(avro), _plain_tables(_parse(written), marks_branches=True)
+    return _converting(avro, convert)
+
+
+def row_reader(
+    written: WithReferences, columns: Sequence[Field | None], expected: WithReferences | None
+) -> Callable[[bytes], Row] | None:
+    """Like `reader`, without the detour through a struct. None unless the schema is a record."""
+    if (avro := _parse(written)).kind != "record":
+        return None
+    return _converting(avro, _fields_reader(avro, columns, _counterpart(avro, _parse(expected) if expected else None)))
+
+
+def _converting(avro: AvroType, convert: Convert) -> Callable[[bytes], Any]:
+    read_plain = reading.reader(avro)
 
     def read(data: bytes) -> Any:
         try:
-            if needs_check:
-                checked_size(avro, data, most_values=_MOST_VALUES + 16 * len(data), deepest=_DEEPEST)
-            found: Any = schemaless_reader(BytesIO(data), schema, None)
-        except _FASTAVRO_ERRORS:
-            raise ValueError("the data does not fit the Avro schema that it names") from None
-        return convert(found[FIELD])
+            return convert(read_plain(data))
+        except RecursionError:
+            raise ValueError("it is nested too deeply") from None
 
     return read
 
 
-def _reader(avro: AvroType, type: SqlType) -> Convert:
-    present = _present(avro)
+def _reader(avro: AvroType, type: SqlType, expected: AvroType | None = None, column: str = WHOLE_VALUE) -> Convert:
+    present = avro.present
     if len(present) != 1:
-        return _union_reader(present, type)
-    avro, general = present[0], converter(type)
+        return _union_reader(present, type, expected, column)
+    avro, general = present[0], converter(type, column)
+    expected = _counterpart(avro, expected)
     match type:
         case StructType(fields) if avro.kind == "record":
-            by_name = {field.name: field.type for field in avro.fields}
-            found = [(field, matching(identifier(field.name), by_name)) for field in fields]
-            parts = [
-                (field.name, name, _reader(by_name[name], field.type) if name else general) for field, name in found
-            ]
-            return _or_null(lambda record: {own: read(record.get(name)) for own, name, read in parts})
+            read, names = _fields_reader(avro, fields, expected), [field.name for field in fields]
+            return or_null(lambda record: dict(zip(names, read(record), strict=True)))
         case ArrayType(item) if avro.kind == "array" and avro.inner:
-            inner = _reader(avro.inner, item)
-            return _or_null(lambda items: list(map(inner, items)))
+            inner = _reader(avro.inner, item, _items(expected, type), column)
+            return or_null(lambda items: list(map(inner, items)))
         case MapType(_, value) if avro.kind == "map" and avro.inner:
-            inner = _reader(avro.inner, value)
-            return _or_null(lambda entries: {key: inner(each) for key, each in entries.items()})
+            inner = _reader(avro.inner, value, _items(expected, type), column)
+            return or_null(lambda entries: {key: inner(each) for key, each in entries.items()})
         case MapType(key, value) if entry := _entry(avro):
-            of_key, inner = _reader(entry.fields[0].type, key), _reader(entry.fields[1].type, value)
-            return _or_null(lambda entries: {of_key(each["key"]): inner(each["value"]) for each in entries if each})
+            of_key = _reader(entry.fields[0].type, key)
+            inner = _reader(entry.fields[1].type, value, _items(expected, type), column)
+            return or_null(lambda entries: {of_key(each["key"]): inner(each["value"]) for each in entries if each})
         case _:
-            logical = logical_type(avro)
-            if "precision" in logical:
-                return _or_null(lambda data: general(from_unscaled(data, logical["scale"])))
-            unit = _PER_MILLISECOND.get(str(avro.properties.get("logicalType") or avro.properties.get("connect.name")))
-            if unit and avro.kind == "long" and type.kind in ("TIME", "TIMESTAMP"):
-                return _or_null(lambda time: general(time // unit))
-            return general
+            node = without_parts(avro)
+            if interpret := interpreter(node, type, column):
+                return or_null(lambda value: general(interpret(value)))
+            fits = PLAIN.get(node.type) == (types.BIGINT if type == types.TIMESTAMP else type)
+            return unchanged if fits and avro.kind != "int" else general  # damaged data can make an int too large
 
 
-def _or_null(convert: Convert) -> Convert:
-    return lambda value: None if value is None else convert(value)
+def _fields_reader(record: AvroType, fields: Sequence[Field | None], expected: AvroType | None) -> Convert:
+    """The function gives a tuple in the order of `fields`."""
+    parts = [_field_reader(record, field, expected) if field else (None, unchanged) for field in fields]
+    names = [name for name, _ in parts]
+    changed = [(at, convert) for at, (_, convert) in enumerate(parts) if convert is not unchanged]
+
+    def read(found: Any) -> Any:
+        values = [*map(found.get, names)]
+        for at, convert in changed:
+            values[at] = convert(values[at])
+        return tuple(values)
+
+    return read
 
 
-def _union_reader(branches: list[AvroType], type: SqlType) -> Convert:
+def _field_reader(record: AvroType, field: Field, expected: AvroType | None) -> tuple[str | None, Convert]:
+    """The field's name in the record, and the function for what is there."""
+    wanted = _field(expected, identifier(field.name))
+    if found := _field(record, identifier(field.name), *((wanted.name, *wanted.aliases) if wanted else ())):
+        return found.name, _reader(found.type, field.type, wanted.type if wanted else None, field.name)
+    default = None
+    if wanted and wanted.has_default and Defaults().fits(wanted.default, wanted.type):
+        with suppress(ValueError):  # a placeholder that the column cannot hold, such as "" for a number
+            default = _reader(wanted.type, field.type)(default_as_read(wanted.default, wanted.type))
+    return None, lambda _: default
+
+
+def _union_reader(branches: list[AvroType], type: SqlType, expected: AvroType | None, column: str) -> Convert:
     readers: dict[str, Convert] = {}
     names = [field.name for field in type.fields] if isinstance(type, StructType) else []
     for branch in branches:
         if isinstance(type, StructType) and (name := matching(_branch_name(branch), names)):
-            readers[branch.name or branch.kind] = _into_field(type, name, branch)
+            readers[branch.label] = _into_field(type, name, branch, expected)
         elif any(matching(_branch_name(other), names) for other in branches):
-            readers[branch.name or branch.kind] = lambda value: dict.fromkeys(names)
+            readers[branch.label] = lambda value: dict.fromkeys(names)
         else:
-            readers[branch.name or branch.kind] = _reader(branch, type)
+            readers[branch.label] = _reader(branch, type, expected, column)
 
     def convert(marked: dict[str, Any]) -> Any:
         [(name, value)] = marked.items()
         return readers[name](value)
 
-    return _or_null(convert)
+    return or_null(convert)
 
 
-def _into_field(type: StructType, name: str, branch: AvroType) -> Convert:
+def _into_field(type: StructType, name: str, branch: AvroType, expected: AvroType | None) -> Convert:
     empty = dict.fromkeys(field.name for field in type.fields)
-    read = _reader(branch, type.type_of(name) or types.NULL)
+    read = _reader(branch, type.type_of(name) or types.NULL, expected, name)
     return lambda value: empty | {name: read(value)}
 
 
@@ -260,34 +276,40 @@ def writer(written: WithReferences, type: SqlType, name: str | None) -> Callable
     convert = _writer(avro, type, "the value")
     if avro.kind == "bytes":
         return convert
-    schema = _plain_tables(avro)
+    write = writing.writer(avro)
+    return lambda value: write(convert(value))
 
-    def write(value: Any) -> bytes:
-        data = BytesIO()
-        try:
-            schemaless_writer(data, schema, {FIELD: convert(value)})
-        except _FASTAVRO_ERRORS as error:
-            raise ValueError(f"the row does not fit the Avro schema: {error}") from None
-        return data.getvalue()
 
-    return write
+def row_writer(written: WithReferences, type: StructType) -> Callable[[Row], bytes] | None:
+    """Like `writer`, without the detour through a struct. None unless the schema is a record."""
+    if (avro := _parse(written)).kind != "record":
+        return None
+    convert, write = _fields_writer(avro, type), writing.writer(avro)
+    return lambda row: write(convert(row))
 
 
 def _writer(avro: AvroType, type: SqlType, what: str) -> Convert:
-    """In a union, each value names its branch. That spares fastavro from trying them all."""
-    present = _present(avro)
-    convert = _plain_writer(present[0], type, what) if len(present) == 1 else _union_writer(present, type, what)
-    branch = (present[0].name or present[0].kind) if avro.kind == "union" and len(present) == 1 else None
-    is_nullable = avro.kind == "null" or len(present) < len(avro.branches)
+    convert, is_nullable = _present_writer(avro, type, what), _is_nullable(avro)
 
     def write(value: Any) -> Any:
         if value is not None and (value := convert(value)) is not None:
-            return value if branch is None else (branch, value)
-        if not is_nullable:
-            raise ValueError(f"{what} is NULL, which the schema does not allow")
-        return None
+            return value
+        return None if is_nullable else _refuse_null(what)
 
     return write
+
+
+def _present_writer(avro: AvroType, type: SqlType, what: str) -> Convert:
+    present = avro.present
+    return _plain_writer(present[0], type, what) if len(present) == 1 else _union_writer(present, type, what)
+
+
+def _is_nullable(avro: AvroType) -> bool:
+    return any(each.kind == "null" for each in (avro, *avro.branches))
+
+
+def _refuse_null(what: str) -> Any:
+    raise ValueError(f"{what} is NULL, which the schema does not allow")
 
 
 def _union_writer(branches: list[AvroType], type: SqlType, what: str) -> Convert:
@@ -296,10 +318,10 @@ def _union_writer(branches: list[AvroType], type: SqlType, what: str) -> Convert
     if not found or not all(name for _, name in found):
         raise ValueError(f"{what} is a union, so it needs a struct with fields among {', '.join(by_name)}")
     parts = [(field, by_name[name]) for field, name in found if name]
-    writers = [(field.name, each.name or each.kind, _plain_writer(each, field.type, what)) for field, each in parts]
+    writers = [(field.name, each.label, _plain_writer(each, field.type, what)) for field, each in parts]
 
     def write(row: Any) -> Any:
-        chosen = [(branch, convert(row[name])) for name, branch, convert in writers if row[name] is not None]
+        chosen = [{branch: convert(row[name])} for name, branch, convert in writers if row[name] is not None]
         if len(chosen) > 1:
             raise ValueError(f"{what} is a union, so only one of its fields may be set")
         return chosen[0] if chosen else None
@@ -321,15 +343,13 @@ def _plain_writer(avro: AvroType, type: SqlType, what: str) -> Convert:
         case MapType(key, value) if entry := _entry(avro):
             pair = _record_writer(entry, StructType((Field("key", key), Field("value", value))))
             return lambda entries: [pair({"key": key, "value": each}) for key, each in entries.items()]
-    if avro.kind in ("record", "array", "map") or _type(avro, (), Budget()) != type:
+    node = without_parts(avro)
+    below = None if logical_of(avro) else PLAIN.get(node.type)  # older streams took no notice of `connect.name`
+    if node.type not in PLAIN or type not in (sql_type(node), below):
         raise ValueError(f"{what} is {type}, but the schema has {avro.kind} there")
     if isinstance(type, DecimalType):
-        return _decimal_writer(type.scale, avro.size or None)
-    return _symbol_writer(avro, what) if avro.kind == "enum" else lambda value: value
-
-
-def _decimal_writer(scale: int, size: int | None) -> Callable[[Decimal], bytes]:
-    return lambda number: to_unscaled(number, scale, size)
+        return partial(to_unscaled, scale=node.scale or 0, size=avro.size or None)
+    return _symbol_writer(avro, what) if avro.kind == "enum" else unchanged
 
 
 def _symbol_writer(avro: AvroType, what: str) -> Convert:
@@ -342,28 +362,39 @@ def _symbol_writer(avro: AvroType, what: str) -> Convert:
 
 
 def _record_writer(avro: AvroType, type: StructType) -> Convert:
-    """A field that is left out gets its default from fastavro."""
-    by_name = {field.name: field for field in avro.fields}
-    parts: list[tuple[str, str, Convert, bool]] = []
+    write, names = _fields_writer(avro, type), [field.name for field in type.fields]
+    return lambda struct: write(map(struct.get, names))
+
+
+def _fields_writer(avro: AvroType, type: StructType) -> Convert:
+    """The function takes values in the order of the type's fields. A default fills a field that cannot be NULL."""
+    left = {field.name: field for field in avro.fields}
+    converters: dict[str, Convert] = {}
     for field in type.fields:
-        if (name := matching(identifier(field.name), by_name)) is None:
+        if (name := matching(identifier(field.name), left)) is None:
             raise ValueError(f"{avro.name} has no field {field.name}")
-        place = by_name.pop(name)
-        falls_back = place.has_default and not any(branch.kind == "null" for branch in place.type.branches)
-        parts.append((field.name, name, _writer(place.type, field.type, name), falls_back))
-    for name, place in by_name.items():
-        if not place.has_default:
-            parts.append(("", name, _absent(place.type, name), False))
-    return lambda row: {
-        name: write(value)
-        for own, name, write, falls_back in parts
-        if (value := row.get(own)) is not None or not falls_back
+        converters[name] = _present_writer(left.pop(name).type, field.type, name)
+    changed = [(name, convert) for name, convert in converters.items() if convert is not unchanged]
+    required = [field.name for field in avro.fields if not _is_nullable(field.type)]
+    defaults = {
+        each.name: default_as_read(each.default, each.type)
+        for each in avro.fields
+        if each.default is not None and Defaults().fits(each.default, each.type)
     }
+    absent = {name: defaults.get(name) for name in left}
 
-
-def _absent(avro: AvroType, name: str) -> Convert:
-    def write(_: object) -> None:
-        if not any(each.kind == "null" for each in (avro, *avro.branches)):
-            raise ValueError(f"the schema requires the field {name}, which no column fills")
+    def write(values: Any) -> Any:
+        record = dict(zip(converters, values, strict=True))
+        if absent:
+            record |= absent
+        for name, convert in changed:
+            if record[name] is not None:
+                record[name] = convert(record[name])
+        for name in required:
+            if record[name] is None:
+                if name in absent:
+                    raise ValueError(f"the schema requires the field {name}, which no column fills")
+                record[name] = defaults[name] if name in defaults else _refuse_null(name)
+        return record
 
     return write

@@ -11,6 +11,7 @@ import msgspec
 
 from barnabas.sql.formats import delimited, json_rows
 from barnabas.sql.formats.format import Format, Functions, Row
+from barnabas.sql.formats.layouts import Path, Units
 from barnabas.sql.types import ArrayType, DecimalType, Field, MapType, SqlType, StructType, contains
 from barnabas.streams.serdes.serde import Serde
 
@@ -30,6 +31,8 @@ class Codec(Serde[Any]):
         encode: Any = functions[0]
         super().__init__(name, encode, functions[1])
         self.columns: Final = tuple(columns)
+        self.remarks: dict[bytes, dict[Path, str]] = {}
+        """What a query should report of some columns, by the first bytes of the records that it has decoded."""
 
     def for_store(self, *, is_key: bool) -> Serde[Any]:
         return store_codec(self.columns, is_key=is_key)
@@ -55,6 +58,7 @@ def codec(
     topic: str = "",
     registry: Registry | None = None,
     needed: Collection[str] | None = None,
+    units: Units = (),
 ) -> Codec:
     """`check_columns` must have accepted the columns. Those that are not `needed` may be decoded as None."""
     name = f"sql {format.name.lower()}"
@@ -72,15 +76,15 @@ def codec(
     if format.name == "KAFKA":
         return Codec(name, columns, _kafka(columns[0].type))
 
-    from barnabas.sql.formats import registered  # noqa: PLC0415 - the client of the registry is slow to import
+    from barnabas.sql.formats import evolution, registered  # noqa: PLC0415 - the registry's client is slow to import
 
     if format.name == "PROTOBUF_NOSR":
         return Codec(name, columns, registered.protobuf_without_registry(format, columns, wanted))
 
-    def make(topic: str) -> Functions:
-        return registered.functions(registry, format, columns, wanted, topic, is_key=is_key)
-
-    return _RegistryCodec(name, columns, topic, make)
+    changes = evolution.Evolution(format, columns, is_key, units, {})
+    made = _RegistryCodec(name, columns, topic, lambda topic: registered.functions(registry, changes, wanted, topic))
+    made.remarks = changes.remarks
+    return made
 
 
 def _kafka(type: SqlType) -> Functions:
@@ -119,6 +123,24 @@ def store_codec(columns: Sequence[Field], *, is_key: bool = False) -> Codec:
     return Codec("sql key" if is_key else "sql row", columns, (msgspec.msgpack.Encoder().encode, decode))
 
 
+def grown_rows(columns: Sequence[Field]) -> Serde[Any]:
+    """Like `store_codec`, for rows that may have been stored before their structs gained fields."""
+    stored, types = store_codec(columns), [column.type for column in columns]
+    return Serde(stored.name, stored.encode, lambda data: tuple(map(_completed, stored.decode(data), types)))
+
+
+def _completed(value: Any, type: SqlType) -> Any:
+    match type:
+        case ArrayType(item) if value:
+            return [_completed(each, item) for each in value]
+        case MapType(_, item) if value:
+            return {key: _completed(each, item) for key, each in value.items()}
+        case StructType(fields) if value is not None:
+            return {field.name: _completed(value.get(field.name), field.type) for field in fields}
+        case _:
+            return value
+
+
 def _hint(type: SqlType) -> Any:
     """Only decimals need help to come back as they were."""
     if not contains(type, lambda each: isinstance(each, DecimalType)):
@@ -133,7 +155,7 @@ def _hint(type: SqlType) -> Any:
             found = generic[_hint(key), _hint(value)]
         case StructType(fields):
             generic = TypedDict
-            found = generic("Fields", {field.name: _hint(field.type) for field in fields})
+            found = generic("Fields", {field.name: _hint(field.type) for field in fields}, total=False)
         case _:
             found = Decimal
     return Optional[found]  # noqa: UP045 - a TypedDict has no `|`

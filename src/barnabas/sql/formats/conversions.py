@@ -16,8 +16,10 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from barnabas.java.numbers import double_text
+from barnabas.runtime.logging import FieldWarning, get_logger
+from barnabas.schemas import decimals
 from barnabas.sql.types import ArrayType, DecimalType, MapType, SqlType, StructType, text
-from barnabas.sql.types.decimals import EXACT, fitter
+from barnabas.sql.types.decimals import fitter
 from barnabas.sql.types.model import MAX_PRECISION
 
 Convert: TypeAlias = Callable[[Any], Any]
@@ -37,6 +39,7 @@ _KINDS: Final[dict[type, str]] = {
     list: "an array",
     dict: "an object",
 }
+_log: Final = get_logger("barnabas.sql")
 _json: Final = msgspec.json.Encoder(decimal_format="number").encode
 
 
@@ -56,21 +59,21 @@ def matching(name: str, names: Iterable[str]) -> str | None:
     return found
 
 
-def converter(type: SqlType) -> Convert:
+def converter(type: SqlType, column: str = "the value") -> Convert:
     """None stays None."""
     match type:
         case ArrayType():
-            return _array(type)
+            return _array(type, column)
         case MapType():
-            return _map(type)
+            return _map(type, column)
         case StructType(fields):
             names = [field.name for field in fields]
-            values = fields_converter(names, [converter(field.type) for field in fields])
+            values = fields_converter(names, [converter(field.type, field.name) for field in fields])
             return lambda value: None if value is None else dict(zip(names, values(value), strict=True))
         case DecimalType():
             return _decimal(type)
         case _:
-            return _integer(type) if type.kind in RANGES else _SIMPLE[type.kind]
+            return _integer(type, column) if type.kind in RANGES else _SIMPLE[type.kind]
 
 
 def fields_converter(names: Sequence[str], converters: Sequence[Convert | None]) -> Callable[[Any], tuple[Any, ...]]:
@@ -97,8 +100,8 @@ def fields_converter(names: Sequence[str], converters: Sequence[Convert | None])
     return values
 
 
-def _array(type: ArrayType) -> Convert:
-    item = converter(type.item)
+def _array(type: ArrayType, column: str) -> Convert:
+    item = converter(type.item, column)
 
     def convert(value: Any) -> Any:
         if isinstance(value, list):
@@ -108,8 +111,8 @@ def _array(type: ArrayType) -> Convert:
     return convert
 
 
-def _map(type: MapType) -> Convert:
-    of_key, of_value = converter(type.key), converter(type.value)
+def _map(type: MapType, column: str) -> Convert:
+    of_key, of_value = converter(type.key), converter(type.value, column)
 
     def convert(value: Any) -> Any:
         if isinstance(value, dict):
@@ -137,9 +140,10 @@ def _decimal(type: DecimalType) -> Convert:
     return convert
 
 
-def _integer(type: SqlType) -> Convert:
+def _integer(type: SqlType, column: str) -> Convert:
     allowed, parse_time = RANGES[type.kind], _TIME_PARSERS.get(type.kind)
     least, beyond = allowed.start, allowed.stop
+    warn = FieldWarning(_log, "a fraction is cut off; declare the column as DOUBLE or DECIMAL")
 
     def convert(value: Any) -> Any:
         if isinstance(value, str):
@@ -153,7 +157,9 @@ def _integer(type: SqlType) -> Convert:
             return _null(value, type)
         if not least <= value < beyond:
             raise ValueError(f"{str(value)[:40]} does not fit into {type}")
-        return int(value)
+        if (whole := int(value)) != value:
+            warn(column)
+        return whole
 
     return convert
 
@@ -208,9 +214,10 @@ def from_unscaled(data: bytes, scale: int) -> Decimal:
     """Avro and Protobuf hold a decimal's digits as one big-endian integer."""
     if len(data) > MAX_PRECISION or abs(scale) > 2 * MAX_PRECISION:
         raise ValueError("the decimal has too many digits")
-    return Decimal(int.from_bytes(data, signed=True)).scaleb(-scale, EXACT)
+    return decimals.from_bytes(data or b"\0", scale)
 
 
 def to_unscaled(number: Decimal, scale: int, size: int | None = None) -> bytes:
-    digits = int(number.scaleb(scale, EXACT))
-    return digits.to_bytes(size or (digits + (digits < 0)).bit_length() // 8 + 1, signed=True)
+    if size is None:
+        return decimals.to_bytes(number, scale)
+    return decimals.unscaled(number, scale).to_bytes(size, signed=True)

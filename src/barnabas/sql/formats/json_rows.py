@@ -43,7 +43,7 @@ def read_json(data: bytes) -> Any:
 def decoder(columns: Sequence[Field], is_bare: bool, wanted: Sequence[bool]) -> Callable[[bytes], Any]:
     if not is_bare:
         return _Decoder(columns, wanted).decode
-    convert = converter(columns[0].type)
+    convert = converter(columns[0].type, columns[0].name)
     return lambda data: None if (value := read_json(data)) is None else (convert(value),)
 
 
@@ -51,7 +51,7 @@ class _Decoder:
     def __init__(self, columns: Sequence[Field], wanted: Sequence[bool]) -> None:
         self._columns: Final = {index: column for index, column in enumerate(columns) if wanted[index]}
         self._converters: Final = [
-            converter(each.type) if wanted[index] else None for index, each in enumerate(columns)
+            converter(each.type, each.name) if wanted[index] else None for index, each in enumerate(columns)
         ]
         readers = [convert and _reading_first(convert) for convert in self._converters]
         self._general: Final = fields_converter([column.name for column in columns], readers)

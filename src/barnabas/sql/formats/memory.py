@@ -40,11 +40,16 @@ class MemoryRegistry:
                 return SchemaVersion(subject, version, id, schema)
         raise _not_found(40403, f"{subject} does not have this schema")
 
-    async def version(self, subject: str) -> SchemaVersion:
-        """The latest."""
-        if not (versions := self._subjects.get(subject)):
+    async def versions(self, subject: str) -> list[int]:
+        if not (ids := self._subjects.get(subject)):
             raise _not_found(40401, f"there is no subject {subject}")
-        return SchemaVersion(subject, len(versions), versions[-1], self._schemas[versions[-1]])
+        return list(range(1, len(ids) + 1))
+
+    async def version(self, subject: str, version: int | None = None) -> SchemaVersion:
+        """By default the latest."""
+        number = version or (await self.versions(subject))[-1]
+        id = self._subjects[subject][number - 1]
+        return SchemaVersion(subject, number, id, self._schemas[id])
 
     async def schema(self, id: int | str, *, subject: str = "", compiled: bool = False) -> Schema:
         if isinstance(id, str) or id not in self._schemas:

@@ -13,23 +13,17 @@ from typing import Any
 from barnabas.client.schemas.protobuf import ProtobufFormat
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.java import times
+from barnabas.schemas.protobuf import resolving
+from barnabas.schemas.protobuf.resolving import has_entries, is_map, is_repeated, is_wrapper, null_fields, oneofs
+from barnabas.schemas.times import MILLI, NANO
+from barnabas.schemas.tree import Node
 from barnabas.sql.formats.conversions import Convert, converter, from_unscaled, matching, to_unscaled
 from barnabas.sql.formats.format import identifier
-from barnabas.sql.formats.protobuf_schemas import (
-    DECIMAL,
-    TIMES,
-    has_entries,
-    is_map,
-    is_repeated,
-    is_wrapper,
-    message_type,
-    oneofs,
-    schema_of,
-)
-from barnabas.sql.formats.schemas import Budget
+from barnabas.sql.formats.protobuf_schemas import DECIMAL, TIMES, schema_of
+from barnabas.sql.formats.resolved import WHOLE_VALUE, as_signed, in_unit, interpreter, or_null, sql_type
 from barnabas.sql.types import BIGINT, NULL, STRING, ArrayType, DecimalType, Field, MapType, SqlType, StructType
 
-__all__ = ["reader", "schema_of", "type_of", "writer"]
+__all__ = ["reader", "schema_of", "tree_of", "type_of", "writer"]
 
 
 def _chosen(file: ProtobufFormat, name: str | None) -> str:
@@ -38,9 +32,13 @@ def _chosen(file: ProtobufFormat, name: str | None) -> str:
     return name or file.name
 
 
-def type_of(written: WithReferences, name: str | None) -> SqlType | None:
+def tree_of(written: WithReferences, name: str | None) -> Node:
     file = ProtobufFormat(written)
-    return message_type(file.class_of(_chosen(file, name)).DESCRIPTOR, (), Budget())
+    return resolving.resolve(file.class_of(_chosen(file, name)).DESCRIPTOR)
+
+
+def type_of(written: WithReferences, name: str | None) -> SqlType | None:
+    return sql_type(tree_of(written, name))
 
 
 def reader(written: WithReferences, type: SqlType) -> Callable[[bytes], Any]:
@@ -54,7 +52,7 @@ def reader(written: WithReferences, type: SqlType) -> Callable[[bytes], Any]:
     return read
 
 
-def _message_reader(message: Any, type: SqlType) -> Convert:
+def _message_reader(message: Any, type: SqlType, column: str = WHOLE_VALUE) -> Convert:
     general = converter(type)
     if isinstance(type, StructType):
         parts = [(each.name, _part_reader(message, each)) for each in type.fields]
@@ -62,68 +60,77 @@ def _message_reader(message: Any, type: SqlType) -> Convert:
     if message.full_name == DECIMAL:
         return lambda value: general(from_unscaled(value.value, value.scale))
     if message.full_name in TIMES:
-        read = _TIME_READERS[TIMES[message.full_name].kind]
-        return lambda value: general(read(value))
+        read, cut = _TIME_READERS[TIMES[message.full_name].kind], in_unit(NANO, MILLI, column)
+        return lambda value: general(read(value, cut))
     if is_wrapper(message):
-        return _field_reader(message.fields[0], type)
+        return _field_reader(message.fields[0], type, column)
     return lambda value: _misfit(message, type)
 
 
 def _part_reader(message: Any, part: Field) -> Convert:
     if name := matching(identifier(part.name), message.fields_by_name):
-        return _field_reader(message.fields_by_name[name], part.type)
+        return _field_reader(message.fields_by_name[name], part.type, part.name)
     if name := matching(part.name, oneofs(message)):
         oneof, read = oneofs(message)[name].name, _message_reader(message, part.type)
         return lambda value: read(value) if value.WhichOneof(oneof) else None
     return converter(NULL)
 
 
-def _wraps(field: Any, type: SqlType) -> bool:
-    """As in Java, the upper half of the unsigned numbers are the negative ones."""
-    return type == BIGINT and field.type in (field.TYPE_UINT64, field.TYPE_FIXED64)
+def _is_unsigned(field: Any) -> bool:
+    return field.type in (field.TYPE_UINT64, field.TYPE_FIXED64)
 
 
 def _misfit(message: Any, type: SqlType) -> Any:
     raise ValueError(f"the message {message.full_name} cannot be read as {type}")
 
 
-_TIME_READERS: dict[str, Convert] = {
-    "DATE": lambda date: times.days_of(date.year, date.month, date.day),
-    "TIME": lambda time: times.millis_of(time.hours, time.minutes, time.seconds, time.nanos // 1_000_000),
-    "TIMESTAMP": lambda instant: instant.seconds * 1000 + instant.nanos // 1_000_000,
+_TIME_READERS: dict[str, Callable[[Any, Convert], int]] = {
+    "DATE": lambda date, cut: times.days_of(date.year, date.month, date.day),
+    "TIME": lambda time, cut: times.millis_of(time.hours, time.minutes, time.seconds, cut(time.nanos)),
+    "TIMESTAMP": lambda instant, cut: instant.seconds * 1000 + cut(instant.nanos),
 }
 
 
-def _field_reader(field: Any, type: SqlType) -> Convert:
+def _field_reader(field: Any, type: SqlType, column: str) -> Convert:
     """The function takes the message that has the field."""
-    name = field.name
+    get, read = (
+        resolving.getter(field, null_fields(field.containing_type).get(field.name)),
+        _content_reader(field, type, column),
+    )
+    return lambda message: None if (content := get(message)) is None else read(content)
+
+
+def _content_reader(field: Any, type: SqlType, column: str) -> Convert:
+    said, parts = resolving.parameters_of(field), [*getattr(field.message_type, "fields_by_name", ())]
     match type:
         case MapType(key, value) if is_map(field):
-            of_key, inner = converter(key), _value_reader(field.message_type.fields_by_name["value"], value)
-            return lambda message: {of_key(key): inner(each) for key, each in sorted(getattr(message, name).items())}
-        case MapType(key, value) if is_repeated(field) and [*getattr(field.message_type, "fields_by_name", ())] == [
-            "key",
-            "value",
-        ]:
-            of_key, inner = map(_field_reader, field.message_type.fields, (key, value))
-            return lambda message: {of_key(entry): inner(entry) for entry in getattr(message, name)}
+            of_key, inner = converter(key), or_null(_logical_reader(field.message_type.fields[1], said, value, column))
+            return lambda entries: {of_key(key): inner(each) for key, each in sorted(entries.items())}
+        case MapType(key, value) if is_repeated(field) and parts == ["key", "value"]:
+            of_key, inner = map(_field_reader, field.message_type.fields, (key, value), (column, column))
+            return lambda entries: {of_key(entry): inner(entry) for entry in entries if entry is not None}
         case ArrayType(item) if is_repeated(field) and not is_map(field):
-            inner = _value_reader(field, item)
-            return lambda message: list(map(inner, getattr(message, name)))
+            inner = or_null(_logical_reader(field, said, item, column))
+            return lambda items: list(map(inner, items))
         case _ if is_repeated(field):
-            raise ValueError(f"the repeated field {name} cannot be read as {type}")
-    read = _value_reader(field, type)
-    if field.has_presence:
-        return lambda message: read(getattr(message, name)) if message.HasField(name) else None
-    return lambda message: read(getattr(message, name))
+            raise ValueError(f"the repeated field {field.name} cannot be read as {type}")
+    return _logical_reader(field, said, type, column)
 
 
-def _value_reader(field: Any, type: SqlType) -> Convert:
+def _logical_reader(field: Any, said: dict[str, str], type: SqlType, column: str) -> Convert:
+    node = resolving.without_parts(field, said)
+    if node.scale is not None or (interpret := interpreter(node, type, column)) is None:
+        return _value_reader(field, type, column)
+    count, general = _value_reader(field, BIGINT, column), converter(type)
+    return lambda value: general(interpret(count(value)))
+
+
+def _value_reader(field: Any, type: SqlType, column: str) -> Convert:
     if field.message_type is not None:
-        return _message_reader(field.message_type, type)
-    if _wraps(field, type):
-        return lambda number: number - (number >> 63 << 64)
-    general = converter(type)
+        return _message_reader(field.message_type, type, column)
+    if type == BIGINT and _is_unsigned(field):
+        return as_signed(column)
+    general = converter(type, column)
     if field.enum_type is not None and type.kind == "STRING":
         symbols = {each.number: each.name for each in reversed(field.enum_type.values)}
         return lambda number: general(symbols.get(number, number))
@@ -174,9 +181,11 @@ def _struct_writer(message: Any, type: StructType) -> Convert:
         else:
             raise ValueError(f"{message.full_name} has no field {field.name}")
     rivals = [[field.name for field in each.fields] for each in oneofs(message).values()]
+    nulls = null_fields(message)
 
     def write(row: Any) -> dict[str, Any]:
         found = {name: convert(row[own]) for own, name, convert in parts if row[own] is not None}
+        found |= {mark: [resolving.WHOLE] for name, mark in nulls.items() if name not in found}
         for own, convert in choices:
             if row[own] is not None:
                 found |= convert(row[own])
@@ -238,6 +247,6 @@ def _key_writer(field: Any) -> Convert:
 
 
 def _value_writer(field: Any, type: SqlType) -> Convert:
-    if _wraps(field, type):
-        return lambda number: number % 2**64
+    if type == BIGINT and _is_unsigned(field):
+        return as_signed(field.name)
     return (lambda value: value) if field.message_type is None else _message_writer(field.message_type, type)

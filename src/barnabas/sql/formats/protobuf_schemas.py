@@ -1,21 +1,17 @@
-"""SQL types as a compiled Protobuf file, and the types of a message's fields. Fields are numbered in their order."""
+"""SQL types as a compiled Protobuf file. Fields are numbered in their order."""
 
 from __future__ import annotations
 
 import base64
-from collections.abc import Iterable
-from functools import cache
-from typing import Any, Final
+from typing import Final
 
 from google.protobuf.descriptor_pb2 import DescriptorProto, FieldDescriptorProto, FileDescriptorProto
-from google.protobuf.descriptor_pool import DescriptorPool
-from google.protobuf.message_factory import GetMessageClass
 
 from barnabas.client.schemas.schema import Schema
+from barnabas.schemas.protobuf.resolving import options_class
 from barnabas.sql import types
 from barnabas.sql.formats.format import Format, identifier
-from barnabas.sql.formats.schemas import Budget, decimal_type
-from barnabas.sql.types import ArrayType, DecimalType, Field, MapType, SqlType, StructType
+from barnabas.sql.types import ArrayType, DecimalType, MapType, SqlType, StructType
 
 DEFAULT_NAME: Final = "ConnectDefault1"
 DECIMAL: Final = "confluent.type.Decimal"
@@ -36,33 +32,6 @@ _MESSAGES: Final = {
     "TIMESTAMP": ("google.protobuf.Timestamp", "google/protobuf/timestamp.proto"),
 }
 TIMES: Final = {_MESSAGES[each.kind][0]: each for each in (types.DATE, types.TIME, types.TIMESTAMP)}
-_TYPES: Final[dict[int, SqlType]] = {
-    _F.TYPE_BOOL: types.BOOLEAN,
-    _F.TYPE_BYTES: types.BYTES,
-    **dict.fromkeys((_F.TYPE_STRING, _F.TYPE_ENUM), types.STRING),
-    **dict.fromkeys((_F.TYPE_FLOAT, _F.TYPE_DOUBLE), types.DOUBLE),
-    **dict.fromkeys((_F.TYPE_INT32, _F.TYPE_SINT32, _F.TYPE_SFIXED32), types.INTEGER),
-    **dict.fromkeys((_F.TYPE_UINT32, _F.TYPE_FIXED32, _F.TYPE_INT64, _F.TYPE_SINT64), types.BIGINT),
-    **dict.fromkeys((_F.TYPE_SFIXED64, _F.TYPE_UINT64, _F.TYPE_FIXED64), types.BIGINT),
-}
-_FIELD_META: Final = 1088
-"""The number of Confluent's option, whose parameters hold a decimal's precision and scale."""
-
-
-@cache
-def _options_class() -> Any:
-    """A message with the bytes of a field's options, so that no pool needs the extension."""
-    file = FileDescriptorProto(name="options.proto", syntax="proto3")
-    parameter = file.message_type.add(name="Parameter")
-    parameter.field.add(name="key", number=1, type=_F.TYPE_STRING)
-    parameter.field.add(name="value", number=2, type=_F.TYPE_STRING)
-    file.message_type.add(name="Meta").field.add(
-        name="params", number=2, type_name=".Parameter", label=_F.LABEL_REPEATED
-    )
-    file.message_type.add(name="Options").field.add(name="meta", number=_FIELD_META, type_name=".Meta")
-    pool = DescriptorPool()
-    pool.Add(file)
-    return GetMessageClass(pool.FindMessageTypeByName("Options"))
 
 
 def schema_of(type: SqlType, format: Format) -> Schema:
@@ -100,7 +69,7 @@ class _Describer:
                         self._allow_null(field, inner, message)
             if isinstance(inner, DecimalType):
                 parameters = [{"key": key, "value": str(getattr(inner, key))} for key in ("precision", "scale")]
-                field.options.MergeFromString(_options_class()(meta={"params": parameters}).SerializeToString())
+                field.options.MergeFromString(options_class()(meta={"params": parameters}).SerializeToString())
                 self._import("confluent/meta.proto")
 
     def _set_type(self, field: FieldDescriptorProto, type: SqlType, message: DescriptorProto, path: str) -> None:
@@ -131,70 +100,3 @@ class _Describer:
 def _entry_name(field: str) -> str:
     """The name that protoc gives the message of a map's entries."""
     return "".join(part[:1].upper() + part[1:] for part in field.split("_")) + "Entry"
-
-
-def is_repeated(field: Any) -> bool:
-    """Older releases of the library have only the label, and newer ones have none."""
-    return bool(field.is_repeated if hasattr(field, "is_repeated") else field.label == _F.LABEL_REPEATED)
-
-
-def is_map(field: Any) -> bool:
-    return field.message_type is not None and bool(field.message_type.GetOptions().map_entry)
-
-
-def has_entries(field: Any) -> bool:
-    """Also true for the maps of Connect and ksqlDB, which are repeated messages without the option of a map."""
-    entry = field.message_type
-    if entry is None or not (is_repeated(field) and entry.name.endswith("Entry")):
-        return False
-    return [(each.name, is_repeated(each)) for each in entry.fields] == [("key", False), ("value", False)]
-
-
-def oneofs(message: Any) -> dict[str, Any]:
-    """By the names that ksqlDB gives them. Those that protoc makes for optional fields are left out."""
-    return {
-        f"{each.name}_{index}": each
-        for index, each in enumerate(message.oneofs)
-        if len(each.fields) > 1 or not each.name.lstrip("X").startswith("_")
-    }
-
-
-def is_wrapper(message: Any) -> bool:
-    return bool(
-        message.file.package == "google.protobuf"
-        and message.name.endswith("Value")
-        and [*message.fields_by_name] == ["value"]
-    )
-
-
-def message_type(message: Any, around: tuple[str, ...], budget: Budget) -> StructType:
-    if message.full_name in around:
-        raise ValueError(f"{message.full_name} contains itself")
-
-    def described(fields: Iterable[Any]) -> tuple[Field, ...]:
-        found = ((field.name, _field_type(field, (*around, message.full_name), budget)) for field in fields)
-        return tuple(Field(name, type) for name, type in found if type)
-
-    choices = oneofs(message)
-    grouped = {field.name for each in choices.values() for field in each.fields}
-    structs = [Field(name, StructType(described(each.fields))) for name, each in choices.items()]
-    return StructType((*structs, *described(field for field in message.fields if field.name not in grouped)))
-
-
-def _field_type(field: Any, around: tuple[str, ...], budget: Budget) -> SqlType | None:
-    budget.spend(len(around))
-    single = field.message_type.fields_by_name["value"] if has_entries(field) else field
-    message, type = single.message_type, _TYPES.get(single.type)
-    if message is None:
-        pass
-    elif message.full_name == DECIMAL:
-        meta = _options_class().FromString(field.GetOptions().SerializeToString()).meta
-        parameters = {each.key: each.value for each in meta.params}
-        type = decimal_type(parameters.get("precision"), parameters.get("scale"))
-    elif is_wrapper(message):
-        type = _TYPES.get(message.fields[0].type)
-    elif message.file.name != "google/protobuf/struct.proto":  # any JSON, which no SQL type describes
-        type = TIMES.get(message.full_name) or message_type(message, around, budget)
-    if type is None or not is_repeated(field):
-        return type
-    return MapType(types.STRING, type) if has_entries(field) else ArrayType(type)

@@ -20,7 +20,8 @@ from barnabas.client.schemas.framing import prefix, split
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.client.schemas.serializers import check_rules
 from barnabas.sql.errors import SqlError
-from barnabas.sql.formats import json_rows, json_schema, schemas
+from barnabas.sql.formats import avro, json_rows, json_schema, schemas
+from barnabas.sql.formats.evolution import Evolution
 from barnabas.sql.formats.format import SCHEMA_TYPES, Format, Functions, Row
 from barnabas.sql.types import Field, SqlType, StructType
 from barnabas.streams.errors import SchemaNotLookedUp
@@ -31,21 +32,14 @@ if TYPE_CHECKING:
 _MOST_FAILURES: Final = 100_000
 
 
-def functions(
-    registry: Registry | None,
-    format: Format,
-    columns: Sequence[Field],
-    wanted: Sequence[bool],
-    topic: str,
-    *,
-    is_key: bool,
-) -> Functions:
+def functions(registry: Registry | None, evolution: Evolution, wanted: Sequence[bool], topic: str) -> Functions:
+    format, columns, is_key = evolution.format, evolution.columns, evolution.is_key
     if registry is None:
         raise SqlError(f"The format {format} needs a schema registry: set ksql.schema.registry.url.")
     is_bare = format.is_bare(len(columns), is_key=is_key)
-    encode = _Writing(registry, format, columns, topic, is_key).encode
+    encode = _Writing(registry, evolution, topic).encode
     return encode, _Reading(
-        registry, format, _Shape(columns, wanted, is_bare), schemas.subject_of(topic, is_key)
+        registry, evolution, _Shape(columns, wanted, is_bare), schemas.subject_of(topic, is_key)
     ).decode
 
 
@@ -68,11 +62,13 @@ class _Shape:
     def __init__(self, columns: Sequence[Field], wanted: Sequence[bool], is_bare: bool) -> None:
         fields = tuple(column for column, is_wanted in zip(columns, wanted, strict=True) if is_wanted)
         self.type: Final[SqlType] = columns[0].type if is_bare else StructType(fields)
+        self.whole: Final[SqlType] = columns[0].type if is_bare else StructType(tuple(columns))
         self._names: Final = None if is_bare else [column.name for column in columns]
+        self.wanted: Final = None if is_bare else [column if column in fields else None for column in columns]
         self._json_decoder: Final = partial(json_rows.decoder, columns, is_bare, wanted)
 
     def decoder(self, written: WithReferences) -> Callable[[bytes], Row | None]:
-        if written.schema.type == "JSON" and json_schema.restorer(written) is None:
+        if written.schema.type == "JSON" and json_schema.restorer(written, self.type) is None:
             return self._json_decoder()
         read = schemas.language(written.schema.type).reader(written, self.type)
         return lambda data: self.row(read(data))
@@ -89,9 +85,10 @@ class _Reading:
     The schema may yet appear, so the registry is asked again whenever the number of failed records has doubled.
     """
 
-    def __init__(self, registry: Registry, format: Format, shape: _Shape, subject: str) -> None:
+    def __init__(self, registry: Registry, evolution: Evolution, shape: _Shape, subject: str) -> None:
         self._registry: Final = registry
-        self._format: Final = format
+        self._evolution: Final = evolution
+        self._format: Final = evolution.format
         self._shape: Final = shape
         self._subject: Final = subject
         self._readers: Final[dict[int | str, Callable[[bytes], Row | None]]] = {}
@@ -117,14 +114,46 @@ class _Reading:
                 raise ValueError("the registry does not have it")
             if written.schema.type != SCHEMA_TYPES[self._format.name]:
                 raise ValueError(f"it is of type {written.schema.type}, but the format is {self._format}")
-            self._readers[id] = self._shape.decoder(written)
+            await self._evolution.note(self._registry, self._subject, id, written)
+            self._readers[id] = self._evolution.reading(written, await self._decoder(written))
         except ValueError as error:
             self._failures[id] = f"schema {id}: {error}"
             self._misses[id] = max(self._misses[id], 2)
 
+    async def _decoder(self, written: WithReferences) -> Callable[[bytes], Row | None]:
+        shape, expected = self._shape, None
+        if written.schema.type != "AVRO":
+            return shape.decoder(written)
+        if avro.lacking(written, shape.type):
+            if (id := self._format.schema_id) is None:
+                expected = await _closest_avro(self._registry, self._subject, written, shape.whole)
+            else:
+                expected = await schemas.by_id(self._registry, id, self._subject)
+        if shape.wanted is not None and (read_row := avro.row_reader(written, shape.wanted, expected)):
+            return read_row
+        read = avro.reader(written, shape.type, expected)
+        return lambda data: shape.row(read(data))
+
+
+async def _closest_avro(
+    registry: Registry, subject: str, written: WithReferences, type: SqlType
+) -> WithReferences | None:
+    """The newest of the versions that fit best. The latest may have dropped a field or an alias since."""
+    closest: dict[tuple[int, int], WithReferences] = {}
+    numbers = await registry.versions(subject) if await schemas.latest(registry, subject) else []
+    for number in sorted(numbers, reverse=True):
+        found = await schemas.by_id(registry, (await registry.version(subject, number)).id, subject)
+        if found and found.schema.type == "AVRO" and (far := avro.distance(written, type, found)):
+            closest.setdefault(far, found)
+        if (0, 0) in closest:
+            break
+    return closest[min(closest)] if closest else None
+
 
 class _Writing:
-    def __init__(self, registry: Registry, format: Format, columns: Sequence[Field], topic: str, is_key: bool) -> None:
+    def __init__(self, registry: Registry, evolution: Evolution, topic: str) -> None:
+        format, columns, is_key = evolution.format, evolution.columns, evolution.is_key
+        self._evolution: Final = evolution
         self._registry: Final = registry
         self._format: Final = format
         self._columns: Final = columns
@@ -136,12 +165,11 @@ class _Writing:
         self._write: Callable[[Any], bytes] | None = None
 
     def encode(self, row: Row) -> bytes | None:
-        value = row[0] if self._names is None else dict(zip(self._names, row, strict=True))
-        if value is None:
+        if self._names is None and row[0] is None:
             return None
         if self._write is None:
             raise SchemaNotLookedUp(self._look_up)
-        return self._head + self._write(value)
+        return self._head + self._write(row)
 
     async def _look_up(self) -> None:
         id = self._format.schema_id
@@ -152,10 +180,17 @@ class _Writing:
             raise SqlError(f"The registry has no schema {id}.")
         check_rules(self._subject, written.schema)
         try:
-            write = schemas.language(written.schema.type).writer(written, self._type, self._format.schema_name)
+            write = self._row_writer(written)
         except ValueError as error:
             raise SqlError(f"Rows cannot be written with schema {id} of {self._subject}: {error}.") from None
-        self._head, self._write = prefix(id), write
+        self._head, self._write = prefix(id), self._evolution.writing(written, write)
+
+    def _row_writer(self, written: WithReferences) -> Callable[[Row], bytes]:
+        names, language = self._names, written.schema.type
+        if names and language == "AVRO" and (write_row := avro.row_writer(written, StructType(tuple(self._columns)))):
+            return write_row
+        write = schemas.language(language).writer(written, self._type, self._format.schema_name)
+        return lambda row: write(row[0] if names is None else dict(zip(names, row, strict=True)))
 
     async def _choose(self) -> int:
         own = schemas.own_schema(self._format, self._columns, is_key=self._is_key)
@@ -174,6 +209,9 @@ class _Writing:
     def _fits(self, written: WithReferences) -> bool:
         try:
             offered = schemas.language(written.schema.type).type_of(written, self._format.schema_name)
+            if written.schema.type == "AVRO":  # its writer refuses a column that has no place
+                self._row_writer(written)
+                return True
         except ValueError:
             return False
         return schemas.holds(offered, self._type)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from barnabas.client.schemas.schema import Schema, WithReferences
+from barnabas.schemas.tree import Node
 from barnabas.sql.formats.format import Format
 from barnabas.sql.types import SqlType
 
@@ -14,6 +15,8 @@ class Language(Protocol):
     """The module for one kind of schema. Its functions raise ValueError for a schema that they cannot use."""
 
     def schema_of(self, type: SqlType, format: Format) -> Schema: ...
+
+    def tree_of(self, written: WithReferences, name: str | None) -> Node: ...
 
     def type_of(self, written: WithReferences, name: str | None) -> SqlType | None:
         """Fields that SQL has no type for are left out. `name` chooses among several messages."""

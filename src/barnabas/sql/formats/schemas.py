@@ -14,8 +14,9 @@ from barnabas.client.schemas.schema import Schema, SchemaVersion, WithReferences
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats.equivalence import is_equivalent
 from barnabas.sql.formats.format import SCHEMA_TYPES, Format, identifier
+from barnabas.sql.formats.layouts import Layout, paths_in
 from barnabas.sql.formats.schema_language import Language
-from barnabas.sql.types import ArrayType, DecimalType, Field, MapType, SqlType, StructType
+from barnabas.sql.types import ArrayType, Field, MapType, SqlType, StructType
 
 if TYPE_CHECKING:
     from barnabas.client.schemas.rest import SchemaRegistry
@@ -26,31 +27,6 @@ Registry: TypeAlias = "SchemaRegistry | MemoryRegistry"
 NOT_FOUND: Final = 404
 _REFUSED: Final = (409, 422)
 _MODULES: Final = {"AVRO": "avro", "JSON": "json_schema", "PROTOBUF": "protobuf"}
-_MOST_PARTS: Final = 50_000
-_DEEPEST: Final = 100
-_USUAL_PRECISION: Final = 64
-
-
-class Budget:
-    """Ends the walk through a schema that contains itself, or that doubles with every level."""
-
-    def __init__(self) -> None:
-        self._parts = 0
-
-    def spend(self, depth: int) -> None:
-        self._parts += 1
-        if depth > _DEEPEST:
-            raise ValueError(f"it contains itself, or is nested more than {_DEEPEST} levels deep")
-        if self._parts > _MOST_PARTS:
-            raise ValueError(f"it has more than {_MOST_PARTS} parts")
-
-
-def decimal_type(precision: object, scale: object) -> DecimalType | None:
-    """From the parameters that Connect gives a decimal. None if SQL has no such type."""
-    try:
-        return DecimalType(int(str(precision or _USUAL_PRECISION)), int(str(scale or 0)))
-    except (SqlError, ValueError):
-        return None
 
 
 def language(schema_type: str) -> Language:
@@ -86,6 +62,16 @@ def columns_of(format: Format, written: WithReferences, *, is_key: bool) -> tupl
     if not isinstance(type, StructType):
         raise SqlError(f"The value schema is {type}, which has no fields. To read it, set WRAP_SINGLE_VALUE=false.")
     return type.fields
+
+
+def layout_of(format: Format, columns: Sequence[Field], written: WithReferences, *, is_key: bool) -> Layout | None:
+    """None if the schema gives no tree. Declared columns can still read its records."""
+    try:
+        node = language(written.schema.type).tree_of(written, format.schema_name)
+    except ValueError:
+        return None
+    root = (columns[0].name,) if format.is_bare(len(columns), is_key=is_key) else ()
+    return dict(paths_in(node, whole_type(format, columns, is_key=is_key), root))
 
 
 def in_upper_case(type: SqlType) -> SqlType:

@@ -91,12 +91,15 @@ def unquoted(text: str) -> str:
 
 def words(text: str, start: Position, variables: Mapping[str, str] | None, most_characters: int) -> Iterator[Word]:
     """The tokens and the spaces between them. If `variables` is None, `${x}` in a string means nothing special."""
-    values = _Variables(variables or {}, most_characters - len(text))
+    values, last = _Variables(variables or {}, most_characters - len(text)), ""
     for word in scan(text, start):
         if word.kind == "UNCLOSED":
             raise SqlError(f"This {_UNCLOSED[word.text[0]]} has no end.", word.position)
         if word.kind == "UNKNOWN":
             raise SqlError(f"The character {word.text!r} may stand only in quotes.", word.position)
+        if word.kind == "NAME" and word.text.upper() == "CONNECTOR" and last.upper() in ("SOURCE", "SINK"):
+            values.escapes_all = True
+        last = last if word.kind == "SPACE" else word.text
         if word.kind == "VARIABLE":
             yield from values.outside_quotes(word)
         elif variables is not None and word.kind in ("STRING", "QUOTED_NAME") and "${" in word.text:
@@ -111,13 +114,17 @@ class _Variables:
     def __init__(self, values: Mapping[str, str], room: int) -> None:
         self._values: Final = {name.upper(): value for name, value in values.items()}
         self._room = room
+        self.escapes_all = False
+        """Whether `$${x}` loses a dollar even if x is no variable. Scripts write a connector's placeholders so."""
 
     def replaced(self, text: str, word: Word) -> str:
         """In quotes an unknown variable stays as it is, because connectors have placeholders like `${topic}`."""
 
         def value_of(reference: re.Match[str]) -> str:
             if reference[0] == "$${":
-                return "${"
+                escaped = _ESCAPE_OR_REFERENCE.match(text, reference.start() + 1)
+                is_variable = escaped is not None and escaped[0][2:-1].upper() in self._values
+                return "${" if is_variable or self.escapes_all else "$${"
             name = self.replaced(reference[0][2:-1], word)
             value = self._values.get(name.upper())
             if value is None and word.kind == "VARIABLE":

@@ -11,12 +11,14 @@ from msgspec.structs import replace
 from barnabas.sql.catalog import Catalog, Change, Column, QueryPlan, Source
 from barnabas.sql.catalog.plans import Keep, Read
 from barnabas.sql.catalog.sources import HEADERS_TYPE, RESERVED_NAMES
-from barnabas.sql.errors import SqlError, did_you_mean
+from barnabas.sql.errors import SqlError, did_you_mean, not_found
 from barnabas.sql.formats import Format, formats_of
+from barnabas.sql.formats.layouts import Units, innermost, types_in
 from barnabas.sql.language import statements as tree
 from barnabas.sql.planning import properties
 from barnabas.sql.planning.facts import Facts, SchemaWanted
 from barnabas.sql.planning.names import find_source, type_named
+from barnabas.sql.planning.pipeline import with_keys_placed
 from barnabas.sql.planning.upgrades import check_source_upgrade
 from barnabas.sql.types import BYTES, PRIMITIVES, Field
 
@@ -26,7 +28,7 @@ _BUILT_IN_TYPES: Final = frozenset({*PRIMITIVES, "DECIMAL", "ARRAY", "MAP", "STR
 
 
 def needs(statement: tree.CreateSource, session: Mapping[str, object]) -> tuple[str, tuple[SchemaWanted, ...]]:
-    """The topic, and the schemas from which columns come."""
+    """The topic, and the schemas from which columns or their units come."""
     topic, *formats = _topic_and_formats(statement, session)
     has = {True: False, False: False}
     for column in statement.columns:
@@ -37,7 +39,7 @@ def needs(statement: tree.CreateSource, session: Mapping[str, object]) -> tuple[
         if format.schema_id is not None and has[is_key]:
             part = "KEY" if is_key else "VALUE"
             raise SqlError(f"The {part.lower()} columns come from {part}_SCHEMA_ID, so the statement cannot list them.")
-        if format.infers_columns and not has[is_key]:
+        if format.infers_columns:
             wanted.append(SchemaWanted(format, topic, is_key))
     return topic, tuple(wanted)
 
@@ -70,8 +72,9 @@ def create_source(statement: tree.CreateSource, catalog: Catalog, facts: Facts) 
         return warning
     topic, key_format, value_format = _topic_and_formats(statement, facts.properties)
     columns = [_column(definition, statement.kind, catalog) for definition in statement.columns]
-    for wanted in needs(statement, facts.properties)[1]:
-        inferred = _inferred(wanted, facts)
+    schemas, declared = needs(statement, facts.properties)[1], {column.role for column in columns}
+    for wanted in schemas:
+        inferred = [] if ("KEY" if wanted.is_key else "VALUE") in declared else _inferred(wanted, facts)
         columns = [*inferred, *columns] if wanted.is_key else [*columns, *inferred]
     _check_columns(columns)
     source = Source(
@@ -91,7 +94,10 @@ def create_source(statement: tree.CreateSource, catalog: Catalog, facts: Facts) 
     if not source.key_columns and source.window:
         raise SqlError("A stream with a WINDOW_TYPE needs a KEY column.")
     source = properties.with_checked_formats(source, facts.properties)
-    if existing := catalog.sources.get(source.name):
+    units = {path: unit for wanted in schemas for path, unit in _units(source, wanted, facts)}
+    existing = catalog.sources.get(source.name)
+    source = replace(source, units=tuple((units | dict(existing.units if existing else ())).items()))
+    if existing:
         check_source_upgrade(existing, source)
         if query := catalog.own_query(source.name):
             raise SqlError(f"The query {query.id} fills the {existing}. Replace it with AS SELECT, or terminate it.")
@@ -109,7 +115,7 @@ def _serving(table: Source, facts: Facts) -> QueryPlan:
         raise SqlError("A SOURCE TABLE cannot have a WINDOW_TYPE.")
     columns = tuple(column.field for column in table.columns if column.role != "KEY")
     read = Read(table, tuple((column.name, column.name) for column in columns))
-    steps = read, Keep(TABLE_STORE, table.key_columns, columns)
+    steps = with_keys_placed((read, Keep(TABLE_STORE, table.key_columns, columns)), facts)
     return QueryPlan(f"CST_{table.name}_{facts.number}".upper(), steps, TABLE_STORE, facts.sql)
 
 
@@ -127,6 +133,15 @@ def _inferred(wanted: SchemaWanted, facts: Facts) -> list[Column]:
 
     fields = columns_of(wanted.format, schema_for(wanted, facts), is_key=wanted.is_key)
     return [Column(field.name, field.type, "KEY" if wanted.is_key else "VALUE") for field in fields]
+
+
+def _units(source: Source, wanted: SchemaWanted, facts: Facts) -> Units:
+    from barnabas.sql.formats.schemas import layout_of  # noqa: PLC0415 - it loads the registry's parsers
+
+    columns, written = source.key_columns if wanted.is_key else source.value_columns, facts.schemas.get(wanted)
+    layout = (written and layout_of(wanted.format, columns, written, is_key=wanted.is_key)) or {}
+    integers = (path for path, type in types_in(columns) if innermost(type).kind in ("INTEGER", "BIGINT"))
+    return tuple((path, layout[path]) for path in integers if layout.get(path))
 
 
 def schema_for(wanted: SchemaWanted, facts: Facts) -> Any:
@@ -177,7 +192,7 @@ def alter_source(statement: tree.AlterSource, catalog: Catalog) -> Change:
 
 def drop_source(statement: tree.DropSource, catalog: Catalog) -> Change:
     if statement.if_exists and statement.name not in catalog.sources:
-        return Change(f"Source {statement.name} does not exist.", is_warning=True)
+        return Change(f"Source {statement.name} does not exist, or you may not see it.", is_warning=True)
     source = _find(statement.name, statement.kind, catalog)
     own = catalog.own_query(source.name)
     users = {query.id for query in (*catalog.readers(source.name), *catalog.writers(source.name)) if query is not own}
@@ -219,10 +234,11 @@ def drop_type(statement: tree.DropType, catalog: Catalog) -> Change:
 
 def terminate(statement: tree.Terminate, catalog: Catalog) -> Change:
     if statement.query_id is None:
-        return Change("Queries terminated.", terminated=tuple(id for id, one in catalog.queries.items() if one.target))
+        ids = tuple(id for id, one in catalog.queries.items() if one.target)
+        return Change("Queries terminated.", terminated=ids, is_warning=not ids)
     query = catalog.queries.get(statement.query_id.upper())
     if query is None:
-        raise SqlError(f"There is no query {statement.query_id}.{did_you_mean(statement.query_id, catalog.queries)}")
+        raise not_found("query", statement.query_id, catalog.queries)
     if query.target is None:
         raise SqlError(f"The query {query.id} serves a source table. It ends when you drop {query.sources[0].name}.")
     return Change("Query terminated.", terminated=(query.id,))

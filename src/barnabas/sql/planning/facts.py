@@ -17,6 +17,8 @@ PROPERTIES: Final = {
     "ksql.persistence.wrap.single.values": "",
     "ksql.output.topic.name.prefix": "",
     "ksql.query.pull.table.scan.enabled": "true",
+    "barnabas.sql.input.keys": "check",
+    "barnabas.sql.aggregate.updates": "latest",
 }
 """The properties of a session that planning reads, with their defaults."""
 

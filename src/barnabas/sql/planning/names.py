@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from barnabas.sql.catalog import Catalog, Column, Source
 from barnabas.sql.catalog.sources import RESERVED_NAMES
-from barnabas.sql.errors import Position, SqlError, did_you_mean
+from barnabas.sql.errors import Position, SqlError, not_found
 from barnabas.sql.expressions import resolve_type
 from barnabas.sql.expressions.type_names import check_type_size
 from barnabas.sql.language.expressions import (
@@ -36,10 +36,9 @@ def find_source(name: str, catalog: Catalog, position: Position | None = None) -
     if source := catalog.sources.get(name):
         return source
     if alike := sorted(other for other in catalog.sources if other.upper() == name.upper()):
-        hint = f" Did you mean `{alike[0]}`? A name keeps its case only in backticks."
-    else:
-        hint = did_you_mean(name, catalog.sources)
-    raise SqlError(f"There is no stream or table {name}.{hint}", position)
+        error = not_found("stream or table", name, position=position)
+        raise SqlError(f"{error.message} Did you mean `{alike[0]}`? A name keeps its case only in backticks.", position)
+    raise not_found("stream or table", name, catalog.sources, position)
 
 
 def source_of(relation: Relation, catalog: Catalog, facts: Facts) -> Source:

@@ -21,6 +21,8 @@ class PushQuery(msgspec.Struct, frozen=True):
     is_table: bool = False
     key_positions: tuple[int | None, ...] = ()
     """For each column, where it is in the key followed by its window's bounds. A deleted row shows only these."""
+    identity: tuple[int, ...] | None = None
+    """The columns that tell which row of a table has changed. None for a stream, or if the query leaves some out."""
 
 
 class PullQuery(msgspec.Struct, frozen=True):

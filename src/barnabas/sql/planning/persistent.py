@@ -19,10 +19,10 @@ from barnabas.sql.planning import properties
 from barnabas.sql.planning.definitions import TABLE_STORE, already_there, schema_for
 from barnabas.sql.planning.facts import Facts, SchemaWanted, Topic, text_property
 from barnabas.sql.planning.names import find_source, name_of_type
-from barnabas.sql.planning.pipeline import Pipeline, without_unused_columns
+from barnabas.sql.planning.pipeline import Pipeline, with_keys_placed, without_unused_columns
 from barnabas.sql.planning.queries import plan_query
 from barnabas.sql.planning.scope import Scope
-from barnabas.sql.planning.upgrades import check_query_upgrade, check_source_upgrade
+from barnabas.sql.planning.upgrades import check_source_upgrade, upgraded
 from barnabas.sql.types import DecimalType, Field
 
 _QUERY_ID: Final = re.compile(r"[A-Z0-9_]{1,160}")
@@ -125,12 +125,14 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
     target = properties.with_checked_formats(target, facts.properties)
     _check_schemas(target, facts)
     steps, store = _writing(pipeline, values, target)
-    query = QueryPlan(f"C{kind[0]}AS_{name}_{facts.number}".upper(), steps, store, facts.sql)
+    wants_all = text_property(facts.properties, "barnabas.sql.aggregate.updates").lower() == "all"
+    if wants_all and any(isinstance(step, Aggregate) for step in steps):
+        steps = (*steps[:-1], Write(target, keeps_versions=True))
+    query = QueryPlan(f"C{kind[0]}AS_{name}_{facts.number}".upper(), with_keys_placed(steps, facts), store, facts.sql)
     if replaced := catalog.sources.get(name):
         check_source_upgrade(replaced, target)
         if running := catalog.own_query(name):
-            check_query_upgrade(running, query)
-            query = replace(query, id=running.id)
+            query = upgraded(running, query)
     windows = next((step.windows for step in steps if isinstance(step, Aggregate)), None)
     like = facts.topics.get(sources[0].topic, Topic(1))
     new_topic = properties.topic_for(
@@ -190,6 +192,7 @@ def insert_into(statement: tree.InsertInto, catalog: Catalog, facts: Facts) -> C
     if pipeline.window != target.window:
         raise SqlError(f"The keys of the query and of the {target} have different windows.")
     steps, _ = _writing(pipeline, values, replace(target, sql="", timestamp=None))
+    steps = with_keys_placed(steps, facts)
     return Change(f"Created query with ID {id}", query=QueryPlan(id, steps, sql=facts.sql, is_insert=True))
 
 

@@ -8,9 +8,22 @@ import msgspec
 from msgspec.structs import replace
 
 from barnabas.sql.catalog import KeyWindow
-from barnabas.sql.catalog.plans import Explode, Filter, Join, Keep, Read, Rekey, Select, Step, all_steps
+from barnabas.sql.catalog.plans import (
+    Aggregate,
+    Explode,
+    Filter,
+    Join,
+    Keep,
+    Read,
+    Rekey,
+    Repartition,
+    Select,
+    Step,
+    all_steps,
+)
 from barnabas.sql.formats import Format
 from barnabas.sql.language.expressions import Expression
+from barnabas.sql.planning.facts import Facts, text_property
 from barnabas.sql.planning.scope import Scope, columns_in
 from barnabas.sql.types import Field
 
@@ -54,7 +67,7 @@ class Pipeline(msgspec.Struct):
 
 def without_unused_columns(steps: Sequence[Step]) -> tuple[Step, ...]:
     """Reads and keeps only the columns of the sources that some expression names."""
-    expressions = (expression for step in all_steps(tuple(steps)) for expression in _expressions(step))
+    expressions = (expression for step in all_steps(tuple(steps)) for expression in expressions_of(step))
     used = {name for expression in expressions for name in columns_in(expression)}
 
     def pruned(step: Step) -> Step:
@@ -72,7 +85,33 @@ def without_unused_columns(steps: Sequence[Step]) -> tuple[Step, ...]:
     return (*map(pruned, steps[:first_select]), *steps[first_select:])
 
 
-def _expressions(step: Step) -> list[Expression]:
+def with_keys_placed(steps: tuple[Step, ...], facts: Facts) -> tuple[Step, ...]:
+    """`repartitioned`, if the session asks for it."""
+    is_wanted = text_property(facts.properties, "barnabas.sql.input.keys").lower() == "repartition"
+    return repartitioned(steps) if is_wanted else steps
+
+
+def repartitioned(steps: tuple[Step, ...], name: str = "input") -> tuple[Step, ...]:
+    """No step then relies on the partitions that producers have chosen."""
+    placed, has_moved = list[Step](), False
+    for step in steps:
+        if isinstance(step, Keep | Aggregate | Join) and not has_moved:
+            placed.append(Repartition(name, gathers=True))
+        match step:
+            case Repartition():
+                placed.append(Repartition(step.name, gathers=not has_moved))
+            case Join():
+                right, its_name = step.right, f"{step.name}-right"
+                if not any(isinstance(it, Keep | Repartition) for it in right):
+                    right += (Repartition(its_name),)
+                placed.append(replace(step, right=repartitioned(right, its_name)))
+            case _:
+                placed.append(step)
+        has_moved |= isinstance(step, Keep | Aggregate | Join | Repartition)
+    return tuple(placed)
+
+
+def expressions_of(step: Step) -> list[Expression]:
     match step:
         case Filter(condition):
             return [condition]

@@ -16,7 +16,7 @@ from barnabas.sql.planning.definitions import TABLE_STORE
 from barnabas.sql.planning.facts import Facts, flag_property
 from barnabas.sql.planning.lookups import conjuncts, keys_in, window_range
 from barnabas.sql.planning.outcomes import PullQuery, PushQuery
-from barnabas.sql.planning.pipeline import without_unused_columns
+from barnabas.sql.planning.pipeline import with_keys_placed, without_unused_columns
 from barnabas.sql.planning.projection import Projection
 from barnabas.sql.planning.queries import plan_query
 from barnabas.sql.planning.scope import Scope, calls_in, columns_in
@@ -55,12 +55,19 @@ def _push(query: Query, scope: Scope, facts: Facts) -> PushQuery:
     if pipeline.window:
         bounds = next((step.bounds for step in steps if isinstance(step, Expose) and step.bounds), WINDOW_BOUNDS)
         places |= {ColumnReference(name): number for number, name in enumerate(bounds, len(pipeline.key))}
+    positions = tuple(places.get(column.expression) for column in columns)
+    is_one_group = not query.group_by and any(isinstance(step, Aggregate) for step in steps)
+    has_key = is_one_group or all(number in positions for number in range(len(pipeline.key)))
+    shown = [number in positions for number in (len(pipeline.key), len(pipeline.key) + 1)]
+    has_window = not pipeline.window or (all if pipeline.window.kind == "SESSION" else any)(shown)
+    identity = tuple(number for number, position in enumerate(positions) if position is not None)
     return PushQuery(
-        QueryPlan(f"TRANSIENT_{facts.number}", without_unused_columns(steps), sql=facts.sql),
+        QueryPlan(f"TRANSIENT_{facts.number}", with_keys_placed(without_unused_columns(steps), facts), sql=facts.sql),
         fields,
         query.limit,
         is_table=pipeline.is_table,
-        key_positions=tuple(places.get(column.expression) for column in columns),
+        key_positions=positions,
+        identity=identity if pipeline.is_table and has_key and has_window else None,
     )
 
 

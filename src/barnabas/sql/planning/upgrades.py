@@ -2,9 +2,33 @@
 
 from __future__ import annotations
 
-from barnabas.sql.catalog import QueryPlan, Source
-from barnabas.sql.catalog.plans import Aggregate, Explode, Join, Keep, Regroup, Rekey, Select, Step
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from barnabas.sql.catalog import Catalog, Change, QueryPlan, Source
+from barnabas.sql.catalog.plans import (
+    Aggregate,
+    Explode,
+    Filter,
+    Join,
+    Keep,
+    Read,
+    Regroup,
+    Rekey,
+    Repartition,
+    Select,
+    Step,
+    Write,
+    all_steps,
+)
 from barnabas.sql.errors import SqlError
+from barnabas.sql.language.expressions import ColumnReference, Expression, FieldAccess, rewrite
+from barnabas.sql.planning.pipeline import expressions_of, repartitioned
+from barnabas.sql.types import ArrayType, MapType, SqlType, StructType
+
+_ANEW: Final = "drop the table with DELETE TOPIC, and create it again with 'auto.offset.reset'='earliest'"
 
 
 def check_source_upgrade(old: Source, new: Source) -> None:
@@ -25,33 +49,181 @@ def check_source_upgrade(old: Source, new: Source) -> None:
             raise SqlError(f"OR REPLACE cannot change the {what} of the {old}.")
     kept, offered = ([column for column in one.columns if column.role != "KEY"] for one in (old, new))
     for number, column in enumerate(kept):
-        if offered[number : number + 1] != [column]:
-            raise SqlError(f"OR REPLACE can only add columns at the end, but it removes, moves or changes {column}.")
+        now = offered[number] if number < len(offered) else None
+        if now is None or replace(now, type=column.type) != column or not _extends(column.type, now.type):
+            raise SqlError(
+                "OR REPLACE can only add columns at the end, and fields at the end of a struct, "
+                f"but it removes, moves or changes {column}."
+            )
 
 
-def check_query_upgrade(old: QueryPlan, new: QueryPlan) -> None:
-    if old.steps == new.steps:
-        return
+def warnings_about(change: Change, before: Catalog) -> list[str]:
+    """A replaced query does not write its table's rows again."""
+    table, query = change.source, change.query
+    if table is None or table.kind != "TABLE" or query is None or query.id not in before.queries:
+        return []
+    old, found = before.queries[query.id], []
+    where = "in its topic " if any(isinstance(step, Aggregate) for step in query.steps) else ""
+    if new := [column.name for column in table.columns if column not in before.sources[table.name].columns]:
+        found.append(
+            f"Old rows of the {table} {where}have NULL for what is new in {', '.join(new)}, until they change. "
+            f"To fill them, {_ANEW}."
+        )
+    if any(it not in _selected(query) for it in _selected(old)):
+        found.append(f"Old rows of the {table} {where}keep their values, until they change. To renew them, {_ANEW}.")
+    if _conditions(old) != _conditions(query):
+        found.append(
+            f"Old rows of the {table} {where}follow the old condition, until they change. "
+            f"To apply the new one to all, {_ANEW}."
+        )
+    return found
+
+
+def _selected(plan: QueryPlan) -> list[object]:
+    return [(it.field.name, it.expression) for step in plan.steps if isinstance(step, Select) for it in step.columns]
+
+
+def _table_filters(plan: QueryPlan) -> Iterator[Filter]:
+    is_table = plan.sources[0].kind == "TABLE"
+    for step in plan.steps:
+        if isinstance(step, Aggregate):
+            is_table = not step.is_final
+        elif isinstance(step, Filter) and is_table:
+            yield step
+
+
+def _conditions(plan: QueryPlan) -> list[Expression]:
+    return [step.condition for step in _table_filters(plan)]
+
+
+def _extends(old: SqlType, new: SqlType) -> bool:
+    match old, new:
+        case StructType(before), StructType(after):
+            pairs = zip(before, after, strict=False)
+            return len(before) <= len(after) and all(a.name == b.name and _extends(a.type, b.type) for a, b in pairs)
+        case ArrayType(was), ArrayType(now):
+            return _extends(was, now)
+        case MapType(key, was), MapType(new_key, now):
+            return key == new_key and _extends(was, now)
+        case _:
+            return old == new
+
+
+def upgraded(old: QueryPlan, new: QueryPlan) -> QueryPlan:
+    """The new plan, with the old one's id and the layout of its stored rows."""
+    if _moves_keys(old) and not _moves_keys(new):
+        new = replace(new, steps=repartitioned(new.steps))
     if [source.topic for source in old.sources] != [source.topic for source in new.sources]:
         raise SqlError(f"OR REPLACE cannot change the sources of the query {old.id}.")
-    for step in (*old.steps, *new.steps):
-        if isinstance(step, Join | Regroup) or (isinstance(step, Aggregate) and step.windows):
-            raise SqlError(
-                "OR REPLACE cannot change a query that joins, has windows, or aggregates a table. "
-                "Drop it, and create it again."
-            )
+    if _joins(old) != _joins(new):
+        raise SqlError(f"OR REPLACE cannot change the kind, the WITHIN or the foreign key of a join in {old.id}.")
+    if _windows(old) != _windows(new):
+        raise SqlError(f"OR REPLACE cannot change the windows, the grace or the EMIT of the query {old.id}.")
     if _fixed(old) != _fixed(new):
         raise SqlError(
-            f"OR REPLACE cannot change how the query {old.id} partitions or groups, nor its aggregate functions."
+            f"OR REPLACE cannot change how the query {old.id} partitions, joins or groups, nor its aggregate functions."
         )
+    has_changed = _conditions(old) != _conditions(new)
+    if has_changed and (_windows(new) or any(isinstance(step, Join | Regroup) for step in new.steps)):
+        raise SqlError(
+            f"OR REPLACE cannot change this WHERE or HAVING of {old.id}, because its rows would follow the old one. "
+            f"Instead, {_ANEW}."
+        )
+    has_changed |= any(step.has_changed for step in _table_filters(old))
+    stored = {read.source.topic: read for read in _stored_reads(old.steps, is_stored=False)}
+    kept = {step.store: step for step in all_steps(old.steps) if isinstance(step, Keep)}
+
+    def fitted(step: Step) -> Step:
+        match step:
+            case Read() if was := stored.get(step.source.topic):
+                _check_stored_columns(was, step, new)
+                return was
+            case Filter() if step in _table_filters(new):
+                return replace(step, has_changed=has_changed)
+            case Write():
+                return replace(step, keeps_versions=old.keeps_versions)
+            case Keep() if step.store == new.store:
+                before = kept[step.store]
+                is_same = step.columns[: len(before.columns)] == before.columns
+                return replace(step, has_grown=before.has_grown or not is_same)
+            case Keep():
+                return kept[step.store]
+            case Join():
+                return replace(step, right=tuple(map(fitted, step.right)))
+            case _:
+                return step
+
+    return replace(new, id=old.id, steps=tuple(map(fitted, new.steps)))
+
+
+def _moves_keys(plan: QueryPlan) -> bool:
+    return any(isinstance(step, Repartition) and step.gathers for step in plan.steps)
+
+
+def _joins(plan: QueryPlan) -> list[Join]:
+    return [replace(step, right=()) for step in plan.steps if isinstance(step, Join)]
+
+
+def _windows(plan: QueryPlan) -> list[object]:
+    aggregates = [step for step in plan.steps if isinstance(step, Aggregate)]
+    return [(replace(step.windows, retention_ms=0), step.is_final) for step in aggregates if step.windows]
 
 
 def _fixed(plan: QueryPlan) -> list[object]:
     """What decides the keys, and the meaning of the state."""
-    steps: tuple[Step, ...] = plan.steps
+    steps = [replace(step, windows=None) if isinstance(step, Aggregate) else step for step in all_steps(plan.steps)]
     last = next((number for number, step in enumerate(steps) if isinstance(step, Aggregate)), -1)
     return [
         step.store if isinstance(step, Keep) else step
         for number, step in enumerate(steps)
-        if isinstance(step, Rekey | Aggregate | Keep) or (number < last and isinstance(step, Select | Explode))
+        if isinstance(step, Rekey | Repartition | Regroup | Aggregate | Keep)
+        or (number < last and isinstance(step, Select | Explode))
     ]
+
+
+def _stored_reads(steps: Sequence[Step], *, is_stored: bool) -> Iterator[Read]:
+    """Those whose columns reach a store or an internal topic before a `Select` replaces them."""
+    for step in reversed(steps):
+        match step:
+            case Select():
+                is_stored = False
+            case Keep() | Repartition():
+                is_stored = True
+            case Join():
+                is_stored = is_stored or step.within is not None
+                yield from _stored_reads(step.right, is_stored=is_stored)
+            case Read() if is_stored:
+                yield step
+
+
+def _check_stored_columns(old: Read, new: Read, plan: QueryPlan) -> None:
+    """The plan may use only those columns and fields that the stored rows have."""
+    if old.source.name != new.source.name:
+        raise SqlError(f"OR REPLACE cannot put {new.source.name} in the place of {old.source.name} in a join.")
+    before, after = ({in_row: it.source.types()[name] for in_row, name in it.columns} for it in (old, new))
+
+    def check(node: Expression) -> Expression | None:
+        base, path = node, list[str]()
+        while isinstance(base, FieldAccess):
+            path.insert(0, base.name)
+            base = base.base
+        if not isinstance(base, ColumnReference) or base.name not in after:
+            return None
+        was = _type_at(before.get(base.name), path)
+        if was != _type_at(after[base.name], path):
+            what = ("the new fields of " if was else "") + "->".join([base.name, *path])
+            raise SqlError(
+                f"OR REPLACE cannot use {what}, which the rows that the join has stored lack. "
+                "Keep the sources' aliases, or drop the query and create it again."
+            )
+        return node
+
+    for step in all_steps(plan.steps):
+        for expression in expressions_of(step):
+            rewrite(expression, check)
+
+
+def _type_at(type: SqlType | None, path: Sequence[str]) -> SqlType | None:
+    for name in path:
+        type = type.type_of(name) if isinstance(type, StructType) else None
+    return type

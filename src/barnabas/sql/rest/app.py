@@ -37,7 +37,7 @@ class Api:
     def __init__(self, settings: RestSettings, brokers: Authority) -> None:
         self.engine: Engine | None = None
         self._settings: Final = settings
-        self._gate: Final = Gate(settings.realm, settings.users, brokers if settings.has_kafka_login else None)
+        self.gate: Final = Gate(settings.realm, settings.users, brokers if settings.has_kafka_login else None)
 
     def application(self) -> ASGIApp:
         settings = self._settings
@@ -65,7 +65,7 @@ class Api:
             raise Refused(503, 50302, "The server is not ready.")
         route = _route(path, request)
         requirement = Access.LOGIN if route is None else REQUIREMENTS.get(route)
-        caller = await self._gate.admit(request.headers.get("authorization", ""), peer_of(request), requirement)
+        caller = await self.gate.admit(request.headers.get("authorization", ""), peer_of(request), requirement)
         session.caller = await caller.named_by_brokers()
         if route is None:
             raise Refused(404, 40400, "There is no such path.")

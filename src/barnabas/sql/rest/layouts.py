@@ -74,7 +74,10 @@ class Messages(Layout):
 
     def first(self) -> list[bytes]:
         schema = ", ".join(str(Field(name, type)) for name, type in self._rows.columns)
-        return [b"[" + encode({"header": {"queryId": self._rows.id, "schema": schema}}) + self._after]
+        identity = {} if self._rows.identity is None else {"identity": self._rows.identity}
+        caution = {"warning": self._rows.caution} if self._rows.caution else {}
+        header = {"queryId": self._rows.id, "schema": schema, **identity, **caution}
+        return [b"[" + encode({"header": header}) + self._after]
 
     def batch(self, rows: Sequence[Row]) -> list[bytes]:
         return [self._before + encode({"row": self._row(row)}) + self._after for row in rows]

@@ -56,6 +56,7 @@ class LocalBackend:
 class _Rows:
     def __init__(self, rows: Rows) -> None:
         self.columns: Final = [(name, str(type)) for name, type in rows.columns if rows.kind != "print"]
+        self.identity: Final = rows.identity
         self._rows: Final = rows
         self._converted: Final = row_converter([type for _, type in rows.columns])
 
@@ -65,7 +66,7 @@ class _Rows:
 
     @property
     def warning(self) -> str:
-        return trouble_text(self._rows)
+        return trouble_text(self._rows) or self._rows.caution
 
     async def read(self) -> list[client.Row]:
         with _as_from_a_server():

@@ -11,7 +11,7 @@ import msgspec
 
 from barnabas.sql.client import Entity, Row, Rows, SqlRefused, value_text
 from barnabas.sql.reports import blocks_of
-from barnabas.sql.shell.tables import LiveTable, harmless, harmless_lines
+from barnabas.sql.shell.tables import LiveTable, breadth, harmless, harmless_lines
 
 _NUMBERS: Final = ("INTEGER", "BIGINT", "DOUBLE", "DECIMAL")
 _USUAL_WIDTHS: Final = {"TIMESTAMP": 23, "DATE": 10, "TIME": 8, "BOOLEAN": 5, "INTEGER": 6, "BIGINT": 13, "DOUBLE": 10}
@@ -30,6 +30,8 @@ class Screen:
     note: Callable[[str], None]
     """Writes a line to standard error."""
     width: Callable[[], int | None]
+    height: Callable[[], int] = lambda: 0
+    """0 unless the cursor can move."""
 
 
 class Output:
@@ -91,12 +93,35 @@ class Output:
         except SqlRefused:
             await self._print(table.lines(_cells(first), self._screen.width()))
             raise
-        await self._print(table.lines(_cells(first), self._screen.width()))
+        if rows.identity is not None and self._screen.height() and self.spool is None:
+            has_more, count = await self._update_in_place(rows, rows.identity, table)
+        else:
+            await self._print(table.lines(_cells(first), self._screen.width()))
         while has_more and (batch := await rows.read()):
             count += len(batch)
             await self._print(table.lines(_cells(batch), self._screen.width()))
         count += len(first)
         self.tell(f"{count:,} row{'' if count == 1 else 's'}. {rows.ending}".strip())
+
+    async def _update_in_place(self, rows: Rows, identity: Sequence[int], table: LiveTable) -> tuple[bool, int]:
+        """Ends when the table outgrows the screen. Returns whether more may come, and how many rows it shows."""
+        current, drawn, drawn_in = dict[str, Row](), 0, 0
+        while True:
+            width, height = self._screen.width() or 0, self._screen.height()
+            lines = table.anew(_cells(list(current.values())), width)
+            erase = f"\x1b[{drawn}F\x1b[J" if 0 < drawn < height and width == drawn_in else ""
+            await self._screen.write(erase + "".join(f"{line}\n" for line in lines))
+            if len(lines) >= height or any(breadth(line) > width for line in lines):
+                self.tell("The table does not fit the screen. From here on, each change gets a new line.")
+                return True, len(current)
+            if not (batch := await rows.read()):
+                return False, len(current)
+            drawn, drawn_in = len(lines), width
+            for row in batch:
+                key = _json([value for at, value in enumerate(row.columns) if at in identity])
+                current[key] = row
+                if row.tombstone:
+                    del current[key]
 
     def _line(self, rows: Rows, row: Row) -> str:
         if not rows.columns:

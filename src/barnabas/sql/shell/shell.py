@@ -104,10 +104,12 @@ class Shell:
             async with self.backend.query(text, self._properties, self._variables) as rows:
                 if "EMIT" in words and not any(name.endswith("auto.offset.reset") for name in self._properties):
                     self.output.tell("Ctrl-C ends the query. For old records: SET 'auto.offset.reset' = 'earliest';")
+                if caution := rows.warning:
+                    self.output.note(f"Warning: {caution}")
                 try:
                     await self.output.rows(rows, is_live="EMIT" in words)
                 finally:
-                    if rows.warning:
+                    if rows.warning != caution:
                         self.output.note(f"Warning: {rows.warning}")
         elif is_directive(piece.text) and words[0] not in ("RUN", "SPOOL"):
             await self._follow(piece.text.upper().split())

@@ -70,6 +70,11 @@ class LiveTable:
         for row in rows:
             yield from self._row(row, widths)
 
+    def anew(self, rows: Sequence[Sequence[str]], room: int | None) -> list[str]:
+        """The heading and these rows."""
+        self._widths = None
+        return list(self.lines(rows, room))
+
     def _row(self, cells: Sequence[str], widths: Sequence[int]) -> Iterator[str]:
         cells = cells if self._wraps else list(map(_cut, cells, widths))
         for parts in zip_longest(*map(_wrapped, cells, widths), fillvalue=""):

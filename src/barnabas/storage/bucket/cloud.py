@@ -59,9 +59,10 @@ _PANIC: Final = "obstore cannot make the request: look for a line break or a quo
 class CloudBucket:
     """A `Bucket` for `s3://`, `gs://` and `az://` URLs."""
 
-    def __init__(self, location: BucketLocation, config: Mapping[str, str] | None = None) -> None:
+    def __init__(self, location: BucketLocation, config: Mapping[str, str] | None = None, proxy: str = "") -> None:
         """`config` has further options, under obstore's names."""
         self._config = dict(config or {})
+        self._proxy = proxy
         self._location = location
         self._keeps_conditions = False
         self._testing = threading.Lock()
@@ -177,6 +178,8 @@ class CloudBucket:
         client: dict[str, Any] = {"read_timeout": timedelta(seconds=silence), "timeout": timedelta(hours=1)}
         if options.get("endpoint", "").startswith("http://"):
             client["allow_http"] = True
+        if self._proxy:
+            client["proxy_url"] = self._proxy
         backoff = {"init_backoff": timedelta(seconds=0.1), "max_backoff": timedelta(seconds=2), "base": 3}
         retry = {"max_retries": retries, "retry_timeout": timedelta(seconds=_SILENCE), "backoff": backoff}
         bucket, _, prefix = self._location.path.partition("/")

@@ -15,7 +15,7 @@ These rules hold:
   keeps only the last one.)
 - The header of each segment's last batch stays, so that segments join without a gap. Recovery can then tell that no
   segment was lost. (Kafka keeps only the last one of a round.)
-- A record is removed only when its successor is durable (`plan.py`).
+- A record is removed only when its successor is durable (`plan.py`). The caller syncs the later markers first.
 
 Readers can go on with the old files while they have them open. Meanwhile the log may grow, and lose old segments that
 are not being cleaned. The round ends with `CleaningAborted` if the log loses a segment that is being cleaned, is
@@ -50,7 +50,7 @@ from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 Step = Callable[[], object]
 
-_STEP_BYTES: Final = 1 << 20 if COMPILED else 1 << 17
+_STEP_BYTES: Final = 1 << 21 if COMPILED else 1 << 17
 """The size of one step, some milliseconds of work. If a thread worked for longer, the event loop would have to wait for
 Python's interpreter lock. If steps were smaller, handing them to the thread would cost more than their work.
 """
@@ -101,8 +101,8 @@ class _Batches:
 
     def some(self) -> Iterator[RecordBatch]:
         """The next batches, as many as fit into one step."""
-        stop = self.position + _STEP_BYTES
-        while self.position < min(stop, self.size):
+        stop = min(self.position + _STEP_BYTES, self.size)
+        while self.position < stop:
             batch = next(self._batches, None)
             if batch is None:
                 raise CorruptRecords(f"{self.path}: no whole batch at position {self.position}")

@@ -14,9 +14,7 @@ read twice as a stream, once to choose and once to copy, so that it is never in 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import compress as selected
-from operator import ge
+from collections.abc import Iterable, Iterator
 from typing import Final, TypeAlias
 
 from barnabas.protocol.records import loops
@@ -67,40 +65,30 @@ class BatchFilter:
             return empty
         if batch.is_control:
             return self._set_horizon(batch) if discard and horizon_ms is None else batch
-        keep, latest, has_tombstones = bytearray(), list[int](), False
+        keep, has_tombstones, size = bytearray(), False, 0
+        latest: list[int] = []
         held: list[tuple[Buffer, int]] = []
-        size = 0
-        for data, (offsets, timestamps, keys, tombstones) in batch.stream():
+        for data, (stays, timestamp, tombstones_stay, keyless) in self._map.choose(batch, expired):
             size += len(data)
             if size <= _MOST_HELD_BYTES:
-                held.append((data, len(offsets)))
-            stays = self._choose(offsets, keys, tombstones, expired)
+                held.append((data, len(stays)))
             keep += stays
-            if any(stays):
-                latest.append(max(selected(timestamps, stays)))
-                has_tombstones |= any(selected(tombstones, stays))
-        if not latest:
+            latest.append(timestamp)
+            has_tombstones |= tombstones_stay
+            self.keyless += keyless
+        if 1 not in keep:
             return empty
+        new_horizon_ms = self._horizon_ms if has_tombstones and horizon_ms is None else None
+        if new_horizon_ms is None and 0 not in keep:
+            return batch
         runs = held if size <= _MOST_HELD_BYTES else _runs(batch)
-        if has_tombstones and horizon_ms is None:
-            return _rebuild(batch, runs, keep, max(latest), self._horizon_ms)
-        return batch if all(keep) else _rebuild(batch, runs, keep, max(latest), None)
+        return _rebuild(
+            batch, runs, keep, batch.max_timestamp if batch.log_append_time else max(latest), new_horizon_ms
+        )
 
     def _set_horizon(self, batch: RecordBatch) -> RecordBatch:
         latest = max(record.timestamp for record in batch.records())
         return _rebuild(batch, _runs(batch), bytearray([True] * batch.records_count), latest, self._horizon_ms)
-
-    def _choose(
-        self, offsets: Sequence[int], keys: Sequence[bytes | None], tombstones: Sequence[bool], expired: bool
-    ) -> bytearray:
-        """For each record, whether it stays. Records after the last one that the map knows always do."""
-        stays = bytearray(map(ge, offsets, self._map.get_all(keys)))
-        if not all(keys) or (expired and any(tombstones)):
-            for index, key in enumerate(keys):
-                if offsets[index] <= self._map.latest_offset and (key is None or (expired and tombstones[index])):
-                    stays[index] = False
-                    self.keyless += key is None
-        return stays
 
 
 def _runs(batch: RecordBatch) -> _Runs:

@@ -171,8 +171,8 @@ class LogSlice(FileSlice):
     __slots__ = ("file",)
 
     def __init__(self, file: File, position: int, size: int) -> None:
-        super().__init__(file.fd, position, size)
         self.file = file
+        self.fd, self.offset, self.size = file.fd, position, size
 
     def try_read(self) -> memoryview | None:
         """The bytes if they are cached in memory, None if reading would wait for the disk."""

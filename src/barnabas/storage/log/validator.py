@@ -22,7 +22,7 @@ The batch is checked and, where needed, patched in the memory it arrived in. Onl
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -66,6 +66,8 @@ _RECORD_COST = 256
 _MOST_HELD_RATIO = 16
 _LEAST_HELD_BYTES = 16 * 1024 * 1024
 
+_LZ4, _LAST_CODEC = int(Compression.LZ4), int(max(Compression))
+_MIN_LONG = -MAX_LONG - 1
 _LENGTH = struct.Struct(">i")
 _FRAME_STARTS = {
     Compression.GZIP: b"\x1f\x8b\x08",
@@ -179,8 +181,7 @@ def validate_batch(batch: RecordBatch, *, config: ProduceRules, now_ms: int, bud
     `budget` bytes, or spend as much time on compressed records one by one.
     """
     _check_header(batch, config)
-    bounded = config.max_decompressed_record_bytes < NO_RECORD_LIMIT and batch.is_compressed
-    if config.reads_records or bounded or not _looks_right(batch, config, now_ms):
+    if config.reads_records or not _looks_right(batch, config, now_ms):
         batch = _read_records(batch, config, now_ms, budget)
     elif config.log_append_time:
         batch.stamp(now_ms, log_append_time=True)
@@ -228,7 +229,7 @@ def _check_header(batch: RecordBatch, config: ProduceRules) -> None:
     if crc32c(batch.view[ATTRIBUTES_OFFSET:]) != batch.crc:
         raise WireError(ErrorCode.CORRUPT_MESSAGE, f"The batch's CRC is not the {batch.crc:#010x} it claims")
     codec = batch.attributes & COMPRESSION_MASK
-    if codec > Compression.ZSTD:
+    if codec > _LAST_CODEC:
         raise WireError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, f"Unknown compression type {codec}")
     if batch.last_offset_delta + 1 != batch.records_count or batch.records_count <= 0:
         raise WireError(
@@ -252,7 +253,7 @@ def _too_large(size: int, config: ProduceRules) -> WireError:
 
 def _looks_right(batch: RecordBatch, config: ProduceRules, now_ms: int) -> bool:
     """Whether there is no reason to read the records. A correct batch passes in constant time."""
-    if batch.log_append_time:
+    if batch.log_append_time or (config.max_decompressed_record_bytes < NO_RECORD_LIMIT and batch.is_compressed):
         return False
     if not config.log_append_time:
         first, last = batch.base_timestamp, batch.max_timestamp
@@ -291,18 +292,24 @@ def _first_record_looks_right(batch: RecordBatch) -> bool:
 
 def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget: int) -> RecordBatch:
     """Check every record. Then correct the header, or build the batch again if its codec or offsets differ."""
-    codec = batch.compression
-    target = codec if config.compression is None else config.compression
+    codec = batch.attributes & COMPRESSION_MASK
+    first: Buffer = batch.view[BATCH_OVERHEAD:]
+    more: Iterable[Buffer] = ()
+    is_many = batch.records_count * _RECORD_COST > budget
     try:
-        if codec is Compression.LZ4:
-            lz4_framing.check_framing(batch.view[BATCH_OVERHEAD:], min(budget, config.max_decompressed_bytes))
-        is_many = bool(codec) and batch.records_count * _RECORD_COST > budget
-        if is_many and not loops.COMPILED:
-            raise OverBudget
-        max_timestamp, in_order = _check_records(batch, config, now_ms, budget)
+        if codec:
+            limit = min(budget, config.max_decompressed_bytes)
+            if codec == _LZ4:
+                lz4_framing.check_framing(batch.view[BATCH_OVERHEAD:], limit)
+            if is_many and not loops.COMPILED:
+                raise OverBudget
+            first, more = b"", _pieces(batch, limit)
+        max_timestamp, in_order = _check_records(batch, first, more, config, now_ms)
         if config.log_append_time:
             max_timestamp = now_ms
-        if target != codec or (codec and not in_order):
+        renumbers = not in_order and (codec or config.compacted)  # the cleaner trusts each record's offset
+        if renumbers or (config.compression is not None and config.compression != codec):
+            target = batch.compression if config.compression is None else config.compression
             if in_order and not batch.log_append_time:
                 return _recompress(batch, target, max_timestamp, config)
             if is_many:
@@ -314,7 +321,8 @@ def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget:
         raise WireError(ErrorCode.MESSAGE_TOO_LARGE, str(error)) from None
     except (CorruptRecords, ValueError) as error:
         raise WireError(ErrorCode.INVALID_RECORD, f"The batch's records cannot be read: {error}") from None
-    if batch.max_timestamp != max_timestamp or batch.log_append_time != config.log_append_time:
+    is_stamped = batch.attributes & TIMESTAMP_TYPE_FLAG != 0
+    if batch.max_timestamp != max_timestamp or is_stamped != config.log_append_time:
         batch.stamp(max_timestamp, log_append_time=config.log_append_time)
     return batch
 
@@ -323,21 +331,20 @@ def _pieces(batch: RecordBatch, limit: int) -> Iterator[Buffer]:
     return decompress_pieces(batch.compression, batch.view[BATCH_OVERHEAD:], limit, lean=True)
 
 
-def _check_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget: int) -> tuple[int, bool]:
+def _check_records(
+    batch: RecordBatch, first: Buffer, more: Iterable[Buffer], config: ProduceRules, now_ms: int
+) -> tuple[int, bool]:
     """The largest timestamp, and whether offsets ascend one by one. WireError if a record breaks the rules."""
-    earliest, latest = -MAX_LONG - 1, MAX_LONG
+    earliest, latest = _MIN_LONG, MAX_LONG
     is_stamped = batch.attributes & TIMESTAMP_TYPE_FLAG
     if not config.log_append_time and not is_stamped:
         earliest, latest = now_ms - config.timestamp_before_max_ms, now_ms + config.timestamp_after_max_ms
         if latest > MAX_LONG:
             latest = MAX_LONG
-    is_compressed = batch.attributes & COMPRESSION_MASK
-    first = b"" if is_compressed else batch.view[BATCH_OVERHEAD:]
-    more = _pieces(batch, min(budget, config.max_decompressed_bytes)) if is_compressed else ()
     max_timestamp, max_length, in_order, keyless, untimely = loops.check(
         first, more, batch.records_count, batch.base_timestamp, earliest, latest, config.compacted
     )
-    if is_compressed and max_length > (limit := config.max_decompressed_record_bytes):
+    if max_length > (limit := config.max_decompressed_record_bytes) and batch.is_compressed:
         text = f"A record of {max_length} bytes exceeds max.decompressed.message.bytes={limit}"
         raise WireError(ErrorCode.INVALID_RECORD, text)
     if is_stamped:  # the header's largest timestamp then counts for every record

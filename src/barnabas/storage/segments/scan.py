@@ -14,8 +14,10 @@ from barnabas.protocol.records.batch import BATCH_OVERHEAD, LOG_OVERHEAD, MAGIC,
 from barnabas.storage.disk.disk import File
 
 _HEADER: Final = Struct(">qiibIhiqq")
+_LENGTH_AND_MAGIC: Final = Struct(">8xi4xb")
 _HEADERS_AT_ONCE: Final = 8192
-_BATCHES_AT_ONCE: Final = 1 << 20
+_BATCHES_AT_ONCE: Final = 1 << 18
+"""This stays in the processor's cache. And with each read, a thread lets the event loop have the interpreter's lock."""
 
 
 class Header(NamedTuple):
@@ -54,7 +56,7 @@ def batches(file: File, position: int, end: int) -> Iterator[RecordBatch]:
             data, start = file.read(position, min(_BATCHES_AT_ONCE, end - position)), position
             if len(data) < BATCH_OVERHEAD:
                 return
-        _, length, _, magic, *_ = _HEADER.unpack_from(data, position - start)
+        length, magic = _LENGTH_AND_MAGIC.unpack_from(data, position - start)
         size = length + LOG_OVERHEAD
         if magic != MAGIC or not BATCH_OVERHEAD <= size <= end - position:
             return

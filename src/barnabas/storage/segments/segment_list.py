@@ -72,7 +72,10 @@ class SegmentList(list[Segment]):
         the index.
         """
         number = self.number_of(offset)
-        if not any(len(segment.transaction_index) for segment in self[number:]):
+        for segment in self[number:]:
+            if segment.transaction_index:
+                break
+        else:
             return []
         while number + 1 < len(self) and self[number].log_path != records.file.path:
             number += 1

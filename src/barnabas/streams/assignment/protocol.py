@@ -2,12 +2,15 @@
 
 Each member describes its own tasks, so the leader need not run the same code. While an edit is rolled out, the members
 whose tasks differ from those of the youngest member get no work.
+
+Release 83a94840 cannot read stairs. Its members count as the youngest, so they keep the work until the last has left.
+From then on the words are *sealed*: a member of that release that still joins cannot parse them, and stops.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -16,6 +19,9 @@ from barnabas.streams.assignment.plan import Candidate, Rules, Share, TaskId, pl
 Place: TypeAlias = tuple[str, int]
 Span: TypeAlias = tuple[int, int]
 """The first offset of a log, and its end."""
+SEAL: Final = b"!"
+SENIORITY: Final = 1e10
+"""Seconds that are taken off `started_at`, which is thus positive only in offers of 83a94840."""
 
 
 class Part(msgspec.Struct, frozen=True):
@@ -34,6 +40,11 @@ class Layout(msgspec.Struct, frozen=True):
     def tasks(self) -> list[TaskId]:
         """All tasks."""
         return [(name, number) for name, part in self.parts.items() for number in range(max(part.inputs.values()))]
+
+    @property
+    def is_exclusive(self) -> bool:
+        """Whether it has a part without tasks, which stands for something that 83a94840 would misread."""
+        return any(not any(part.inputs.values()) for part in self.parts.values())
 
     def inputs(self, task: TaskId) -> list[Place]:
         """The partitions that a task reads. Topics that are only merged may differ in their number of partitions."""

@@ -13,6 +13,7 @@ from barnabas.client.partitioner import partition_for_key
 from barnabas.streams.errors import TopologyError
 from barnabas.streams.serdes import JSON, PYTHON_KEY, TEXT, TEXT_OR_JSON, Declared, Serde, Windowed, json_of, serde_of
 from barnabas.streams.serdes.windowed import size_of_times
+from barnabas.streams.steps.origins import AddOrigin, DropOrigin
 from barnabas.streams.steps.stateless import Function
 from barnabas.streams.steps.step import Context, Step
 from barnabas.streams.topology.graph import Graph, check_name
@@ -106,13 +107,20 @@ class Flow(msgspec.Struct, frozen=True):
         known = key or self.key
         partition = known.partition if isinstance(known, WindowedKeys) else None
         in_topic = self.but(key=known).stored_key if key is None or partition else key.for_topic(topic, is_key=True)
-        self.graph.add_sink(self.node, Sink(topic, in_topic, self.stored_value, partition))
+        self.graph.add_sink(self.node, Sink(topic, in_topic, self.stored_value, partition, is_rekeyed=self.is_rekeyed))
         node = self.graph.add_source(Source(topic, in_topic, self.stored_value))
         return self.but(node=node, key=known, is_rekeyed=False)
 
+    def gathered(self, name: str) -> Flow:
+        """A table's records, with each key in its partition wherever producers have put it."""
+        moved = self.then("add_origin", AddOrigin).repartitioned(name, key=self.key)
+        assert moved.node.source is not None
+        moved.node.source = msgspec.structs.replace(moved.node.source, is_table=True, is_gathered=True)
+        return moved.then("drop_origin", DropOrigin)
+
     def by_key(self, name: str) -> Flow:
         """The same records, with each key in its partition."""
-        return self.repartitioned(name) if self.is_rekeyed else self
+        return self.repartitioned(name, key=self.key) if self.is_rekeyed else self
 
     def is_beside(self, other: Flow) -> bool:
         """Whether each key is in the partition that has it in `other`. That needs equal keys to have equal bytes."""
@@ -137,7 +145,7 @@ class Flow(msgspec.Struct, frozen=True):
         sink = Sink(topic, of_keys.for_topic(topic, is_key=True), of_values.for_topic(topic, is_key=False), partition)
         if partition and (times := size_of_times(of_keys)):
             sink = msgspec.structs.replace(sink, partition=partial(_by_inner_key, times), partitions_bytes=True)
-        self.graph.add_sink(self.node, sink)
+        self.graph.add_sink(self.node, msgspec.structs.replace(sink, is_rekeyed=self.is_rekeyed))
 
 
 def _by_inner_key(times: int, key: bytes, value: object, count: int) -> int:

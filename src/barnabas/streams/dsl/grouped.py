@@ -35,7 +35,6 @@ from barnabas.streams.windows import (
     TimeWindows,
     Windows,
     millis,
-    next_closing,
 )
 
 K = TypeVar("K")
@@ -250,7 +249,7 @@ class _InWindows(msgspec.Struct, frozen=True):
             indexed=not isinstance(windows, TimeWindows),
         )
         results = _stored(flow, fold, spec, partial(self._step, Windowing(store, fold, self.silence)))
-        results.node.closing, results.node.has_windows = partial(next_closing, windows), True
+        results.node.has_windows = True
         return table.WindowedTable(results.but(key=WindowedKeys(flow.stored_key), value=value), View.of_store(store))
 
     def _step(self, windowing: Windowing, context: Context) -> Step:
@@ -277,7 +276,9 @@ def _aggregate(
 
 def _stored(flow: Flow, fold: Fold, spec: StoreSpec, make: Callable[[Context], Step]) -> Flow:
     store = flow.graph.add_store(spec)
-    return flow.by_key(store).then(fold.kind, make, store, writes=[store]).but(origin=store)
+    results = flow.by_key(store).then(fold.kind, make, store, writes=[store])
+    results.node.needs_order = "key" if fold.amount is None else ""
+    return results.but(origin=store)
 
 
 def _fold(initial: Any, add: Combine, *, subtract: Combine | None = None, merge: Combine | None = None) -> Fold:

@@ -6,6 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, TypeAlias
 
+from msgspec.structs import replace
+
 from barnabas.streams.dsl.flow import Flow, plain
 from barnabas.streams.errors import TopologyError
 from barnabas.streams.serdes import BYTES, INTEGER
@@ -32,8 +34,10 @@ def stream_with_table(stream: Flow, table: Rows, joiner: Joiner, grace: Duration
     stream = stream.beside(updates, name)
     if grace is not None:
         stream = _delayed(stream, view, millis(grace, "grace"), name)
-    make = partial(LookupJoin, joiner=joiner, table=view, table_key=None)
-    return stream.then(_kind(joiner), make, name, reads=view.stores).but(value=None)
+    make = partial(LookupJoin, joiner=joiner, table=view, table_key=None, is_timed=True)
+    joined = stream.then(_kind(joiner), make, name, reads=view.stores)
+    joined.node.needs_order = "time"
+    return joined.but(value=None)
 
 
 def stream_with_global_table(
@@ -73,7 +77,8 @@ def streams(left: Flow, right: Flow, joiner: Joiner, window: JoinWindow, name: s
             backlogs[side] = _add_backlog(flow, f"{its_name}-unmatched", "records without a partner")
     make = partial(WindowJoin, joiner=joiner, window=window, stores=stores, backlogs=backlogs)
     node = left.graph.add(_kind(joiner), marked, make, name=name, writes=[*stores.values(), *backlogs.values()])
-    node.has_windows = True
+    node.has_windows, node.holds_back = True, bool(backlogs)
+    node.needs_order = "time" if window.is_eager and joiner.kind != "inner" else ""
     return left.but(node=node, key=left.key or right.key, value=None)
 
 
@@ -94,6 +99,7 @@ def tables(left: Rows, right: Rows, joiner: Joiner, name: str | None) -> Rows:
         for side, flow, other in ((Side.LEFT, left[0], right[1]), (Side.RIGHT, right[0], left[1]))
     ]
     node = left[0].graph.add("merge", [side.node for side in sides], name=name)
+    node.repeated = joiner.function
     return left[0].but(node=node, key=left[0].key or right[0].key, value=None), joined_view(joiner, left[1], right[1])
 
 
@@ -104,13 +110,13 @@ def tables_by_foreign_key(
     (left, left_view), (right, right_view) = left_rows, right_rows
     graph, name = left.graph, _name(left, right, name)
     subscribers = graph.add_store(StoreSpec(f"{name}-subscribers", "key_value", BYTES, INTEGER, holds="subscriptions"))
-    join = foreign_key.ForeignKeyJoin(
-        joiner, plain(on, "on"), left.stored_key, right.stored_key, right.stored_value, subscribers
-    )
+    left_keys = graph.ledger.keys(subscribers, left.stored_key)
+    right_values = graph.ledger.values(f"{name}-responses-repartition", right.stored_value)
+    join = foreign_key.ForeignKeyJoin(joiner, plain(on, "on"), left_keys, right.stored_key, right_values, subscribers)
 
+    subscribing = left.then("subscribe", partial(foreign_key.Subscribe, join=join), f"{name}-subscribe")
     registered = (
-        left.then("subscribe", partial(foreign_key.Subscribe, join=join), f"{name}-subscribe")
-        .but(key=None, value=foreign_key.SUBSCRIPTIONS)
+        subscribing.but(key=None, value=foreign_key.SUBSCRIPTIONS)
         .repartitioned(f"{name}-subscriptions", key=right.key)
         .then(
             "register",
@@ -124,7 +130,10 @@ def tables_by_foreign_key(
 
     responses = graph.add_repartition_topic(f"{name}-responses")
     sink = Sink(responses, left.stored_key, foreign_key.RESPONSES, lambda key, response, count: response.partition)
-    graph.add_sink(registered.merged([notified], f"{name}-respond").node, sink)
+    responding = registered.merged([notified], f"{name}-respond")
+    subscribing.node.retracts = responding.node.retracts = True
+    subscribing.node.repeated = on
+    graph.add_sink(responding.node, sink)
     result = left.but(node=graph.add_source(Source(responses, sink.key, sink.value)), value=None)
     graph.add_store(StoreSpec(name, "key_value", result.stored_key, result.stored_value, holds="a joined table"))
     resolved = result.then(
@@ -176,7 +185,9 @@ def _delayed(stream: Flow, table: View, grace: int, name: str) -> Flow:
     if history is None or history < grace:
         raise TopologyError(f"{name}: a grace needs a table that remembers as long: give it history={grace / 1000:g}")
     store = _add_backlog(stream, f"{name}-delayed", "records that wait for a table")
-    return stream.then("delay", partial(Delay, grace=grace, store=store), store, writes=[store])
+    delayed = stream.then("delay", partial(Delay, grace=grace, history=history, store=store), store, writes=[store])
+    delayed.node.holds_back = True
+    return delayed
 
 
 def _right_stays(left: Flow, right: Flow) -> bool:
@@ -189,5 +200,7 @@ def _table_beside(table: Rows, other: Flow, name: str) -> Rows:
     if table[0].is_beside(other):
         return table
     moved = table[0].then("to_stream", LatestUpdates, f"{name}-updates").beside(other, name)
-    moved.graph.add_store(StoreSpec(name, "key_value", moved.stored_key, moved.stored_value, holds="a table"))
+    assert moved.node.source is not None
+    moved.node.source = replace(moved.node.source, is_table=True)
+    moved.graph.add_table(StoreSpec(name, "key_value", moved.stored_key, moved.stored_value, "a table"), moved.value)
     return moved.then("to_table", partial(Materialize, store=name), name, writes=[name]), View.of_store(name)

@@ -27,8 +27,7 @@ def processed(stream: Flow, make: Callable[[], Any], keeps_keys: bool, name: str
 
     graph, stores = stream.graph, list(stores_of(sample).values())
     for store in stores:
-        if not (store.is_shared and graph.stores.get(store.spec.name) is store.spec):
-            graph.add_store(store.spec)
+        graph.add_store(store.spec, is_shared=store.is_shared)
     names = [store.spec.name for store in stores]
     if names:
         stream = stream.by_key(stream.named(name, names[0]))
@@ -40,6 +39,7 @@ def processed(stream: Flow, make: Callable[[], Any], keeps_keys: bool, name: str
         writes=names,
         follows_stream_time=True,
     )
+    node.needs_order = "time"
     return (
         stream.but(node=node, value=None)
         if keeps_keys

@@ -325,7 +325,9 @@ def _peek(flow: Flow, action: Function, name: str | None) -> Flow:
 
 
 def _rekey(flow: Flow, function: Function, name: str | None) -> Flow:
-    return flow.then("rekey", partial(Rekey, function=function), name).but(key=None, is_rekeyed=True)
+    flow = flow.then("rekey", partial(Rekey, function=function), name)
+    flow.node.keying = function.call
+    return flow.but(key=None, is_rekeyed=True)
 
 
 def _unpair(flow: Flow) -> Flow:

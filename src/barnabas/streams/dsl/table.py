@@ -13,7 +13,16 @@ from barnabas.streams.serdes import Declared, Windowed
 from barnabas.streams.steps.aggregates.windowed import FINAL, PER_COMMIT
 from barnabas.streams.steps.joins.joiner import Joiner
 from barnabas.streams.steps.stateless import Function, truth
-from barnabas.streams.steps.tables import MapTable, Materialize, PerCommit, Regroup, ToStream, View, pairs_of
+from barnabas.streams.steps.tables import (
+    MapTable,
+    Materialize,
+    MaterializeRecords,
+    PerCommit,
+    Regroup,
+    ToStream,
+    View,
+    pairs_of,
+)
 from barnabas.streams.topology.nodes import StoreSpec
 from barnabas.streams.windows import Duration, millis
 
@@ -163,13 +172,24 @@ class GlobalTable(Generic[K, V]):
         self._view: Final = view
 
 
-def materialized(flow: Flow, store: str, holds: str, history: Duration | None = None) -> Table[Any, Any]:
+def materialized(
+    flow: Flow, store: str, holds: str, history: Duration | None = None, *, is_whole: bool = False
+) -> Table[Any, Any]:
     """The table that keeps the latest of these records in a new store. Keys must be in their partitions."""
     retention = None if history is None else millis(history, "history")
     kind: Final = "key_value" if history is None else "versioned"
-    flow.graph.add_store(StoreSpec(store, kind, flow.stored_key, flow.stored_value, holds, retention))
+    source = flow.node.source
+    if is_whole and not (source and source.value._reads_alike):
+        raise TopologyError(
+            f"whole_records of {store} needs a declared JSON type without a Pydantic model, a __post_init__ or a "
+            'default factory of its own, and does not work with input_keys="repartition"'
+        )
+    spec = StoreSpec(store, kind, flow.stored_key, flow.stored_value, holds, retention)
+    flow.graph.add_table(spec, flow.value, is_whole=is_whole)
+    make = partial(MaterializeRecords if is_whole else Materialize, store=store)
     step = store if store not in flow.graph.nodes else f"{store}-table"
-    updates = flow.then("table", partial(Materialize, store=store), step, writes=[store])
+    updates = flow.then("table", make, step, writes=[store])
+    updates.node.needs_order = "key" if history is None else "time"
     return Table(updates.but(origin=store), View.of_store(store, is_versioned=history is not None))
 
 
@@ -177,16 +197,21 @@ def _filter(flow: Flow, view: View, condition: Function, name: str | None) -> Ta
     kept = Function(lambda key, value: value if truth(condition.of(key, value)) else None, takes_key=True)
     # A versioned table downstream needs every deletion, because each ends a version.
     make = partial(MapTable, function=kept, drops_absent=not view.is_versioned)
-    return Table(flow.then("filter", make, name), view.through(kept))
+    flow = flow.then("filter", make, name)
+    flow.node.repeated = condition.call
+    return Table(flow, view.through(kept))
 
 
 def _map(flow: Flow, view: View, function: Function, name: str | None) -> Table[Any, Any]:
     make = partial(MapTable, function=function, drops_absent=False)
-    return Table(flow.then("map", make, name).but(value=None), view.through(function))
+    flow = flow.then("map", make, name)
+    flow.node.repeated = function.call
+    return Table(flow.but(value=None), view.through(function))
 
 
 def _group_by(flow: Flow, function: Function, name: str | None) -> grouped.GroupedTable[Any, Any]:
     pairs = flow.then("regroup", partial(Regroup, function=function), name)
+    pairs.node.retracts, pairs.node.repeated = True, function.call
     pairs = pairs.but(key=None, value=pairs_of(flow.stored_value), is_rekeyed=True)
     return grouped.GroupedTable(pairs if name is None else pairs.repartitioned(name), flow.value)
 

@@ -10,7 +10,7 @@ from barnabas.operations.errors import OperationError
 from barnabas.protocol.errors import ErrorCode
 from barnabas.streams.errors import StreamsError
 from barnabas.streams.operations.overview import Overview, overview_of
-from barnabas.streams.status import SUFFIX, Deployment, InstanceStatus, read_status
+from barnabas.streams.status import Deployment, InstanceStatus, possible_applications, read_status
 
 
 class NoSuchApplication(OperationError):
@@ -34,12 +34,6 @@ async def list_applications(admin: Admin) -> list[Overview]:
 async def describe_application(admin: Admin, name: str) -> Overview:
     """Raises NoSuchApplication and ClientError."""
     return overview_of(name, *await status_of(admin, name), time.time())
-
-
-async def possible_applications(admin: Admin) -> list[str]:
-    """The names for which there is a topic that looks like a status topic."""
-    topics = await admin.list_topics()
-    return [it.name.removesuffix(SUFFIX) for it in topics if it.name.endswith(SUFFIX) and len(it.partitions) == 1]
 
 
 async def status_of(admin: Admin, name: str) -> tuple[Deployment, list[InstanceStatus]]:

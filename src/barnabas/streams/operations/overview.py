@@ -19,7 +19,7 @@ N = TypeVar("N", int, float)
 
 _LARGEST: Final = 1 << 62
 _BY_URGENCY: Final = ("failed", "restoring", "rebalancing", "starting", "running", "silent")
-_COUNTS: Final = ("received", "undecodable", "failed", "late", "null", "dead_letters")
+_COUNTS: Final = ("received", "undecodable", "failed", "late", "null", "dead_letters", "out_of_order", "missed")
 
 
 class Progress(Struct, frozen=True):
@@ -50,10 +50,12 @@ class StepRow(Struct, frozen=True, kw_only=True):
     late: int
     null: int
     dead_letters: int
+    out_of_order: int
+    missed: int
 
     @property
     def faults(self) -> str:
-        """The records that it could not process, as in "3 late, 1 failed"."""
+        """The records that it could not process, or not in order, as in "3 late, 1 failed"."""
         return ", ".join(
             f"{count:,} {name.replace('_', ' ')}" for name in _COUNTS[1:] if (count := getattr(self, name))
         )
@@ -80,6 +82,7 @@ class TaskRow(Struct, frozen=True):
     lag: int | None
     restore: Progress | None
     waits_for: str
+    watermark: int | None = None
 
 
 class InstanceRow(Struct, frozen=True):
@@ -95,6 +98,7 @@ class InstanceRow(Struct, frozen=True):
     failed_commits: int
     waits_for: str
     error: str
+    warning: str
 
 
 class Overview(Struct, frozen=True, kw_only=True):
@@ -170,13 +174,24 @@ def _instance(status: InstanceStatus, now: float) -> InstanceRow:
         _sane(status.failed_commits),
         status.waits_for,
         status.error,
+        status.warning,
     )
 
 
 def _task(task: TaskStatus, instance: InstanceStatus) -> TaskRow:
     lag = sum(map(_sane, task.lags.values())) if task.lags else None
     progress = _progress(task.restores)
-    return TaskRow(task.sub_topology, _sane(task.partition), task.role, instance.name, lag, progress, task.waits_for)
+    watermark = None if task.watermark < 0 else _sane(task.watermark)
+    return TaskRow(
+        task.sub_topology,
+        _sane(task.partition),
+        task.role,
+        instance.name,
+        lag,
+        progress,
+        task.waits_for or task.held_by,
+        watermark,
+    )
 
 
 def _progress(restores: Sequence[Restore]) -> Progress | None:

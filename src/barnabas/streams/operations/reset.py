@@ -16,14 +16,14 @@ from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.operations.errors import OperationError
 from barnabas.protocol.errors import ErrorCode
-from barnabas.streams.operations.describe import NoSuchApplication, possible_applications, status_of
+from barnabas.streams.operations.describe import NoSuchApplication, status_of
 from barnabas.streams.operations.overview import is_live
-from barnabas.streams.status import status_topic
+from barnabas.streams.status import possible_applications, status_topic
 from barnabas.streams.topology.description import Description
 
 
 class StillRunning(OperationError):
-    """The application has instances, so it was not reset."""
+    """The application has instances, so nothing was changed."""
 
 
 class Reset(Struct, frozen=True):
@@ -46,7 +46,7 @@ class Reset(Struct, frozen=True):
 
 async def plan_reset(admin: Admin, application: str) -> Reset:
     """Changes nothing. Raises NoSuchApplication, StillRunning and ClientError."""
-    description = await _description_of_stopped(admin, application)
+    description = await description_of_stopped(admin, application)
     existing = {topic.name for topic in await admin.list_topics()}
     named_alike = {name for name in existing if _is_named_as_internal(name, application)}
     others = await _used_by_others(admin, application, named_alike)
@@ -61,7 +61,7 @@ async def plan_reset(admin: Admin, application: str) -> Reset:
 
 async def reset(admin: Admin, plan: Reset) -> None:
     """Raises like `plan_reset`."""
-    await _description_of_stopped(admin, plan.application)
+    await description_of_stopped(admin, plan.application)
     if plan.changelogs:
         _check(await admin.delete_topics(plan.changelogs))
     _check(await admin.delete_groups([plan.application]))
@@ -69,7 +69,7 @@ async def reset(admin: Admin, plan: Reset) -> None:
         _check(await admin.delete_topics([topic]))
 
 
-async def _description_of_stopped(admin: Admin, application: str) -> Description:
+async def description_of_stopped(admin: Admin, application: str) -> Description:
     """An instance that is starting has reported but not joined, and one that hangs may have joined but not reported."""
     deployment, instances = await status_of(admin, application)
     running = {instance.name for instance in instances if is_live(instance, time.time())}
@@ -91,7 +91,7 @@ def _is_named_as_internal(topic: str, application: str) -> bool:
 
 
 def _internal_topics(description: Description) -> set[str]:
-    changelogs = {store.changelog for store in description.stores.values() if store.changelog}
+    changelogs = {store.changelog for store in description.stores.values() if store.changelog} | {*description.pasts}
     return changelogs | {name for name, topic in description.topics.items() if topic.name_in_code is not None}
 
 

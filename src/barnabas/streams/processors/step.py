@@ -38,6 +38,7 @@ class RunProcessor(Step):
         """What the user's code is handling. For a timer it is a record without key and value."""
         self._outputs: list[tuple[Any, Any, int, tuple[Header, ...]]] = []
         self._stores: Final[list[Store[Any, Any]]] = []
+        self._time = -1
         self._processor: Final = make()
         self._processor._attach(self)
         for attribute, declared in stores_of(self._processor).items():
@@ -62,6 +63,10 @@ class RunProcessor(Step):
         topic = None if batch.source is None else batch.source.topic
         rows: list[int] = []
         for row, key, value, timestamp in batch.rows():
+            if timestamp >= self._time:
+                self._time = timestamp
+            elif self._stores:
+                self.context.out_of_order(1)
             offset = None if topic is None else batch.offsets[row]
             record = Record(key, value, timestamp, batch.headers[row], topic, offset)
             if error := self._attempt(self._processor.process, record, record):
@@ -75,6 +80,14 @@ class RunProcessor(Step):
 
     def advance(self, stream_time: int) -> None:
         self._fire(self._event_timers, stream_time)
+
+    @property
+    def awaits_time(self) -> bool:
+        return self.needs_each_record
+
+    def follow(self, time: int) -> None:
+        self._time = max(self._time, time)
+        self.advance(self.context.stream_time)
 
     def tick(self, now: float) -> None:
         self._fire(self._clock_timers, self.now)

@@ -57,6 +57,10 @@ class Context(msgspec.Struct, frozen=True, kw_only=True):
             committed=committed,
             policies=self.program.policies,
             max_idle=self.program.settings.max_task_idle,
-            is_paced=self.program.settings.max_task_idle is not None and part.is_fed_by_many(self.topics.counts),
+            max_ahead=self.program.settings.max_ahead,
+            census=self.topics.census,
+            timing=self.program.timing_of(part, self.topics.counts),
+            edited=self.topics.edited,
+            scratch=self.stores.scratch,
             now=self.clock(),
         )

@@ -21,7 +21,6 @@ After a commit that has failed, or may have, the shell drops the cycle with its 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import partial
 from math import inf
 from typing import Any, Final
 
@@ -30,12 +29,11 @@ import msgspec
 from barnabas.client.positions import OffsetAndMetadata, Place
 from barnabas.streams.assignment.plan import TaskId
 from barnabas.streams.errors import RecordError
-from barnabas.streams.runtime.convoy import Convoy
 from barnabas.streams.state import CacheBudget, Changes, Store
 from barnabas.streams.steps.batch import RawColumns
-from barnabas.streams.task.pace import Clearance
 from barnabas.streams.task.ready import Call, Output
 from barnabas.streams.task.task import Task
+from barnabas.streams.task.watermark import Need, Watermark
 
 _ENOUGH_BUFFERED: Final = 1000
 """Records of one partition, as Java's `buffered.records.per.partition`."""
@@ -68,7 +66,7 @@ class News(msgspec.Struct):
     wants_commit: bool = False
     ends: dict[Place, tuple[int, float]] = {}
     """Where inputs ended, and when the brokers were asked."""
-    clearances: dict[TaskId, Clearance] = {}
+    watermarks: dict[TaskId, Watermark] = {}
 
 
 class Commit(msgspec.Struct):
@@ -88,8 +86,8 @@ class Turn(msgspec.Struct):
     """Start them, and report each as `Answered`."""
     wanted_ends: set[Place] = set()
     """Ask where these partitions end, and report that in `News.ends`."""
-    wanted_times: dict[str, dict[int, int]] = {}
-    """By sub-topology and partition. Get clearances for them, and report those in `News.clearances`."""
+    needs: dict[str, dict[int, Need]] = {}
+    """By sub-topology and partition. Find watermarks for them, and report those in `News.watermarks`."""
     commit: Commit | None = None
     next_at: float = inf
     """When the next turn is due, even without news."""
@@ -113,11 +111,8 @@ class Cycle:
         self._budget: Final = budget
         self.running: Final[dict[TaskId, Running]] = {}
         self._readers: Final[dict[Place, Task]] = {}
-        self._convoys: Final[dict[str, Convoy]] = {}
-        self.restoring: set[str] = set()
-        """The sub-topologies of the active tasks that have yet to start."""
         self._held = _Held()
-        self._sealed: list[Running] = []
+        self._sealed: list[tuple[Running, dict[str, OffsetAndMetadata]]] = []
         self._committed_at = -inf
         self.draining_since: float | None = None
         self.is_clean = True
@@ -125,26 +120,23 @@ class Cycle:
         self._portion = _FIRST_PORTION
         """The most records for one task in one turn."""
         self._largest_taken = 0
+        self._has_paused = False
 
     def start(self, task_id: TaskId, running: Running) -> None:
         """Run a task whose stores are restored."""
         self.running[task_id] = running
-        if running.task.plan.closings and running.task.may_wait:
-            self._convoys.setdefault(task_id[0], Convoy(running.task.plan.closings)).tasks.append(running.task)
         for topic in running.task.topics:
             self._readers[topic, task_id[1]] = running.task
             running.task.set_end(topic, 0, -inf)
 
     def stop(self, task_id: TaskId) -> None:
         """Drop a task, and the records that wait for it."""
-        if task_id[0] in self._convoys:
-            self._convoys[task_id[0]].tasks.remove(self.running[task_id].task)
         for topic in self.running.pop(task_id).task.topics:
             del self._readers[topic, task_id[1]]
 
     def hungry(self) -> set[Place]:
         """The partitions whose tasks want more records."""
-        return {place for place, task in self._readers.items() if task.buffered(place[0]) < _ENOUGH_BUFFERED}
+        return {place for place, task in self._readers.items() if task.queued(place[0]) < _ENOUGH_BUFFERED}
 
     def turn(self, news: News, now: float) -> Turn:
         """Let each task work for a short time. Raises RecordError if a policy says to stop."""
@@ -152,7 +144,7 @@ class Cycle:
         self.is_clean, self._largest_taken, was_draining = False, 0, self.draining_since is not None
         turn = Turn()
         if not was_draining:
-            self._process(turn, now)
+            self._process(now)
         self._collect(turn)
         if was_draining or news.wants_commit or self._is_due(now):
             flushed = [each.task.flush() for each in self.running.values()]
@@ -162,8 +154,8 @@ class Cycle:
             elif not was_draining:
                 self.draining_since = now
         for (name, partition), each in self.running.items():
-            if (time := each.task.pace.wanted_time()) is not None:
-                turn.wanted_times.setdefault(name, {})[partition] = time
+            if (need := each.task.governor.need()) is not None:
+                turn.needs.setdefault(name, {})[partition] = need
         turn.next_at = self._next_at(now, has_backlog=was_draining or self._largest_taken == self._portion)
         return turn
 
@@ -174,10 +166,19 @@ class Cycle:
         elif seconds < _TURN_SECONDS and self._largest_taken == self._portion:
             self._portion = min(2 * self._portion, _LARGEST_PORTION)
 
+    def slack(self, now: float) -> float:
+        """Seconds for which no result can leave anyway. 0 while records pile up."""
+        return max(self._committed_at + self._interval - now, 0) if len(self.hungry()) == len(self._readers) else 0
+
+    @property
+    def commits_stores(self) -> bool:
+        """Whether `committed` may write to the disk."""
+        return any(each.stores for each, _ in self._sealed)
+
     def committed(self, ends: Mapping[Place, int], now: float) -> None:
         """The cluster has the commit. `ends` has the offset after its last record in each changelog."""
-        for each in self._sealed:
-            each.committed, each.has_written = each.task.positions(), False
+        for each, positions in self._sealed:
+            each.committed, each.has_written = positions, False
             for place, store in each.stores.items():
                 store.committed(ends.get(place))
         self._sealed, self._committed_at, self.is_clean = [], now, True
@@ -189,37 +190,36 @@ class Cycle:
             task.set_lag(place[0], *news.progress.get(place, (None, None)))
             if place in news.ends:
                 task.set_end(place[0], *news.ends[place])
-        for task_id, clearance in news.clearances.items():
+        for task_id, watermark in news.watermarks.items():
             if task_id in self.running:
-                self.running[task_id].task.pace.clearance = clearance
+                self.running[task_id].task.governor.offer(watermark)
         for answer in news.answers:
             self.running[answer.task].task.answered(answer.call, answer.result, answer.error)
 
-    def _process(self, turn: Turn, now: float) -> None:
-        convoys = {name: it for name, it in self._convoys.items() if len(it.tasks) > 1 or name in self.restoring}
-        for name, convoy in convoys.items():
-            taken = convoy.process(
-                now, self._portion, partial(self._collect_from, turn, name), is_whole=name not in self.restoring
-            )
-            self._largest_taken = max(self._largest_taken, taken)
-        for (name, _), each in self.running.items():
-            if name not in convoys:
-                self._largest_taken = max(self._largest_taken, each.task.process(now, self._portion))
-            each.task.tick(now)
+    def _process(self, now: float) -> None:
+        """A task that is ahead pauses while another works off a backlog: its results would only wait further on."""
+        slowest: dict[str, int] = {}
+        self._has_paused = False
+        for task in sorted((each.task for each in self.running.values()), key=lambda task: task.stream_time):
+            if task.stream_time > slowest.get(task.plan.name, inf):
+                self._has_paused = True
+            else:
+                taken = task.process(now, self._portion)
+                self._largest_taken = max(self._largest_taken, taken)
+                if taken and task.timing.is_awaited and task.backlog >= _ENOUGH_BUFFERED:
+                    slowest.setdefault(task.plan.name, task.stream_time)
+            task.tick(now)
 
     def _collect(self, turn: Turn) -> None:
-        for (name, _), each in self.running.items():
-            self._collect_from(turn, name, each.task)
-
-    def _collect_from(self, turn: Turn, name: str, task: Task) -> None:
-        task_id, ready = (name, task.partition), task.ready()
-        for output in ready.outputs:
-            self._held.add(output)
-            self.running[task_id].has_written = True
-        turn.calls += [(task_id, call) for call in ready.calls]
-        turn.warnings += ready.warnings
-        if ready.wants_ends:
-            turn.wanted_ends.update((topic, task.partition) for topic in task.topics)
+        for task_id, each in self.running.items():
+            ready = each.task.ready()
+            for output in ready.outputs:
+                self._held.add(output)
+                each.has_written = True
+            turn.calls += [(task_id, call) for call in ready.calls]
+            turn.warnings += ready.warnings
+            if ready.wants_ends:
+                turn.wanted_ends.update((topic, task_id[1]) for topic in each.task.topics)
 
     def _is_due(self, now: float) -> bool:
         is_full = self._held.size >= _MOST_HELD or self._budget.wants_commit
@@ -234,17 +234,16 @@ class Cycle:
             if changes or each.has_written or positions != each.committed:
                 commit.changes |= changes
                 commit.offsets |= {(topic, partition): position for topic, position in positions.items()}
-                self._sealed.append(each)
+                self._sealed.append((each, positions))
         self.is_clean = not self._sealed
         return None if self.is_clean else commit
 
     def _next_at(self, now: float, *, has_backlog: bool) -> float:
         if self.draining_since is not None:
             return inf
-        if has_backlog:
+        if has_backlog or self._has_paused:
             return now
         deadlines = [each.task.next_deadline() for each in self.running.values()]
-        deadlines += [convoy.next_deadline(now) for convoy in self._convoys.values()]
         if not self.is_clean and not self._sealed:
             deadlines.append(self._committed_at + self._interval)
         return min((deadline for deadline in deadlines if deadline is not None), default=inf)

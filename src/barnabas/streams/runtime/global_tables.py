@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
+from hashlib import sha256
 from typing import Any, Final
 
 import trio
@@ -28,6 +29,7 @@ from barnabas.streams.runtime.context import Context
 from barnabas.streams.runtime.logs import log_spans
 from barnabas.streams.runtime.restorer import Replica
 from barnabas.streams.runtime.waiting import Waiter
+from barnabas.streams.shapes.outline import outline_of_type
 from barnabas.streams.state import Store
 from barnabas.streams.steps.batch import RawColumns
 from barnabas.streams.task.ready import Ready
@@ -103,7 +105,8 @@ class GlobalTables(Waiter):
         [spec] = part.stores.values()
         source = part.sources[part.name]
         # The rows have only what their types kept of each record, so other types must read the topic again.
-        origin = f"{topic_id} {[(serde.name, *serde._fields) for serde in (source.key, source.value, spec.value)]}"
+        types = [(serde.name, outline_of_type(serde._type)) for serde in (source.key, source.value, spec.value)]
+        origin = f"{topic_id} {sha256(repr(types).encode()).hexdigest()}"
         store = self.stores[spec.name] = context.stores.open(spec, 0, origin, (_FILLED, _FILLED))
         of_bookmarks = replace(spec, name=f"{spec.name}@offset")
         bookmarks = [context.stores.open(of_bookmarks, place[1], topic_id, span) for place, span in spans.items()]

@@ -21,7 +21,7 @@ from barnabas.client.either_loop import on_trio
 from barnabas.client.groups.assignor import Assignor, MemberAssignment, MemberSubscription
 from barnabas.client.positions import Place
 from barnabas.streams.assignment.plan import Share, TaskId
-from barnabas.streams.assignment.protocol import Answer, Layout, Offer, decide, youngest
+from barnabas.streams.assignment.protocol import SEAL, Answer, Layout, Offer, decide, youngest
 from barnabas.streams.runtime.logs import known_spans
 from barnabas.streams.runtime.settings import Settings
 from barnabas.streams.runtime.waiting import Wakeup, log
@@ -31,6 +31,7 @@ FETCH_WAIT: Final = 0.2
 """Seconds. A partition that is resumed waits for the open fetch to end."""
 _HEARTBEATS: Final = 10
 """In one session. A member learns of a rebalance from a heartbeat."""
+_SLOWER_AT_REST: Final = 3
 _REBALANCE_TIMEOUT: Final = 60.0
 
 
@@ -41,11 +42,19 @@ class Group(Assignor):
     cooperative = True
 
     def __init__(
-        self, cluster: Cluster, application: str, settings: Settings, offer: Callable[[], Offer], wakeup: Wakeup
+        self,
+        cluster: Cluster,
+        application: str,
+        settings: Settings,
+        offer: Callable[[], Offer],
+        wakeup: Wakeup,
+        *,
+        is_sealed: bool,
     ) -> None:
         self._cluster: Final = cluster
         self._offer: Final = offer
         self._wakeup: Final = wakeup
+        self._is_sealed = is_sealed
         self._patience: Final = settings.session_timeout
         self.layout: Final[Layout] = offer().layout
         self.answer = Answer()
@@ -64,7 +73,7 @@ class Group(Assignor):
         self.consumer: Final[Consumer] = Consumer(
             cluster,
             group=application,
-            topics=sorted(topic for part in self.layout.parts.values() for topic in part.inputs),
+            topics=sorted({topic for part in self.layout.parts.values() for topic in part.inputs}),
             partition_assignment_strategy=[self],
             on_assigned=self._on_assigned,
             on_revoked=lambda places: on_trio(partial(self._on_revoked, places)),
@@ -107,6 +116,12 @@ class Group(Assignor):
         self.has_lost_tasks, self.has_news = False, True
         self._stir()
 
+    def rest(self, is_idle: bool) -> bool:
+        """Send fewer heartbeats while idle and alone: then no task waits for a rebalance. Returns whether it does."""
+        rests = is_idle and len(self.answer.peers) == 1
+        self.consumer._group().beat_every(self._patience / _HEARTBEATS * (_SLOWER_AT_REST if rests else 1))
+        return rests
+
     def close(self) -> None:
         """No task will run again."""
         self._is_closing = True
@@ -115,12 +130,15 @@ class Group(Assignor):
     # The assignor
 
     def user_data(self, topics: frozenset[str]) -> bytes:
-        return msgspec.json.encode(self._offer())
+        return SEAL * self._is_sealed + msgspec.json.encode(self._offer())
 
     async def assign(
         self, members: Sequence[MemberSubscription], partitions: Mapping[str, int]
     ) -> dict[str, MemberAssignment]:
-        offers = {member.member_id: msgspec.json.decode(member.user_data or b"", type=Offer) for member in members}
+        said = {member.member_id: bytes(member.user_data or b"") for member in members}
+        offers = {each: msgspec.json.decode(data.removeprefix(SEAL), type=Offer) for each, data in said.items()}
+        if is_sealed := any(data.startswith(SEAL) for data in said.values()):
+            offers = {each: offer for each, offer in offers.items() if offer.started_at < 0}
         owned = {member.member_id: member.owned for member in members}
         # A process that was killed and started again may be in the group twice, until its first session ends.
         alive = {offers[each].name: each for each in sorted(offers, key=lambda each: offers[each].started_at)}
@@ -128,19 +146,25 @@ class Group(Assignor):
         changelogs = [place for task in layout.tasks for place in layout.changelogs(task)]
         spans = await on_trio(partial(known_spans, self._cluster, changelogs))
         answer = decide([(offers[each], owned[each]) for each in alive.values()], spans)
-        words = msgspec.json.encode(answer)
+        words = SEAL * is_sealed + msgspec.json.encode(answer)
         places = {
             each: [place for task in answer.peers[name].share.active for place in layout.inputs(task)]
             for name, each in alive.items()
         }
-        return {each: MemberAssignment(places.get(each, ()), words) for each in offers}
+        return {each: MemberAssignment(places.get(each, ()), words) for each in said}
 
     def on_assignment(self, assignment: MemberAssignment, generation: int) -> None:
-        before, self.answer = self.share, msgspec.json.decode(assignment.user_data or b"{}", type=Answer)
+        words = bytes(assignment.user_data or b"{}").removeprefix(SEAL)
+        before, self.answer = self.share, msgspec.json.decode(words, type=Answer)
+        if self.layout.is_exclusive and self._cluster.client_id in self.answer.peers.keys() - self.answer.outdated:
+            self._is_sealed = True
         self.answered.set()
         self.answered = trio.Event()
         if self._cluster.client_id in self.answer.outdated:
-            log.warning("this instance gets no tasks, because one with other steps or partitions has started since")
+            log.warning(
+                "this instance gets no tasks, because one with other steps or partitions has started since, "
+                "or one of release 83a94840 still runs"
+            )
         elif (share := self.share) != before:
             log.info(
                 "tasks: %s; standbys: %s; warming up: %s", *map(_names, (share.active, share.standby, share.warmup))

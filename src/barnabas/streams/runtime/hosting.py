@@ -93,7 +93,7 @@ async def _inform_systemd(instance: Instance) -> None:
     """It announces no stop, because the unit's other processes may go on."""
     from barnabas.runtime.process import StopRequest  # noqa: PLC0415 - only under systemd
     from barnabas.runtime.systemd import keep_systemd_informed  # noqa: PLC0415 - only under systemd
-    from barnabas.streams.runtime.metrics import missing_in  # noqa: PLC0415 - only under systemd
+    from barnabas.streams.runtime.reporting.metrics import missing_in  # noqa: PLC0415 - only under systemd
 
     await keep_systemd_informed(lambda: missing_in(instance.status()), StopRequest())
 

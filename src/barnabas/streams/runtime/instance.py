@@ -16,17 +16,19 @@ from barnabas.client.background import Background
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.errors import ClientError
 from barnabas.client.producer.producer import Producer, SupervisedProducer
+from barnabas.client.retries import next_round
 from barnabas.client.security import SecuritySettings
 from barnabas.streams.assignment.plan import Rules
-from barnabas.streams.assignment.protocol import Offer
+from barnabas.streams.assignment.protocol import SENIORITY, Offer
 from barnabas.streams.queries.listener import listening_of
 from barnabas.streams.queries.router import Router
-from barnabas.streams.runtime import report
 from barnabas.streams.runtime.context import Context
 from barnabas.streams.runtime.counts import Counts
 from barnabas.streams.runtime.environment import Environment, Worker
 from barnabas.streams.runtime.group import Group
 from barnabas.streams.runtime.holdings import SessionHoldings
+from barnabas.streams.runtime.reporting import report
+from barnabas.streams.runtime.reporting.advice import advise
 from barnabas.streams.runtime.restorer import Restorer
 from barnabas.streams.runtime.session import Session
 from barnabas.streams.runtime.stores import Folder, Stores, is_on_disk
@@ -60,6 +62,8 @@ class Instance:
         )
         self._folder: Folder | None = None
         self._uses_disk: Final = any(is_on_disk(spec, program.settings) for spec in program.topology.stores.values())
+        sorts = any(part.timing.sorts for part in program.topology.sub_topologies)
+        self._sorts_on_disk: Final = sorts and not program.settings.in_memory
         self._scope: Final = trio.CancelScope()
         self._token: trio.lowlevel.TrioToken | None = None
         self._thread = 0
@@ -144,6 +148,7 @@ class Instance:
             address=self.address,
             waits_for=self._waiter.long_wait if session is None else report.waits_for(session),
             error=self._error,
+            warning="" if session is None else report.warning_of(session),
             tasks=[] if session is None else report.tasks_of(session),
             steps={name: StepStatus(rate=self._rates.get(name, 0.0), **it) for name, it in self.counts.steps().items()},
             commits=self.counts.commits.count,
@@ -183,7 +188,7 @@ class Instance:
 
     async def _serve_metrics(self, nursery: trio.Nursery) -> None:
         if (address := self._program.settings.metrics_listener) is not None:
-            from barnabas.streams.runtime.metrics import listen  # noqa: PLC0415 - only those who ask pay for HTTP
+            from barnabas.streams.runtime.reporting.metrics import listen  # noqa: PLC0415 - HTTP is slow to import
 
             self.metrics_port = await listen(nursery, self._environment.network, address, self._status, self.counts)
 
@@ -218,6 +223,7 @@ class Instance:
                 await self._serve_metrics(nursery)
                 await self._serve_queries(nursery)
                 nursery.start_soon(self._keep_reporting, producer)
+                nursery.start_soon(advise, cluster, self._program, self.counts)
                 log.info("started %s", self.name)
                 started.set()
                 while not await self._take_part(cluster, producer, worker, topics, list(before.instances)):
@@ -236,7 +242,9 @@ class Instance:
         program, clock, wakeup = self._program, self._environment.clock, Wakeup()
         try:
             stores = await worker.run(
-                partial(Stores, self._folder if self._uses_disk else None, program.settings, clock)
+                partial(
+                    Stores, self._folder if self._uses_disk or self._sorts_on_disk else None, program.settings, clock
+                )
             )
             offer = partial(self._offer, topics, stores)
             context = Context(
@@ -244,7 +252,7 @@ class Instance:
                 topics=topics,
                 cluster=cluster,
                 producer=producer,
-                group=Group(cluster, self._application, program.settings, offer, wakeup),
+                group=Group(cluster, self._application, program.settings, offer, wakeup, is_sealed=topics.is_fenced),
                 stores=stores,
                 restorer=Restorer(cluster, program.settings, self.counts),
                 worker=worker,
@@ -275,7 +283,7 @@ class Instance:
             name=self.name,
             host=self._environment.host,
             address=self.address,
-            started_at=self.started_at,
+            started_at=self.started_at - SENIORITY,
             layout=topics.layout,
             rules=Rules(settings.standbys, settings.acceptable_lag, settings.max_warmups),
             offsets={topic: at for topic, at in offsets.items() if topic in topics.counts},
@@ -285,14 +293,14 @@ class Instance:
         """Every `status_interval`, and soon after a change of state."""
         last, last_at = self._status(), trio.current_time()
         while True:
-            await self._send_status(producer, self._status())
-            with trio.move_on_after(self._program.settings.status_interval) as interval:
+            await self._send_status(producer, last)
+            with trio.move_on_at(next_round(trio.current_time(), self._program.settings.status_interval)) as interval:
                 await self._state_leaves(last.state)
             status, now = self._status(), trio.current_time()
-            self._rates = report.rates(last, status, now - last_at)
+            rates, self._rates = self._rates, report.rates(last, status, now - last_at)
             for line in report.delays(status) if interval.cancelled_caught else ():
                 log.info("%s", line)
-            last, last_at = status, now
+            last, last_at = status if self._rates == rates else self._status(), now
 
     async def _state_leaves(self, state: InstanceState) -> None:
         while True:

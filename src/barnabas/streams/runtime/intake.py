@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Set
+from collections.abc import Callable, Mapping, Set
 from typing import Final
 
 import trio
@@ -10,6 +10,7 @@ import trio
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.retries import next_round
 from barnabas.streams.runtime.waiting import Wakeup, is_passing, log
 from barnabas.streams.steps.batch import RawColumns
 
@@ -17,6 +18,7 @@ _AT_ONCE: Final = 2000
 """Records for one turn. More would save little CPU, and cost memory."""
 _AWAY: Final = 1.0
 """Seconds without a read, after which `attend` steps in."""
+_IDLE_AFTER, _PAUSE_AT_REST = 10.0, 3.0
 _STOOD_STILL: Final = (
     "the instance stood still for about %.0f s, and sent no heartbeat. The process was paused, or code has blocked the "
     "event loop or held the GIL. If that repeats, raise session_timeout"
@@ -29,9 +31,9 @@ class Intake:
     def __init__(self, consumer: Consumer, wakeup: Wakeup) -> None:
         self._consumer: Final = consumer
         self._wakeup: Final = wakeup
-        self._reading: Final = trio.Lock()
         self._resumed: Set[Place] = frozenset()
-        self._has_read = False
+        self._is_reading = self._has_read = False
+        self._last_progress: Mapping[Place, object] = {}
 
     def begin(self, starts: Mapping[Place, OffsetAndMetadata]) -> None:
         """A task starts at these offsets."""
@@ -39,21 +41,23 @@ class Intake:
             self._consumer.seek(*place, starts[place].offset)
 
     async def read(self, places: Set[Place], seconds: float) -> list[RawColumns]:
-        """What has arrived for these partitions. If that is nothing, wait at most this long, or until the wakeup."""
-        found: list[RawColumns] = []
-        async with self._reading:
-            self._has_read = True
-            self.steer(places)
-            room, wait = _AT_ONCE, 0.0 if self._wakeup.is_set else max(seconds, 0.0)
-            with self._wakeup.interrupts():
-                while room > 0 and (columns := await self._next(room, wait)) is not None:
-                    found.append(columns)
-                    room, wait = room - len(columns), 0.0
+        """What has arrived for these partitions. Waits at most this long for records, `progress` or the wakeup."""
+        self.steer(places)
+        before, until = self._last_progress, trio.current_time() + seconds
+        self._is_reading = True
+        try:
+            while not (found := self._take()) and self._last_progress == before and not self._wakeup.is_set:
+                if (left := until - trio.current_time()) <= 0:
+                    break
+                with self._wakeup.interrupts():
+                    await self._consumer._next_fetch(left)
+        finally:
+            self._is_reading, self._has_read = False, True
         return found
 
     def progress(self) -> dict[Place, tuple[int | None, int | None]]:
         """The lag and the position in each partition, as far as the fetches have shown them."""
-        return {place: (each.lag, each.position) for place, each in self._consumer.statistics().partitions.items()}
+        return self._consumer._lags_and_positions()
 
     def steer(self, places: Set[Place]) -> None:
         """Read these partitions, and no others."""
@@ -63,22 +67,36 @@ class Intake:
             self._consumer.resume(assigned & places)
             self._resumed = places
 
-    async def attend(self, session_timeout: float) -> None:
-        """Ask for no records while the main loop is away, so that the consumer stays in its group."""
+    async def attend(self, session_timeout: float, rest: Callable[[bool], bool]) -> None:
+        """Ask for no records while the main loop is away, so that the consumer stays in its group.
+
+        `rest` is `Group.rest`.
+        """
+        busy_at = trio.current_time()
         while True:
             self._has_read, began = False, trio.current_time()
-            await trio.sleep(_AWAY)
-            if (seconds := trio.current_time() - began) > max(session_timeout, 2 * _AWAY):
+            pause = _PAUSE_AT_REST if rest(began > busy_at + _IDLE_AFTER) else _AWAY
+            await trio.sleep_until(next_round(began, pause))
+            if (seconds := trio.current_time() - began) > max(session_timeout, 2 * pause):
                 log.warning(_STOOD_STILL, seconds)
-            if not self._has_read:
-                async with self._reading:
-                    self.steer(frozenset())
-                    self._consumer._release_records()
-                    await self._next(1, 0.0)
+            if self._has_read or not self._is_reading:
+                busy_at = trio.current_time()
+            if not (self._is_reading or self._has_read):
+                self.steer(frozenset())
+                self._consumer._release_records()
+                self._next(1)
 
-    async def _next(self, most: int, wait: float) -> RawColumns | None:
+    def _take(self) -> list[RawColumns]:
+        found, room = list[RawColumns](), _AT_ONCE
+        while room > 0 and (columns := self._next(room)) is not None:
+            found.append(columns)
+            room -= len(columns)
+        self._last_progress = self.progress()
+        return found
+
+    def _next(self, most: int) -> RawColumns | None:
         try:
-            return await self._consumer.read_columns(most, wait)
+            return self._consumer._fetched_columns(most)
         except ClientError as error:
             if not is_passing(error):
                 raise

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from math import inf
 from typing import Final, TypeVar
 
 import trio
@@ -18,19 +19,17 @@ from barnabas.streams.runtime.intake import Intake
 from barnabas.streams.runtime.logs import known_ends
 from barnabas.streams.runtime.roster import Roster
 from barnabas.streams.runtime.topics import users_topic
-from barnabas.streams.runtime.upstream import Upstream
 from barnabas.streams.runtime.waiting import LONG_WAIT, Waiter, log
+from barnabas.streams.runtime.watermarks import Lookout, Watermarks
 from barnabas.streams.runtime.writer import CommitLost, Writer, open_writer
-from barnabas.streams.task.pace import Clearance
 from barnabas.streams.task.ready import Call
 from barnabas.streams.task.task import Task
+from barnabas.streams.task.watermark import Watermark
 
 T = TypeVar("T")
 
-_LONGEST_WAIT: Final = 0.25
-"""Seconds. A task may wait for a lag that a fetch without records brings, and the consumer does not announce that."""
-_WAIT_AT_REST: Final = 0.9
-"""Once such a wait has brought nothing new."""
+_WAIT_AT_WORK, _WAIT_FOR_TIMER = 0.25, 5.0
+"""The longest waits in seconds, because the clock may jump. The first also paces the requests for the inputs' ends."""
 _PAUSE_AFTER_FAILURE: Final = 0.1
 _LAST_CLOSE: Final = 5.0
 """Seconds for the `close` of the user's processors, which may hang."""
@@ -48,11 +47,17 @@ class Processor(Waiter):
         self._answers: list[Answered] = []
         self._ends: dict[Place, tuple[int, float]] = {}
         self._asking: Final[set[Place]] = set()
-        parts = context.program.topology.sub_topologies
-        self.upstreams: Final = {part.name: Upstream(context, part) for part in parts}
-        self._clearances: dict[TaskId, Clearance] = {}
-        self._clearing: Final[set[str]] = set()
-        """The sub-topologies whose clearances are on their way to the cycle."""
+        program = context.program
+        lookout = Lookout(context.cluster, program.topology, context.topics.counts, program.find_writers)
+        self.watermarks: Final = {
+            part.name: Watermarks(
+                lookout, part, program.settings.max_task_idle or 0.0, context.clock, program.settings.max_ahead
+            )
+            for part in program.topology.sub_topologies
+        }
+        self._found: dict[TaskId, Watermark] = {}
+        self._looking: Final[set[str]] = set()
+        """The sub-topologies whose watermarks are on their way to the cycle."""
         self._stopped: list[Task] = []
         self._known_topics: Final = set(context.topics.counts)
         self.is_stopping = False
@@ -97,16 +102,16 @@ class Processor(Waiter):
 
     async def _process(self, writer: Writer, calls: trio.Nursery) -> None:
         context, cycle, next_at = self._context, self._cycle, 0.0
-        unchanged, longest = None, _LONGEST_WAIT
+        unchanged = None
         while not (self.is_stopping and cycle.is_clean):
             if cycle.is_clean and self._has_changes:
                 await self._change_tasks()
                 next_at = 0.0
-            news = await self._listen(next_at, longest)
+            news = await self._listen(next_at, min(self._longest_wait(next_at), self._start_looks(calls)))
             if cycle.is_clean and news == unchanged and context.clock() < next_at:
-                longest = _WAIT_AT_REST
+                await trio.lowlevel.checkpoint()
                 continue
-            unchanged, longest = News(progress=news.progress), _LONGEST_WAIT
+            unchanged = News(progress=news.progress)
             began = trio.current_time()
             turn = await self._work(partial(cycle.turn, news, context.clock()))
             cycle.took(trio.current_time() - began)
@@ -116,9 +121,8 @@ class Processor(Waiter):
             if places := turn.wanted_ends - self._asking:
                 self._asking.update(places)
                 calls.start_soon(self._ask_for_ends, sorted(places))
-            for name in sorted(turn.wanted_times.keys() - self._clearing):
-                self._clearing.add(name)
-                calls.start_soon(self._clear, name, turn.wanted_times[name])
+            for name, watermarks in self.watermarks.items():
+                watermarks.needs = turn.needs.get(name, {})
             if turn.commit is not None:
                 await self._commit(writer, turn.commit)
             next_at = turn.next_at
@@ -126,6 +130,11 @@ class Processor(Waiter):
     @property
     def _has_changes(self) -> bool:
         return self._context.group.has_news or bool(self._roster.prepared)
+
+    def _longest_wait(self, next_at: float) -> float:
+        if self._asking or self._ends or not self._cycle.is_clean:
+            return _WAIT_AT_WORK
+        return _WAIT_FOR_TIMER if next_at < inf else inf
 
     async def _listen(self, until: float, longest: float) -> News:
         context = self._context
@@ -136,13 +145,27 @@ class Processor(Waiter):
             raise CommitLost("the group has taken the tasks away")
         answers, self._answers = self._answers, []
         ends, self._ends = self._ends, {}
-        clearances, self._clearances = self._clearances, {}
-        self._clearing.difference_update(name for name, _ in clearances)
-        return News(records, self._intake.progress(), answers, self.is_stopping or self._has_changes, ends, clearances)
+        found, self._found = self._found, {}
+        self._looking.difference_update(name for name, _ in found)
+        return News(records, self._intake.progress(), answers, self.is_stopping or self._has_changes, ends, found)
 
-    async def _clear(self, name: str, times: dict[int, int]) -> None:
-        found = await self.upstreams[name].clear(times)
-        self._clearances.update({(name, partition): clearance for partition, clearance in found.items()})
+    def _start_looks(self, calls: trio.Nursery) -> float:
+        """Returns the seconds until the next one is due."""
+        waits, now = [inf], trio.current_time()
+        commit_at = now + self._cycle.slack(self._context.clock())
+        for name in sorted(self.watermarks.keys() - self._looking):
+            if (wait := self.watermarks[name].due_before(commit_at) - now) > 0:
+                waits.append(wait)
+            else:
+                self._looking.add(name)
+                calls.start_soon(self._look, name)
+        return min(waits)
+
+    async def _look(self, name: str) -> None:
+        if found := await self.watermarks[name].look():
+            self._found.update({(name, partition): watermark for partition, watermark in found.items()})
+        else:
+            self._looking.discard(name)
         self._context.wakeup.set()
 
     async def _ask_for_ends(self, places: list[Place]) -> None:
@@ -162,12 +185,17 @@ class Processor(Waiter):
         for topic in sorted({output.topic for output in commit.outputs} - self._known_topics):
             await self.insist(f"the topic {topic}", partial(users_topic, self._context.cluster, topic, create=True))
             self._known_topics.add(topic)
+        if (shapes := self._context.topics.shapes).has_news:
+            await self.insist("the status topic", shapes.record)
         began = trio.current_time()
         with self.waiting("a commit"):
             ends = await writer.write(commit)
         self._context.counts.commits.observe(trio.current_time() - began)
         self.committed.update({place: at.offset for place, at in commit.offsets.items()})
-        await self._work(partial(self._cycle.committed, ends, self._context.clock()))
+        if self._cycle.commits_stores:
+            await self._work(partial(self._cycle.committed, ends, self._context.clock()))
+        else:
+            self._cycle.committed(ends, self._context.clock())
 
     async def _work(self, function: Callable[[], T]) -> T:
         with self.waiting("the application's code or the disk"):
@@ -186,8 +214,6 @@ class Processor(Waiter):
             self._cycle.start(job.id, running)
             self._context.counts.started(running.task)
             self._intake.begin(job.starts)
-        waiting = roles.keys() - self._cycle.running.keys()
-        self._cycle.restoring = {task[0] for task in waiting if roles[task] == "active"}
 
     def _stop(self, task: TaskId) -> None:
         self._context.counts.ended(self._cycle.running[task].task)
@@ -204,8 +230,8 @@ class Processor(Waiter):
         self._intake.steer(frozenset())
         for task in list(self._cycle.running):
             self._stop(task)
-        self._cycle, self._answers, self._clearances = self._new_cycle(), [], {}
-        self._clearing.clear()
+        self._cycle, self._answers, self._found = self._new_cycle(), [], {}
+        self._looking.clear()
         await self._close_stopped()
         await self._roster.demote_all()
         self._context.group.dropped_all()

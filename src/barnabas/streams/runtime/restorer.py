@@ -26,8 +26,6 @@ Apply = Callable[[RawColumns, int], Awaitable[None]]
 """Takes committed records, maybe none, and the offset that follows them."""
 
 _AT_ONCE: Final = 10_000
-_LOOK_AGAIN, _LOOK_AGAIN_AT_REST = 0.05, 1.0
-"""Seconds. A position may pass markers and aborted records, and the consumer returns nothing for those."""
 _GONE: Final = (ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
 
@@ -128,14 +126,15 @@ class Restorer(Waiter):
             await self._consumer.assign({replica.place: replica.position for replica in replicas})
             if not replicas:
                 await trio.sleep_forever()
+        fed = None
         while not self._changed.is_set:
-            with self._changed.interrupts():
-                is_at_rest = all(replica.caught_up.is_set() for replica in replicas)
-                columns = await self._consumer.read_columns(
-                    _AT_ONCE, _LOOK_AGAIN_AT_REST if is_at_rest else _LOOK_AGAIN
-                )
-            if not self._changed.is_set:
-                figures = self._consumer.statistics().partitions
+            # A position may pass markers and aborted records, and the consumer returns nothing for those.
+            columns, figures = self._consumer._fetched_columns(_AT_ONCE), self._consumer.statistics().partitions
+            if columns is None and figures == fed:
+                with self._changed.interrupts():
+                    await self._consumer._next_fetch()
+            else:
+                fed = figures
                 for replica in filter(self._follows, replicas):
                     await self._feed(replica, columns, figures[replica.place])
 

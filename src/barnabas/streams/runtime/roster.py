@@ -28,7 +28,8 @@ from barnabas.streams.runtime.restorer import Replica
 from barnabas.streams.runtime.settings import OffsetReset
 from barnabas.streams.runtime.waiting import Waiter, log
 from barnabas.streams.state import Store
-from barnabas.streams.status import Role
+from barnabas.streams.state.timed import TimedStore, latest_time
+from barnabas.streams.status import FENCE, FENCE_KEY, Role, status_topic
 from barnabas.streams.steps.batch import RawColumns
 from barnabas.streams.topology.topology import SubTopology
 
@@ -68,6 +69,8 @@ class Roster:
         self._parts: Final = {part.name: part for part in context.program.topology.sub_topologies}
         self._nursery: trio.Nursery
         self.jobs: Final[dict[TaskId, Job]] = {}
+        self._rebuilt: Final[dict[Place, TimedStore[Any, Any]]] = {}
+        """The stores that began empty, with a changelog whose first records were gone."""
 
     @property
     def prepared(self) -> list[Job]:
@@ -95,6 +98,8 @@ class Roster:
             if task not in roles or (roles[task] == "active") != (job.role == "active"):
                 await self._end(job)
             if task not in roles:
+                for replica in job.replicas:
+                    self._rebuilt.pop(replica.place, None)
                 keys = [(name, job.partition) for name in job.part.stores]
                 await self._context.worker.run(partial(self._context.stores.close, keys))
         for task, role in sorted(roles.items()):
@@ -114,6 +119,8 @@ class Roster:
         task = await self._context.worker.run(
             partial(self._context.new_task, job.part, job.partition, stores, committed)
         )
+        if task.has_rewound:
+            log.warning("the time of task %s had jumped into the future, and was set back", job)
         job.running = Running(task, {replica.place: job.stores[replica.store] for replica in job.replicas}, committed)
         return job.running
 
@@ -140,6 +147,8 @@ class Roster:
         job.ended.set()
 
     async def _prepare(self, job: Job) -> None:
+        if job.part.timing.sorts:
+            await job.insist("the status topic", self._fence)
         job.starts = await job.insist("the committed offsets", partial(self._starts, job))
         with self._context.restorer.following(await self._open_stores(job)):
             for replica in job.replicas:
@@ -147,24 +156,40 @@ class Roster:
         for done in (replica.progress for replica in job.replicas):
             if done.position > done.start + 1:  # a commit's marker follows even a store that is up to date
                 log.info("restored %s-%d from offset %d to %d", done.store, job.partition, done.start, done.position)
+        self._check_windows(job)
         with job.waiting("the global tables"):
             await self._global_tables.caught_up.wait()
         job.is_prepared = True
         self._context.wakeup.set()
+
+    def _check_windows(self, job: Job) -> None:
+        """The broker deletes by the time of writing, and a store by event time, which may have stood still."""
+        for replica in job.replicas:
+            if (store := self._rebuilt.pop(replica.place, None)) is not None and not store.has_restored_expired_rows:
+                log.warning(
+                    "%s-%d may have lost open windows to its retention.ms while event time stood still. "
+                    "To get them back, reset the application",
+                    *replica.place,
+                )
+
+    async def _fence(self) -> None:
+        """Each time, because a rollback may have been allowed while this instance was out of its group."""
+        topic = status_topic(self._context.program.topology.application)
+        await self._context.producer.send(topic, FENCE, key=FENCE_KEY)
 
     async def _starts(self, job: Job) -> dict[Place, OffsetAndMetadata]:
         consumer, places = self._context.group.consumer, self._context.topics.layout.inputs(job.id)
         committed = await consumer.committed(places)
         new, ask = [place for place in places if place not in committed], self._context.program.first_offsets
         given = await ask() if new and ask else {}
-        fresh = await consumer.offsets({place: self._begin_of(place[0]) for place in new if place not in given})
+        fresh = await consumer.offsets({place: self._begin_of(*place) for place in new if place not in given})
         fresh |= {place: given[place] for place in new if place in given}
         return committed | {place: OffsetAndMetadata(offset) for place, offset in fresh.items()}
 
-    def _begin_of(self, topic: str) -> OffsetReset:
-        """Other tasks may have written to a repartition topic before its reader first starts."""
-        program = self._context.program
-        return "earliest" if topic in program.topology.repartitions else program.settings.auto_offset_reset
+    def _begin_of(self, topic: str, partition: int) -> OffsetReset:
+        """A repartition topic, or a partition that was added later, gets records before its reader first starts."""
+        was_there = partition < self._context.topics.first_counts.get(topic, 0)
+        return self._context.program.settings.auto_offset_reset if was_there else "earliest"
 
     async def _open_stores(self, job: Job) -> list[Replica]:
         context = self._context
@@ -179,8 +204,12 @@ class Roster:
         store = await context.worker.run(partial(context.stores.open, spec, job.partition, topic_id, span))
 
         async def apply(columns: RawColumns, position: int) -> None:
-            await context.worker.run(partial(store.restore, columns.keys, columns.values, position))
+            # By the time of writing, so that a row from the future is still known as one when its day comes near.
+            bounds = map(latest_time(0, context.program.settings.max_ahead).__add__, columns.timestamps)
+            await context.worker.run(partial(store.restore, columns.keys, columns.values, position, bounds))
 
         job.stores[name] = store
         start, end = span
+        if start and store.offset is None and spec.retention is not None and isinstance(store, TimedStore):
+            self._rebuilt[place] = store
         return Replica(name, place, store.offset or start, end, apply, is_strict=job.role == "active")

@@ -5,19 +5,24 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
+import msgspec
 import trio
 
 from barnabas.client.admin import Admin
 from barnabas.client.background import Background
 from barnabas.client.errors import ClientError
+from barnabas.client.positions import Place
+from barnabas.client.retries import next_round
+from barnabas.streams.errors import MisplacedKeys, RecordError
 from barnabas.streams.runtime.context import Context
 from barnabas.streams.runtime.global_tables import GlobalTables
 from barnabas.streams.runtime.intake import Intake
 from barnabas.streams.runtime.processor import Processor
 from barnabas.streams.runtime.roster import Roster
+from barnabas.streams.runtime.samples import take_samples
 from barnabas.streams.runtime.topics import watch_topics
 from barnabas.streams.runtime.waiting import log
-from barnabas.streams.status import instance_key, status_topic
+from barnabas.streams.status import MISPLACED_KEY, Misplaced, instance_key, status_topic
 
 _TIDY_INTERVAL: Final = 30.0
 
@@ -34,6 +39,7 @@ class Session:
         self._admin: Final = Admin(context.cluster)
         self._application: Final = context.program.topology.application
         self._known = set(known)
+        context.group.consumer._report_resets(self._note_missed)
 
     async def run(self) -> None:
         """Until the processor stops. Raises its errors, and StartOver."""
@@ -45,13 +51,28 @@ class Session:
                     await nursery.start(self.roster.run)
                     nursery.start_soon(context.restorer.run)
                     nursery.start_soon(self.global_tables.run)
-                    nursery.start_soon(self.intake.attend, context.program.settings.session_timeout)
+                    nursery.start_soon(self.intake.attend, context.program.settings.session_timeout, context.group.rest)
                     nursery.start_soon(self._after_rebalances, nursery)
                     nursery.start_soon(self._tidy)
                     nursery.start_soon(watch_topics, context.cluster, context.topics)
+                    if context.topics.census is not None:
+                        nursery.start_soon(take_samples, context, context.topics.census)
                     await self.processor.run()
+            except MisplacedKeys as error:
+                verdict = msgspec.json.encode(Misplaced(str(error), error.topics))
+                await context.producer.send(status_topic(self._application), verdict, key=MISPLACED_KEY)
+                raise
             finally:
                 context.group.close()
+
+    def _note_missed(self, place: Place, start: int, end: int) -> None:
+        """Not in a repartition topic, which a task's next owner may have read and trimmed."""
+        program = self.context.program
+        step = next(node.name for node in program.topology.nodes if node.source and node.source.topic == place[0])
+        count = self.context.counts.miss(step, place, start, end) if place[0] in program.topology.inputs else 0
+        if count and program.on_missed is not None:
+            why = f"{count} offsets were deleted before they were read, so the results lack their rows"
+            program.on_missed(RecordError(why, step, *place, end - count))
 
     async def _remove_predecessor(self) -> None:
         """A member with this instance's name is dead, because this process has the lock of its folder."""
@@ -94,7 +115,7 @@ class Session:
         """Delete the processed records of repartition topics, and stores that have moved away."""
         context, committed = self.context, self.processor.committed
         while True:
-            await trio.sleep(_TIDY_INTERVAL)
+            await trio.sleep_until(next_round(trio.current_time(), _TIDY_INTERVAL))
             done = {place: at for place, at in committed.items() if place[0] in context.program.topology.repartitions}
             committed.clear()
             for error in (await self._admin.delete_records(done) if done else {}).values():

@@ -15,6 +15,7 @@ from barnabas.client.security import SecuritySettings
 
 Guarantee = Literal["exactly_once", "at_least_once"]
 OffsetReset = Literal["earliest", "latest"]
+InputKeys = Literal["check", "repartition", "trust"]
 Compression = Literal["none", "gzip", "snappy", "lz4", "zstd"]
 _Seconds = Annotated[float, msgspec.Meta(ge=0)]
 _Timeout = Annotated[float, msgspec.Meta(gt=0, le=86_400)]
@@ -33,6 +34,8 @@ class Options(SecuritySettings, total=False):
     commit_interval: float
     auto_offset_reset: OffsetReset
     max_task_idle: float | None
+    max_ahead: float | None
+    input_keys: InputKeys
     state_dir: str | os.PathLike[str]
     in_memory: bool
     cache_bytes: int
@@ -66,6 +69,8 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     commit_interval: _Seconds = 0.1
     auto_offset_reset: OffsetReset = "earliest"
     max_task_idle: _Seconds | None = 0.0
+    max_ahead: Annotated[float, msgspec.Meta(ge=1)] | None = 86_400.0
+    input_keys: InputKeys = "check"
     state_dir: str = DEFAULT_STATE_DIR
     in_memory: bool = False
     cache_bytes: _Positive = 48 << 20

@@ -8,6 +8,7 @@ from typing import Any, Final, Protocol, TypeAlias
 from barnabas.streams.assignment.protocol import Span
 from barnabas.streams.runtime.settings import Settings
 from barnabas.streams.state import Backend, CacheBudget, MemoryBackend, Store
+from barnabas.streams.state.timed import latest_time
 from barnabas.streams.topology.nodes import StoreSpec
 
 Key: TypeAlias = tuple[str, int]
@@ -67,7 +68,18 @@ class Stores:
         store.attach(topic_id)
         if store.offset is not None and not span[0] <= store.offset <= span[1]:
             store.wipe()
+        if store.is_beyond(latest_time(self._clock(), self._settings.max_ahead)):
+            store.wipe()  # the changelog still has the windows that expired when time jumped
         return store
+
+    def scratch(self, topic: str, partition: int) -> Backend:
+        """An empty backend for the records of an input that wait for the watermark."""
+        if self._folder is None:
+            return MemoryBackend()
+        key = f"{topic} waiting", partition
+        self._unused.pop(key, None)
+        self._folder.remove(*key)
+        return self._folder.backend(*key)
 
     def close(self, keys: Collection[Key]) -> None:
         """A store on disk stays there for a while, in case its task comes back."""

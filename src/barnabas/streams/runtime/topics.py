@@ -16,18 +16,24 @@ from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import TopicView
 from barnabas.client.positions import Place
 from barnabas.client.producer.producer import Producer
+from barnabas.client.retries import next_round
 from barnabas.protocol.errors import ErrorCode
 from barnabas.streams.assignment.protocol import Layout, Part
-from barnabas.streams.errors import TopologyError
+from barnabas.streams.errors import MisplacedKeys, RecordError, TopologyError
 from barnabas.streams.policies import Policies
-from barnabas.streams.runtime.continuity import identify, is_replaced, losses, lost_repartition
+from barnabas.streams.runtime.checks.continuity import identify, is_replaced, losses, lost_repartition
+from barnabas.streams.runtime.checks.edits import Shapes, holders_of
 from barnabas.streams.runtime.logs import log_spans
 from barnabas.streams.runtime.settings import Settings
 from barnabas.streams.runtime.waiting import StartOver, is_passing, log
+from barnabas.streams.runtime.watermarks import FindWriters
 from barnabas.streams.state import changelog_settings
 from barnabas.streams.status import TOPOLOGY_KEY, Deployment, Status, read_status, status_topic
+from barnabas.streams.task.census import Census
 from barnabas.streams.topology.description import describe, objections
-from barnabas.streams.topology.topology import Topology
+from barnabas.streams.topology.filters import filters_by_result, keys_by_store, steps_before
+from barnabas.streams.topology.timing import Timing
+from barnabas.streams.topology.topology import SubTopology, Topology
 
 _SEGMENT_BYTES: Final = str(50 << 20)
 _KEEPS_TIMESTAMPS: Final = {"message.timestamp.type": "CreateTime"}
@@ -48,6 +54,17 @@ class Program(msgspec.Struct, frozen=True):
     """Asked when a task finds no committed offset. What it leaves out begins where `auto_offset_reset` says."""
     on_refused: Callable[[ClientError], None] | None = None
     """If given, a result that its topic refuses is left out and reported here. Internal topics never lose a record."""
+    find_writers: FindWriters | None = None
+    """For a service that knows its applications. By default, the sources name them."""
+    cure: str = 'Give the App input_keys="repartition", and start afresh with `barnabas streams reset {}`'
+    """For misplaced keys."""
+    has_users_classes: bool = True
+    on_missed: Callable[[RecordError], None] | None = None
+    """Told of input that was deleted before it was read."""
+
+    def timing_of(self, part: SubTopology, counts: Mapping[str, int]) -> Timing:
+        """What waits for the watermark in this sub-topology."""
+        return Timing() if self.settings.max_task_idle is None else self.topology.timing_of(part, counts)
 
 
 class Topics(msgspec.Struct, frozen=True):
@@ -58,38 +75,73 @@ class Topics(msgspec.Struct, frozen=True):
     ids: dict[str, str]
     """Those of inputs and internal topics."""
     layout: Layout
+    shapes: Shapes
+    first_counts: dict[str, int]
+    census: Census | None
+    is_fenced: bool
+    edited: frozenset[str]
+    """See `Task`."""
 
 
 async def prepare_topics(cluster: Cluster, program: Program, producer: Producer) -> tuple[Topics, Status]:
     """Also returns the status as it was before. Raises TopologyError with the way out, and ClientError."""
     topology = program.topology
     views = {name: await users_topic(cluster, name, create=False) for name in topology.inputs}
-    counts = topology.partition_counts({name: len(view.partitions) for name, view in views.items()})
-    wanted = _internal_topics(program, counts)
-    filled = await _filled(cluster, wanted.keys() - {status_topic(topology.application)})
+    filled = await _filled(cluster, holders_of(topology).values())
     status = await read_status(cluster, topology.application) or Status()
-    deployment = Deployment(description=describe(topology, counts), guarantee=program.settings.guarantee)
+    for name in sorted(status.trespassers):
+        log.warning("%s, of release 83a94840, came back after the upgrade, and may have repeated records", name)
+    before = status.deployment.description.topics if status.deployment else {}
+    last = {name: topic.partitions for name, topic in before.items() if topic.partitions}
+    counts = topology.partition_counts({name: len(view.partitions) for name, view in views.items()}, last)
+    census = _census(program, counts, status)
+    wanted = _internal_topics(program, counts)
+    deployment = Deployment(
+        description=describe(topology, counts),
+        guarantee=program.settings.guarantee,
+        filters=filters_by_result(topology.nodes) if program.has_users_classes else {},
+        keys=keys_by_store(topology.nodes) if program.has_users_classes else {},
+    )
     if status.deployment is not None:
         await _check_edit(cluster, program, status.deployment, deployment, filled)
+    shapes = Shapes(cluster, producer, topology)
+    _refuse(topology, await shapes.objections(status, filled))
     outputs = [*topology.outputs, *program.policies.topics]
     outputs_counts = {name: len((await users_topic(cluster, name, create=True)).partitions) for name in outputs}
     views |= await _ensure(cluster, wanted)
-    layout = _layout(topology, counts)
+    edited = _edited(status.deployment, deployment)
+    layout = _layout(topology, counts, edited)
     if status.deployment is not None:
         read = {topic for part in layout.parts.values() for topic in part.inputs}
         _refuse(topology, await losses(cluster, status.deployment, views, read, topology.repartitions))
+        if program.has_users_classes and not status.deployment.first_counts:  # 83a94840 did not write them
+            await shapes.adopt(filled)
     ids = {name: identify(view, status.deployment, cluster.rng) for name, view in views.items() if name in counts}
-    deployment = msgspec.structs.replace(deployment, topic_ids=ids)
+    earliest = counts | last | (status.deployment.first_counts if status.deployment else {})
+    first = {name: min(earliest[name], counts[name]) for name in topology.inputs}
+    deployment = msgspec.structs.replace(deployment, topic_ids=ids, first_counts=first, edited=edited)
     if deployment != status.deployment:
         await producer.send(status_topic(topology.application), msgspec.json.encode(deployment), key=TOPOLOGY_KEY)
-    return Topics(outputs_counts | counts, ids, layout), status
+    await shapes.start(is_topology_new=deployment != status.deployment)
+    steps = steps_before(edited, topology.nodes)
+    return Topics(outputs_counts | counts, ids, layout, shapes, first, census, status.is_fenced, steps), status
+
+
+def _census(program: Program, counts: Mapping[str, int], status: Status) -> Census | None:
+    """A new census would not know the keys that have stopped the last one, so that verdict stands."""
+    census = Census(program.topology, counts, program.cure.format(program.topology.application))
+    if program.settings.input_keys == "trust" or not census.topics:
+        return None
+    if (found := status.misplaced) and any(it.topics == found.topics for it in program.topology.meetings()):
+        raise MisplacedKeys(found.why, found.topics)
+    return census
 
 
 async def watch_topics(cluster: Cluster, topics: Topics) -> None:
     """Raises StartOver when an input or an internal topic is deleted, replaced or gets more partitions."""
     suspects: set[str] = set()
     while True:
-        await trio.sleep(_LOOK_AGAIN)
+        await trio.sleep_until(next_round(trio.current_time(), _LOOK_AGAIN))
         try:
             view = await cluster.refresh(topics.ids)
         except ClientError as error:
@@ -108,11 +160,18 @@ def _has_changed(view: TopicView, topics: Topics) -> bool:
     return is_replaced(view, topics.ids[view.name]) or len(view.partitions) != topics.counts[view.name]
 
 
-def _layout(topology: Topology, counts: Mapping[str, int]) -> Layout:
+def _layout(topology: Topology, counts: Mapping[str, int], edited: tuple[str, ...]) -> Layout:
     parts = {
         part.name: Part({topic: counts[topic] for topic in part.sources}, sorted(map(topology.changelog, part.stores)))
         for part in topology.sub_topologies
     }
+    if gated := sorted(topic for part in topology.sub_topologies if part.timing.sorts for topic in part.timing.gated):
+        # A part without tasks. Instances of a release that cannot read stairs then differ, and share no work.
+        parts["sorted inputs"] = Part(dict.fromkeys(gated, 0))
+    if versions := topology.ledger.versions:  # nor may an instance with fewer migrations get a task
+        parts[f"versions {versions}"] = Part({topology.inputs[0]: 0})
+    if edited:  # nor one that still holds back deletions
+        parts[f"edited {edited}"] = Part({topology.inputs[0]: 0})
     return Layout(parts)
 
 
@@ -161,6 +220,29 @@ async def _check_edit(
         if await _find(cluster, name) is None:
             found.append(lost_repartition(name, program.topology.application))
     _refuse(program.topology, found)
+
+
+def _edited(last: Deployment | None, new: Deployment) -> tuple[str, ...]:
+    if last is None:
+        return ()
+    for store in sorted(store for store, now in new.keys.items() if last.keys.get(store, now) != now):
+        log.warning(
+            "the function that gives %s its keys has changed, or its data, or Python. If it groups by something else "
+            "now, give the store a new name",
+            store,
+        )
+    if not last.filters and any(new.filters.values()):
+        log.warning(
+            "release 83a94840 has not noted the tables' functions. If you have just edited one, reset the application"
+        )
+    changed = sorted(result for result, now in new.filters.items() if last.filters.get(result, now) != now)
+    for result in changed:
+        log.warning(
+            "a table's function before %s has changed, or its data, or Python. Each row follows at its next update. "
+            "If its answers differ and an aggregate or a foreign-key join follows, reset the application",
+            result,
+        )
+    return tuple(sorted({*last.edited, *changed}))
 
 
 def _refuse(topology: Topology, reasons: Collection[str]) -> None:

@@ -8,11 +8,14 @@ from __future__ import annotations
 
 import dataclasses
 import enum
+import logging
 from collections.abc import Callable, Iterator
-from functools import cache
+from functools import cache, cached_property
 from typing import Any, Final, NamedTuple
 
 import msgspec
+
+log: Final = logging.getLogger("barnabas.streams")
 
 Fields = dict[str, Any]
 
@@ -104,8 +107,18 @@ def _by_name_of_base(kind: Any) -> Shape | None:
     return None
 
 
-def _reader(names: tuple[str, ...]) -> Callable[[Any], Fields]:
-    return lambda value: {name: getattr(value, name) for name in names}
+def _reader(names: tuple[str, ...], attributes: str = "__dict__") -> Callable[[Any], Fields]:
+    known = {*names, "__orig_class__"}
+
+    def read(value: Any) -> Fields:
+        if (others := getattr(value, attributes, None)) and not known.issuperset(others):
+            for name in sorted(others.keys() - known):
+                if not isinstance(getattr(type(value), name, None), cached_property):
+                    log.warning("%s.%s is not stored. To keep it, declare it as a field", type(value).__name__, name)
+            known.update(others)
+        return {name: getattr(value, name) for name in names}
+
+    return read
 
 
 def _by_keywords(names: tuple[str, ...], make: Callable[..., Any]) -> Shape:
@@ -130,7 +143,7 @@ def _lacks(kind: type, field: str) -> ValueError:
 
 
 def _of_model(kind: Any) -> Shape:
-    declared = _reader(tuple(kind.model_fields))
+    declared = _reader(tuple(kind.model_fields), "__pydantic_private__")
     required = {name for name, field in kind.model_fields.items() if field.is_required()}
 
     def put_together(fields: Fields) -> Any:

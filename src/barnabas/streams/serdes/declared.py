@@ -7,7 +7,9 @@ from inspect import isroutine
 from typing import Any, Final, TypeAlias, TypeVar
 from uuid import UUID
 
-from barnabas.streams.serdes.plain import BYTES, DOUBLE, LONG, TEXT, UUID_TEXT, json_of
+from barnabas.streams.serdes.defaults import keep_as_read
+from barnabas.streams.serdes.json_models import described
+from barnabas.streams.serdes.plain import BYTES, DOUBLE, JSON, LONG, TEXT, UUID_TEXT, json_of
 from barnabas.streams.serdes.python import PYTHON, PYTHON_KEY
 from barnabas.streams.serdes.serde import Serde
 
@@ -26,6 +28,8 @@ def serde_of(declared: Declared[T] | None, *, is_key: bool = False) -> Serde[T]:
     if declared is None:
         return PYTHON_KEY if is_key else PYTHON
     if isinstance(declared, Serde):
+        if is_key and declared.name == JSON.name:
+            keep_as_read(described(declared._type))
         return declared
     if not _is_type(declared):
         raise TypeError(f"{'key' if is_key else 'value'}={declared!r}: give a type, such as str or a class, or a Serde")

@@ -13,13 +13,14 @@ from barnabas.client.schemas.typed.pydantic_hooks import serialized_fields
 @cache
 def field_types(model: Any) -> dict[str, inspect.Type]:
     """A type that msgspec rejects, such as a union of models, counts as `Any`."""
-    return {name: _described(field.annotation) for name, field in getattr(model, "__pydantic_fields__", {}).items()}
+    return {name: described(field.annotation) for name, field in getattr(model, "__pydantic_fields__", {}).items()}
 
 
-def _described(hint: Any) -> inspect.Type:
+def described(hint: Any) -> inspect.Type:
+    """`Any` if msgspec cannot describe it."""
     try:
         return inspect.type_info(hint)
-    except (TypeError, NameError):
+    except (TypeError, NameError, RecursionError):
         return inspect.AnyType()
 
 

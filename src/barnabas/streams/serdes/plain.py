@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import struct
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from fractions import Fraction
 from functools import cached_property, partial
 from typing import Any, Final, TypeVar
@@ -16,6 +16,7 @@ import msgspec.inspect
 
 from barnabas.client.schemas.typed.misfit import BAD_VALUE, Misfit
 from barnabas.net.real_time import real_class, unfrozen
+from barnabas.streams.serdes.defaults import keep_as_read, parts_of, reads_alike, with_defaults
 from barnabas.streams.serdes.fields import fields_of
 from barnabas.streams.serdes.json_losses import check_finite, check_kept, is_equal, is_one_way
 from barnabas.streams.serdes.json_shortcut import Encode, with_shortcut
@@ -76,17 +77,10 @@ def _from_json(kind: Any, plain: Any) -> Any:
     return Fraction(str(plain)) if kind is Fraction else plain
 
 
-def _foreign_classes(part: object, seen: set[int]) -> Iterator[type]:
+def _foreign_classes(declared: msgspec.inspect.Type) -> set[type]:
     """The classes that msgspec does not know, in its description of a type."""
-    if isinstance(part, msgspec.inspect.CustomType):
-        if real_class(part.cls) is part.cls:
-            yield part.cls
-    elif isinstance(part, tuple):
-        for inner in part:
-            yield from _foreign_classes(inner, seen)
-    elif isinstance(part, msgspec.inspect.Type | msgspec.inspect.Field) and id(part) not in seen:
-        seen.add(id(part))
-        yield from _foreign_classes(msgspec.structs.astuple(part), seen)
+    found = {part.cls for part in parts_of(declared) if isinstance(part, msgspec.inspect.CustomType)}
+    return {kind for kind in found if real_class(kind) is kind}
 
 
 def _finite(write: Encode) -> Encode:
@@ -132,7 +126,7 @@ class _CheckedJson(Serde[T]):
         """A look-up may ask for a key that no record could have."""
         careful = partial(self._read_back, must_fit=False)
         serde = Serde("json", with_shortcut(self._declared, self._write, careful), self.decode)
-        serde._fields = self._fields
+        serde._fields, serde._type = self._fields, self._type
         return serde
 
     def _read_back(self, value: Any, *, must_fit: bool = True) -> bytes:
@@ -163,16 +157,21 @@ def json_of(kind: type[T], *, is_key: bool = False) -> Serde[T]:
     In keys, dicts and sets are sorted, so that equal keys have equal bytes.
     """
     declared = msgspec.inspect.type_info(kind)
-    foreign = set(_foreign_classes(declared, set())) - {object, Fraction}
+    foreign = _foreign_classes(declared) - {object, Fraction}
     if unknown := sorted(one.__qualname__ for one in foreign if not _is_model(one)):
         raise TypeError(f"JSON cannot be read as the class {unknown[0]}: make it a dataclass, or give a Serde")
     decode = getattr(kind, "model_validate_json", None) or msgspec.json.Decoder(kind, dec_hook=_from_json).decode
+    if is_key:
+        keep_as_read(declared)
+    else:
+        decode = with_defaults(declared, decode)
     serde: Serde[T]
     if declared in _UNTYPED:
         serde = Serde("json", _to_finite_key if is_key else _to_finite_json, decode)
     else:
         serde = (_ModelsAsJson if foreign else _CheckedJson)(declared, _to_sorted_json if is_key else _to_json, decode)
-    serde._fields = fields_of(kind)
+    serde._fields, serde._type = fields_of(kind), kind
+    serde._reads_alike = not foreign and reads_alike(declared)
     return serde
 
 

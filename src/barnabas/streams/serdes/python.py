@@ -10,11 +10,13 @@ UTF-8 never uses. Equal keys must have equal bytes in every process: they name n
 
 from __future__ import annotations
 
+import re
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from fractions import Fraction
+from functools import cache
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 from zoneinfo import ZoneInfo
@@ -30,6 +32,12 @@ _NATIVE: Final = frozenset({type(None), bool, float, str, bytes})
 _SIGN: Final = 1 << 63
 _INTEGER_KEY: Final = b"\xfe"
 _OTHER_KEY: Final = b"\xff"
+_NAME_AND_MODULE: Final = re.compile(
+    rb"\x00(?:[\x93-\x9f]|\xdc..)(?:[\xa1-\xbf]|\xd9.)(%b+)(?:[\xa0-\xbf]|\xd9.)(%b*)[\x81-\x8f\xde]"
+    % ((rb"(?:[\w.<>-]|[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2})",) * 2),
+    re.DOTALL,
+)
+_Shapes = Callable[[type], classes.Shape | None]
 
 
 class _Extension(NamedTuple):
@@ -84,71 +92,119 @@ _EXTENSIONS: Final[dict[type, _Extension]] = {
 _PUT_TOGETHER: Final = {extension.code: extension.put_together for extension in _EXTENSIONS.values()}
 
 
-def _packable(value: Any, is_key: bool) -> Any:
+def _packable(value: Any, is_key: bool, shapes: _Shapes) -> Any:
     """The value, with an extension in the place of everything that MessagePack would not give back as it was."""
     kind: type = type(value)
     if kind in _NATIVE or (kind is int and -_SIGN <= value < _SIGN):
         return value
     if kind is list:
-        return [item if type(item) in _NATIVE else _packable(item, is_key) for item in value]
+        return [item if type(item) in _NATIVE else _packable(item, is_key, shapes) for item in value]
     if kind is dict and not is_key and all(type(name) is str for name in value):
-        return _packable_fields(value, is_key)
+        return _packable_fields(value, is_key, shapes)
     if extension := _EXTENSIONS.get(kind):
-        parts = _packable(extension.take_apart(value), is_key)
+        parts = _packable(extension.take_apart(value), is_key, shapes)
         if is_key and kind in (set, frozenset, dict, Counter):
             parts.sort(key=_pack)
         return msgpack.Ext(extension.code, _pack(parts))
-    if shape := classes.shape_of(kind):
+    if shape := shapes(kind):
         module = "" if is_key else kind.__module__
-        fields = _packable_fields(shape.take_apart(value), is_key)
+        fields = _packable_fields(shape.take_apart(value), is_key, shapes)
         classes.remember(kind, module, fields)
         unset = () if is_key or shape.given is None else sorted(fields.keys() - shape.given(value))
         return msgpack.Ext(_OBJECT, _pack((kind.__qualname__, module, fields, *unset)))
     if real_class(kind) is not kind:
-        return _packable(unfrozen(value), is_key)
+        return _packable(unfrozen(value), is_key, shapes)
+    if kind is _StoredFields:
+        raise TypeError(f"the migration has not made an object, or a new dict, of the fields {', '.join(value)}")
     raise TypeError(f"a {kind.__qualname__} cannot be stored as it is: make it a dataclass, or give a Serde for it")
 
 
-def _packable_fields(fields: dict[str, Any], is_key: bool) -> dict[str, Any]:
-    return {name: item if type(item) in _NATIVE else _packable(item, is_key) for name, item in fields.items()}
+def _packable_fields(fields: dict[str, Any], is_key: bool, shapes: _Shapes) -> dict[str, Any]:
+    return {name: item if type(item) in _NATIVE else _packable(item, is_key, shapes) for name, item in fields.items()}
 
 
-def _from_extension(code: int, data: memoryview) -> Any:
-    if code == _OBJECT:
-        name, module, fields, *unset = _unpack(data)
-        shape = classes.shape_of(classes.find(name, module, fields))
+def _unpacker(make_object: Callable[..., Any]) -> Callable[[bytes | memoryview], Any]:
+    def from_extension(code: int, data: memoryview) -> Any:
+        if code == _OBJECT:
+            return make_object(*unpack(data))
+        if code not in _PUT_TOGETHER:
+            raise ValueError(f"the data holds a type with the unknown number {code}")
+        return _PUT_TOGETHER[code](unpack(data))
+
+    unpack = msgpack.Decoder(ext_hook=from_extension).decode
+    return unpack
+
+
+def _values(shapes: _Shapes) -> Serde[Any]:
+    def encode(value: Any) -> bytes:
+        if type(value) is int and -_SIGN <= value < _SIGN:  # counts and sums save a call
+            return _pack(value)
+        return _pack(_packable(value, False, shapes))
+
+    def make_object(name: str, module: str, fields: classes.Fields, *unset: str) -> Any:
+        shape = shapes(classes.find(name, module, fields))
         assert shape is not None
         value = shape.put_together(fields)
         if unset and shape.given is not None:
             shape.given(value).difference_update(unset)
         return value
-    if code not in _PUT_TOGETHER:
-        raise ValueError(f"the data holds a type with the unknown number {code}")
-    return _PUT_TOGETHER[code](_unpack(data))
+
+    return Serde("python", encode, _unpacker(make_object))
 
 
-_unpack: Final[Callable[[bytes | memoryview], Any]] = msgpack.Decoder(ext_hook=_from_extension).decode
+def _keys(shapes: _Shapes) -> Serde[Any]:
+    unpack = _values(shapes).decode
+
+    def encode(key: Any) -> bytes:
+        if type(key) is str:
+            return key.encode()
+        if type(key) is int and -_SIGN <= key < _SIGN:
+            return _INTEGER_KEY + (key + _SIGN).to_bytes(8)  # these bytes sort like the numbers
+        return _OTHER_KEY + _pack(_packable(key, True, shapes))
+
+    def decode(data: bytes) -> Any:
+        if data < _INTEGER_KEY:
+            return data.decode()
+        return int.from_bytes(data[1:]) - _SIGN if data < _OTHER_KEY else unpack(data[1:])
+
+    return Serde("python key", encode, decode)
 
 
-def _encode_value(value: Any) -> bytes:
-    if type(value) is int and -_SIGN <= value < _SIGN:  # counts and sums save a call
-        return _pack(value)
-    return _pack(_packable(value, False))
+def noting(serde: Serde[Any], note: Callable[[type], None]) -> Serde[Any]:
+    """`PYTHON` or `PYTHON_KEY`, which also reports each class when it first writes or reads it."""
+
+    @cache
+    def shapes(kind: type) -> classes.Shape | None:
+        if shape := classes.shape_of(kind):
+            note(kind)
+        return shape
+
+    return _keys(shapes) if serde is PYTHON_KEY else _values(shapes)
 
 
-def _encode_key(key: Any) -> bytes:
-    if type(key) is str:
-        return key.encode()
-    if type(key) is int and -_SIGN <= key < _SIGN:
-        return _INTEGER_KEY + (key + _SIGN).to_bytes(8)  # these bytes sort like the numbers
-    return _OTHER_KEY + _pack(_packable(key, True))
+def classes_named(data: bytes) -> set[tuple[str, str]]:
+    """The name and module of what looks like an object, whatever a store has put around it. Keys name no module."""
+    found = set(_NAME_AND_MODULE.findall(data))
+    return {(name.decode(errors="replace"), module.decode(errors="replace")) for name, module in found}
 
 
-def _decode_key(data: bytes) -> Any:
-    if data < _INTEGER_KEY:
-        return data.decode()
-    return int.from_bytes(data[1:]) - _SIGN if data < _OTHER_KEY else _unpack(data[1:])
+class _StoredFields(dict[str, Any]):
+    """Like the object that it stands for, it can be in a set or a dict's key. It must not be stored in its place."""
+
+    def __hash__(self) -> int:  # type: ignore[override]
+        return hash(frozenset(item for item in self.items() if type(item[1]) in (int, str)))
 
 
-PYTHON: Final[Serde[Any]] = Serde("python", _encode_value, _unpack)
-PYTHON_KEY: Final[Serde[Any]] = Serde("python key", _encode_key, _decode_key)
+def as_fields(value: Any) -> Any:
+    """The value as `without_classes` would read it. It may have parts that were read like that."""
+
+    def shapes(kind: type) -> classes.Shape | None:
+        return classes.Shape(dict, dict) if kind is _StoredFields else classes.shape_of(kind)
+
+    return without_classes(_pack(_packable(value, False, shapes)))
+
+
+without_classes: Final = _unpacker(lambda name, module, fields, *unset: _StoredFields(fields))
+"""Reads a value with a dict of fields in the place of each object."""
+PYTHON: Final = _values(classes.shape_of)
+PYTHON_KEY: Final = _keys(classes.shape_of)

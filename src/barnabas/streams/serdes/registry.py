@@ -51,8 +51,9 @@ def _serde(name: str, writer: Callable[..., Any], registry: Any, type: Any, opti
     registry = schemas.SchemaRegistry(registry) if isinstance(registry, str) else registry
     if type is None and "schema" not in options:
         options = {"use_latest_version": True} | options
-    reader = schemas.SchemaDeserializer(registry, type, json_values=options.get("json_values", False))
-    return _RegistrySerde(name, writer(registry, type, **options), reader)
+    shared = {name: options[name] for name in ("json_values", "bare_bytes") if name in options}
+    reader = schemas.SchemaDeserializer(registry, type, **shared)
+    return _RegistrySerde(name, writer(registry, type, **options), reader, type or Any)
 
 
 class _RegistrySerde(Serde[T]):
@@ -63,10 +64,12 @@ class _RegistrySerde(Serde[T]):
         name: str,
         writer: TopicSerializer[T],
         reader: RecordDeserializer[T],
+        kind: object,
         topic: str = "",
         is_key: bool = False,
     ) -> None:
         super().__init__(name, self._encode, self._decode)
+        self._type = kind
         self._writer: Final = writer
         self._reader: Final = reader
         self._is_key: Final = is_key
@@ -75,7 +78,7 @@ class _RegistrySerde(Serde[T]):
         self._misses: Final[Counter[int | str]] = Counter()
 
     def for_topic(self, topic: str, *, is_key: bool) -> Serde[T]:
-        return _RegistrySerde(self.name, self._writer, self._reader, topic, is_key)
+        return _RegistrySerde(self.name, self._writer, self._reader, self._type, topic, is_key)
 
     def for_store(self, *, is_key: bool) -> Serde[Any]:
         return PYTHON_KEY if is_key else PYTHON

@@ -18,6 +18,10 @@ class Serde(Generic[T]):
     """Whether no function changes a value in place. An aggregate then needs no copies of its results."""
     _fields: Mapping[str, bool] = {}
     """The paths of the declared type's fields, such as `.address.city`, each with whether it is required."""
+    _type: object = Any
+    """The declared type."""
+    _reads_alike = False
+    """Whether a store can keep a record's own bytes, because they always give the same value."""
 
     def __init__(self, name: str, encode: Callable[[T], bytes], decode: Callable[[bytes], T]) -> None:
         self.name: Final = name
@@ -44,3 +48,20 @@ class Serde(Generic[T]):
     def for_store(self, *, is_key: bool) -> Serde[Any]:
         """The serde with which a store keeps what this one has read. It never needs a look-up."""
         return self
+
+    def _with_inner(self, change: Callable[[Serde[Any]], Serde[Any]]) -> Serde[Any]:
+        """The same format around another innermost serde."""
+        return change(self)
+
+
+class Envelope(Serde[T]):
+    """A format around the bytes of another serde. `wrap` makes it."""
+
+    def __init__(self, inner: Serde[Any], wrap: Callable[[Serde[Any]], Serde[T]]) -> None:
+        made = wrap(inner)
+        super().__init__(made.name, made.encode, made.decode)
+        self._inner: Final = inner
+        self._wrap: Final = wrap
+
+    def _with_inner(self, change: Callable[[Serde[Any]], Serde[Any]]) -> Serde[Any]:
+        return Envelope(self._inner._with_inner(change), self._wrap)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final, Generic, TypeVar
 
@@ -54,6 +55,9 @@ class _WindowedSerde(Serde[Windowed[K]]):
 
     def for_store(self, *, is_key: bool) -> Serde[Any]:
         return _WindowedSerde(self._inner.for_store(is_key=is_key), self._size_ms)
+
+    def _with_inner(self, change: Callable[[Serde[Any]], Serde[Any]]) -> Serde[Any]:
+        return _WindowedSerde(self._inner._with_inner(change), self._size_ms)
 
     def _encode(self, at: Windowed[K]) -> bytes:
         times = _END_AND_START.pack(at.end, at.start) if self._size_ms is None else _START.pack(at.start)

@@ -17,7 +17,11 @@ ABSENT: Final = b""
 
 
 class StateError(Exception):
-    """The disk has failed a store. No record is to blame, so no policy for bad records applies."""
+    """A store has failed. No record is to blame, so no policy for bad records applies."""
+
+
+class UnreadableState(StateError):
+    """A store or a repartition topic holds data that the code cannot decode."""
 
 
 class DamagedState(StateError):

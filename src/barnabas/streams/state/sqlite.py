@@ -1,7 +1,8 @@
 """The backend on disk for Pythons that rocksdict does not support: one SQLite file for all the stores of a process.
 
 A killed process loses nothing. After a power failure the last writes may be gone, each with its checkpoint, and the
-restore replays them. SQLite has no checksums, so each row has its own.
+restore replays them. SQLite has no checksums, so each row has its own. A damaged key misleads a search,
+which then ends beside that row. So a key counts as absent only between two sound rows.
 """
 
 from __future__ import annotations
@@ -9,7 +10,8 @@ from __future__ import annotations
 import sqlite3
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
+from itertools import starmap, takewhile
 from pathlib import Path
 from typing import Final
 from zlib import crc32
@@ -28,7 +30,8 @@ _SETUP: Final = """
     PRAGMA cache_size = -{kibibytes};
     CREATE TABLE IF NOT EXISTS state (key BLOB PRIMARY KEY, value BLOB, crc INTEGER) WITHOUT ROWID;
 """
-_SELECT: Final = "SELECT key, value, crc FROM state WHERE"
+_FROM: Final = "SELECT key, value, crc FROM state WHERE key >= ? ORDER BY key LIMIT ?"
+_BEFORE: Final = "SELECT key, value, crc FROM state WHERE key < ? ORDER BY key DESC LIMIT ?"
 _WRITE_VERSION_AT: Final = 18
 _WAL_VERSION: Final = b"\x02"
 _DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_ERROR")
@@ -71,18 +74,27 @@ class SqliteDatabase:
 
     def get_all(self, keys: list[bytes]) -> list[bytes]:
         with self._alone():
-            found = [self._sqlite.execute(f"{_SELECT} key = ?", (key,)).fetchone() for key in keys]
-        return [ABSENT if row is None else self._checked(*row)[1] for row in found]
+            return list(map(self._get, keys))
+
+    def _get(self, key: bytes) -> bytes:
+        for query in _FROM, _BEFORE:
+            if (row := self._sqlite.execute(query, (key, 1)).fetchone()) and (found := self._checked(*row))[0] == key:
+                return found[1]
+        return ABSENT
 
     def scan(self, span: Span, limit: int, *, reverse: bool) -> list[Row]:
-        query = f"{_SELECT} key >= ? AND key < ? ORDER BY key {'DESC' if reverse else 'ASC'} LIMIT ?"
+        low, high = span
+        assert high is not None, "each span is under a prefix"
+        query, first = (_BEFORE, high) if reverse else (_FROM, low)
         with self._alone():
-            found = self._sqlite.execute(query, (*span, limit)).fetchall()
-        return [self._checked(*row) for row in found]
+            self._get(first)
+            with closing(self._sqlite.execute(query, (first, limit))) as rows:
+                return list(takewhile(lambda row: low <= row[0] < high, starmap(self._checked, rows)))
 
     def write(self, rows: dict[bytes, bytes], deleted: Iterable[Span]) -> None:
         """In one transaction."""
         kept = [(key, value, crc32(value, crc32(key))) for key, value in sorted(rows.items()) if value]
+        self.get_all(list(rows))  # a misled write would put a sound row in the wrong place
         with self._alone(), self._sqlite:
             self._sqlite.executemany("REPLACE INTO state VALUES (?, ?, ?)", kept)
             self._sqlite.executemany("DELETE FROM state WHERE key = ?", [(key,) for key in rows if not rows[key]])

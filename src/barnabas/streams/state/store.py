@@ -80,6 +80,15 @@ class Store(Generic[K, V]):
         """The offset in the changelog at which a restore goes on. None if it must start at the beginning."""
         return self._backend.checkpoint.offset
 
+    @property
+    def time(self) -> int:
+        """Where the retention or the history counts back from."""
+        return self._time
+
+    def is_beyond(self, latest: int) -> bool:
+        """Whether rows have expired by a time after this one."""
+        return self._time > latest
+
     def attach(self, changelog_id: str) -> None:
         """Say which topic is the changelog, by its id. Rows that came from another one are wiped."""
         origin = f"{changelog_id} {self._layout()}"
@@ -108,9 +117,15 @@ class Store(Generic[K, V]):
         saved = self._backend.checkpoint
         self._time, self._sequence = self._sent = self._saved = saved.time, saved.sequence
 
-    def restore(self, keys: Sequence[bytes | None], values: Sequence[bytes | None], offset: int) -> None:
-        """Apply committed records of the changelog. `offset` is the next one to read."""
+    def restore(
+        self, keys: Sequence[bytes | None], values: Sequence[bytes | None], offset: int, bounds: Iterable[int] = ()
+    ) -> None:
+        """Apply committed records of the changelog. `offset` is the next one to read.
+
+        `bounds` has the highest plausible time for each. A row beyond it is kept, but lets no other row expire.
+        """
         latest = {key: value or ABSENT for key, value in zip(keys, values, strict=True) if key is not None}
+        self._restore_time(latest, zip(keys, bounds, strict=False))
         rows = self._restored(latest)
         checkpoint = self._checkpoint(offset, self._time, self._sequence)
         self._backend.write(rows, checkpoint, self._expired(checkpoint))
@@ -161,6 +176,9 @@ class Store(Generic[K, V]):
     def _logged(self, rows: dict[bytes, bytes]) -> dict[bytes, bytes]:
         """The rows that belong in the changelog. A restore derives the others from them."""
         return rows
+
+    def _restore_time(self, rows: dict[bytes, bytes], bounds: Iterable[tuple[bytes | None, int]]) -> None:
+        """Move the time on to that of these rows."""
 
     def _restored(self, rows: dict[bytes, bytes]) -> Iterable[Row]:
         """These rows of the changelog, and those that follow from them."""

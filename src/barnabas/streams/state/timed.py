@@ -38,6 +38,11 @@ _LIMIT: Final = HEAD.pack(DATA, EARLIEST - 1 + BIAS)
 """The key of a paced store's limit. No span of time includes it."""
 
 
+def latest_time(now: float, max_ahead: float | None) -> int:
+    """The highest timestamp that may move time. The arguments are in seconds."""
+    return FOREVER if max_ahead is None else int(min(1000 * (now + max_ahead), FOREVER))
+
+
 def head(space: int, time: int) -> bytes:
     """The first 9 bytes of a row's key."""
     return HEAD.pack(space, time + BIAS)
@@ -70,6 +75,9 @@ class TimedStore(Store[K, V]):
         is_paced: bool,
     ) -> None:
         self._is_paced: Final = is_paced
+        self._furthest = EARLIEST
+        """The time of the last restored row, which is after the store's own if that row came from the future."""
+        self._first_restored = FOREVER
         super().__init__(name, key, value, backend, budget)
         self.retention_ms: Final = retention_ms
         self._retention: Final = FOREVER if retention_ms is None else min(retention_ms, FOREVER)
@@ -80,6 +88,19 @@ class TimedStore(Store[K, V]):
     def aborted(self) -> None:
         super().aborted()
         self._limit = self._sent_limit = self._committed_limit()
+
+    def attach(self, changelog_id: str) -> None:
+        super().attach(changelog_id)
+        last = self._cache.first(time_span(DATA, self._time + 1, FOREVER), reverse=True)
+        self._furthest = EARLIEST if last is None else time_of(last[0])
+
+    def is_beyond(self, latest: int) -> bool:
+        return self.retention_ms is not None and (self._time > latest or (self._is_paced and self._limit > latest))
+
+    @property
+    def has_restored_expired_rows(self) -> bool:
+        """If so, what the changelog had before them was expired too, as far as it was written in order."""
+        return self._first_restored < self._horizon
 
     def expire_up_to(self, time: int) -> None:
         """Raise the limit of a paced store."""
@@ -111,7 +132,7 @@ class TimedStore(Store[K, V]):
         elif time < self._time - self._retention and row and time < self._horizon:
             return
         row_key = HEAD.pack(DATA, time + BIAS) + key + suffix
-        if not row and self._sent[0] < time < self._time:
+        if not row and self._sent[0] < time < self._time and time > self._furthest:
             # No row that was sent is this new. A session moves with each record, and would leave a tombstone for each.
             self._cache.forget(row_key)
             self._cache.forget(self._index_key(row_key))
@@ -137,7 +158,7 @@ class TimedStore(Store[K, V]):
         """The rows of data of one key in the order of time, found through the index."""
         low, high = time_span(DATA, earliest, latest)
         assert high is not None
-        first, last = earliest // self._segment_ms, min(latest, self._time) // self._segment_ms
+        first, last = earliest // self._segment_ms, min(latest, max(self._time, self._furthest)) // self._segment_ms
         for segment in self._segments(first, last, reverse):
             prefix = self._index_prefix(segment, key)
             for found, _ in self._cache.scan(Span(prefix + low, prefix + high), reverse=reverse):
@@ -162,12 +183,20 @@ class TimedStore(Store[K, V]):
         self._sent_limit = self._limit
         return {key: row for key, row in rows.items() if key[0] == DATA} if self._indexed else rows
 
+    def _restore_time(self, rows: dict[bytes, bytes], bounds: Iterable[tuple[bytes | None, int]]) -> None:
+        latest = dict(bounds)
+        if (limit := rows.get(_LIMIT)) and read_stamp(limit)[0] > latest.get(_LIMIT, FOREVER):
+            del rows[_LIMIT]
+        plausible = (key for key in sorted(rows, reverse=True) if time_of(key) <= latest.get(key, FOREVER))
+        self._time = max(self._time, time_of(next(plausible, _LIMIT)))
+        self._furthest = max(self._furthest, time_of(max(rows, default=_LIMIT)))
+
     def _restored(self, rows: dict[bytes, bytes]) -> Iterable[Row]:
         limit = rows.pop(_LIMIT, None)
         if limit and self._is_paced:
             self._limit = self._sent_limit = read_stamp(limit)[0]
         if rows:
-            self._time = max(self._time, time_of(max(rows)))
+            self._first_restored = min(self._first_restored, time_of(min(rows)))
         oldest = head(DATA, self._horizon)
         kept = [(key, row) for key, row in rows.items() if key >= oldest or not row]
         if self._indexed:

@@ -62,6 +62,7 @@ class VersionedStore(Store[K, V]):
     ) -> None:
         super().__init__(name, key, value, backend, budget)
         self.history_ms: Final = history_ms
+        self._kept_from = FOREVER
         self._pruned_until = EARLIEST
 
     def get(self, key: K, at: int | None = None) -> V | None:
@@ -75,12 +76,15 @@ class VersionedStore(Store[K, V]):
         version = None if found is None else self._version(found[1])
         return None if version is None or (at is not None and version.timestamp > at) else version
 
+    def has_forgotten(self, time: int) -> bool:
+        return time < self._horizon
+
     def put(self, key: K, value: V | None, timestamp: int) -> int | None:
         """Add a version, or with None a deletion. Returns the timestamp of the next version, or `LATEST`.
 
         A version that is older than the history is not stored, and the result is None.
         """
-        if timestamp < self._horizon:
+        if timestamp < self._time - self.history_ms:
             return None
         encoded = self.key_serde.encode(key)
         content = _DELETION if value is None else _VALUE + self.value_serde.encode(value)
@@ -99,6 +103,10 @@ class VersionedStore(Store[K, V]):
             if version := self._version(max(versions)[1]):
                 yield self.key_serde.decode(key), version.value, version.timestamp
 
+    def keep_from(self, time: int) -> None:
+        """Until the next call, the history begins no later than at this time, or than it does now."""
+        self._kept_from = min(time, self._time - self.history_ms)
+
     def changes(self) -> Changes:
         self._prune()
         return super().changes()
@@ -109,7 +117,7 @@ class VersionedStore(Store[K, V]):
 
     @property
     def _horizon(self) -> int:
-        return self._time - self.history_ms
+        return min(self._time - self.history_ms, self._kept_from)
 
     def _version(self, row: bytes) -> Version[V] | None:
         return Version(self.value_serde.decode(row[9:]), read_stamp(row)[0]) if row[8:9] == _VALUE else None
@@ -130,10 +138,13 @@ class VersionedStore(Store[K, V]):
     def _logged(self, rows: dict[bytes, bytes]) -> dict[bytes, bytes]:
         return {key: row for key, row in rows.items() if key[0] == DATA}
 
+    def _restore_time(self, rows: dict[bytes, bytes], bounds: Iterable[tuple[bytes | None, int]]) -> None:
+        latest = dict(bounds)
+        self._time = max([self._time, *(time for key in rows if (time := _split(key)[1]) <= latest.get(key, FOREVER))])
+
     def _restored(self, rows: dict[bytes, bytes]) -> Iterable[Row]:
         index = []
         for row_key, row in rows.items():
             key, time = _split(row_key)
-            self._time = max(self._time, time)
             index.append((head(INDEX, time) + key, row and PRESENT))
         return [*rows.items(), *index]

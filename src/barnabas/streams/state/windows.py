@@ -104,11 +104,15 @@ class WindowStore(TimedStore[K, V]):
             self._write(*self._split(row_key), ABSENT)
 
     def fetch(
-        self, key: K, earliest: int = EARLIEST, latest: int = FOREVER, *, reverse: bool = False
+        self, key: K, earliest: int = EARLIEST, latest: int = FOREVER, *, reverse: bool = False, with_edge: bool = False
     ) -> Iterator[tuple[int, V, int]]:
-        """Start, value and timestamp of the key's windows that start in this range, both ends included."""
+        """Start, value and timestamp of the key's windows that start in this range, both ends included.
+
+        `with_edge` also gives one that is exactly as old as the retention.
+        """
         find = self._rows_of if self._indexed else self._rows_in_each_window
-        for row_key, row in find(self.key_serde.encode(key), max(earliest, self.oldest_start), latest, reverse):
+        earliest = max(earliest, self.oldest_start - with_edge)
+        for row_key, row in find(self.key_serde.encode(key), earliest, latest, reverse):
             yield time_of(row_key), self.value_serde.decode(row[8:]), read_stamp(row)[0]
 
     def between(

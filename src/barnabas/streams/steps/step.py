@@ -5,12 +5,27 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Iterable
 from types import NoneType
-from typing import Any, Final, Protocol
+from typing import Any, Final, NamedTuple, Protocol
 
 from barnabas.streams.errors import SchemaNotLookedUp
 from barnabas.streams.steps.batch import Batch
+from barnabas.streams.steps.past import Past
 
 Forward = Callable[[Batch], None]
+
+QUIET: Final = 5.0
+"""Seconds without a record, after which a partition of a user's topic takes the time of the others.
+
+A producer's batches reach the partitions at different moments.
+"""
+
+
+class Held(NamedTuple):
+    """A step has results with timestamps from `oldest` on. The first leaves when the time in its `mark` is `due`."""
+
+    oldest: int
+    due: int
+    mark: str
 
 
 class Context(Protocol):
@@ -50,6 +65,39 @@ class Context(Protocol):
 
     def store(self, name: str) -> Any:
         """A store that the node has declared."""
+        ...
+
+    @property
+    def is_governed(self) -> bool:
+        """Whether the watermark is in force. If not, the results are those of Kafka Streams."""
+        ...
+
+    @property
+    def is_edited(self) -> bool:
+        """Whether other code may have passed a row that an update calls absent, so that each deletion must go on."""
+        ...
+
+    def past(self, store: str) -> Past | None:
+        """The earlier rows of a table, if the task keeps them."""
+        ...
+
+    def out_of_order(self, count: int) -> None:
+        """So many records are processed although they have come too late for the right result."""
+        ...
+
+    @property
+    def is_reordered(self) -> bool:
+        """Whether a record is `out_of_order` if it is older than the last of its key."""
+        ...
+
+    @property
+    def newest_wins(self) -> bool:
+        """For a table: whether several tasks write a key's records, so that only time says which is the last."""
+        ...
+
+    @property
+    def has_two_clocks(self) -> bool:
+        """For a join of streams: whether its sides come from different topics, so that one can be ahead."""
         ...
 
     def is_shared(self, store: str) -> bool:
@@ -92,6 +140,9 @@ class Context(Protocol):
 class Step(ABC):
     """An operator in one task. Never call `forward` inside a `try`: later steps report their own errors."""
 
+    time_mark = ""
+    """The mark that has its time, unless that is the task's."""
+
     def __init__(self, context: Context) -> None:
         self.context: Final = context
         self.forward: Final[Forward] = context.outlet() or _discard
@@ -99,6 +150,9 @@ class Step(ABC):
     @abstractmethod
     def process(self, batch: Batch) -> None:
         """Handle at least one record."""
+
+    def rewind(self, latest: int) -> None:  # noqa: B027
+        """Called before `start` if the task's time had jumped beyond `latest`. The marks beyond it are gone."""
 
     def start(self) -> None:  # noqa: B027
         """Called once, when the stores are restored and before the first record."""
@@ -113,6 +167,18 @@ class Step(ABC):
     def needs_each_record(self) -> bool:
         """Whether `advance` must follow each single record for now, and not only each batch."""
         return True
+
+    def held(self) -> Held | None:
+        """What it keeps until a later time."""
+        return None
+
+    @property
+    def awaits_time(self) -> bool:
+        """Whether a later time may bring results, even without a record."""
+        return False
+
+    def follow(self, time: int) -> None:  # noqa: B027
+        """Another partition has come to this time, and no older record is on its way to this one."""
 
     def tick(self, now: float) -> None:  # noqa: B027
         """The clock has moved."""
@@ -150,7 +216,7 @@ class Step(ABC):
 
 
 class WindowedStep(Step):
-    """A step whose windows close as its timestamps grow. Behind a repartition topic, a `Pace` holds that back."""
+    """A step whose windows close as its timestamps grow. Where those are mixed, the watermark holds that back."""
 
     STRIDE: Final = 10_000
 

@@ -12,8 +12,9 @@ import msgspec
 
 from barnabas.streams.errors import SchemaNotLookedUp
 from barnabas.streams.serdes import Serde, Windowed
+from barnabas.streams.serdes.serde import Envelope
 from barnabas.streams.state import LATEST, KeyValueStore, SessionStore, VersionedStore, WindowStore
-from barnabas.streams.steps.batch import OUT_OF_ORDER, Batch, Results
+from barnabas.streams.steps.batch import OUT_OF_ORDER, Batch, RawColumns, Results
 from barnabas.streams.steps.stateless import Function
 from barnabas.streams.steps.step import Context, Step, each
 
@@ -98,14 +99,22 @@ class Materialize(Step):
         super().__init__(context)
         self._store: Final[KeyValueStore[Any, Any] | VersionedStore[Any, Any]] = context.store(store)
         self._has_listeners: Final = context.outlet() is not None
+        self._newest = self._began = context.stream_time
 
     def process(self, batch: Batch) -> None:
         batch = self.without_nulls(batch, batch.keys, NO_KEY)
         store, updates = self._store, Results(batch, is_table=True)
+        kept = self._to_keep(batch)
+        newest_wins = self.context.newest_wins
+        is_checked = newest_wins or self.context.is_reordered
         for row, key, value, timestamp in batch.rows():
             try:
+                if is_checked and self._is_overtaken(key, timestamp):
+                    self.context.out_of_order(1)
+                    if newest_wins and self._is_overtaken(key, timestamp, for_sure=True):
+                        continue
                 old = store.get(key) if self._has_listeners else None
-                following = self._put(key, value, timestamp)
+                following = self._put(key, kept[row], timestamp)
             except Exception as error:  # noqa: BLE001 - the policy decides
                 self.context.failed(batch, row, error)
                 continue
@@ -115,11 +124,41 @@ class Materialize(Step):
                 updates.add(row, key, value, timestamp, old if following == LATEST else OUT_OF_ORDER)
         self.forward(updates.batch())
 
+    def _is_overtaken(self, key: Any, timestamp: int, *, for_sure: bool = False) -> bool:
+        """Not by a row from the future, which would block its key."""
+        assert isinstance(self._store, KeyValueStore)
+        self._store.note_deletions(self._began)
+        self._newest = max(self._newest, timestamp)
+        return (
+            timestamp < self._newest
+            and timestamp < self._store.changed_at(key, for_sure=for_sure) <= 1000 * self.context.now
+        )
+
+    def _to_keep(self, batch: Batch) -> list[Any]:
+        return batch.values
+
     def _put(self, key: Any, value: Any, timestamp: int) -> int | None:
         if isinstance(self._store, VersionedStore):
             return self._store.put(key, value, timestamp)
         self._store.put(key, value, timestamp)
         return LATEST
+
+
+class MaterializeRecords(Materialize):
+    """Follows a source, and keeps its records' own bytes. A field that the type gains later is then there."""
+
+    def __init__(self, context: Context, store: str) -> None:
+        super().__init__(context, store)
+        self._source: RawColumns | None = None
+        self._by_offset: dict[int, Any] = {}
+
+    def _to_keep(self, batch: Batch) -> list[Any]:
+        assert batch.source is not None
+        if batch.source is not self._source:
+            self._source = batch.source
+            self._by_offset = dict(zip(batch.source.offsets, batch.source.values, strict=True))
+        rows = zip(batch.offsets, batch.values, strict=True)
+        return [None if value is None else msgspec.Raw(self._by_offset[offset]) for offset, value in rows]
 
 
 def settled(context: Context, batch: Batch, news: Outcomes, olds: Outcomes) -> tuple[Batch, list[tuple[Any, Any]]]:
@@ -163,7 +202,7 @@ class MapTable(_BothValues):
 
     def __init__(self, context: Context, function: Function, *, drops_absent: bool) -> None:
         super().__init__(context, function)
-        self._drops_absent: Final = drops_absent
+        self._drops_absent: Final = drops_absent and not context.is_edited
 
     def process(self, batch: Batch) -> None:
         batch, pairs = self.results(batch)
@@ -197,6 +236,10 @@ class Regroup(_BothValues):
 
 def pairs_of(inner: Serde[Any]) -> Serde[tuple[Any, ...]]:
     """The format of `Regroup`'s values."""
+    return Envelope(inner, _pairs_of)
+
+
+def _pairs_of(inner: Serde[Any]) -> Serde[tuple[Any, ...]]:
     decode = msgspec.msgpack.Decoder(list[bytes | None]).decode
     return Serde(
         f"pair of {inner.name}",

@@ -1,40 +1,81 @@
-"""What a task remembers besides its stores. It is committed as the metadata of its offsets."""
+"""What a task remembers besides its stores, and what it tells later tasks. It is the metadata of its offsets."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
 
 import msgspec
 
+from barnabas.streams.steps.step import Held
+
+ALL_STEPS: Final = ""
+_MOST_BYTES: Final = 4096
+"""The default of `offset.metadata.max.bytes`."""
+
+
+class Stair(msgspec.Struct, frozen=True, array_like=True):
+    """Of a sorted input's records before the offset `end`, those up to this time and offset are processed."""
+
+    end: int
+    time: int
+    offset: int
+    last_time: int
+    """That of the record just before `end`. It shows whether records still get the same times."""
+
 
 class Checkpoint(msgspec.Struct, omit_defaults=True):
-    """Every number only grows, so the checkpoints of several inputs merge to the newest."""
+    """The time and the marks only grow, but for `rewind`, so those of several inputs merge to the newest."""
 
     stream_time: int = -1
     marks: dict[str, int] = {}
+    watermarks: dict[str, int] = {}
+    """By output topic. The task will write nothing older, except for what is `held`."""
+    held: dict[str, Held] = {}
+    """By the step's name."""
+    stairs: dict[int, list[Stair]] = {}
+    """Under the offset that they were committed with, so that they lapse if a tool moves it."""
 
-    def newest_sent(self, topic: str) -> int:
-        """The highest timestamp that the task has sent to a topic that windows watch, or -1."""
-        return self.marks.get(f"{topic}/sent", -1)
+    def time_of(self, mark: str) -> int:
+        """A mark, or for "" the stream's time."""
+        return self.marks.get(mark, -1) if mark else self.stream_time
 
-    def sent(self, topic: str, timestamp: int) -> None:
-        """Raise `newest_sent`."""
-        self.marks[f"{topic}/sent"] = max(timestamp, self.newest_sent(topic))
+    def rewind(self, latest: int) -> bool:
+        """Forget the times beyond this one, and say whether there were any."""
+        jumped = [name for name, mark in self.marks.items() if mark > latest]
+        for name in jumped:
+            del self.marks[name]
+        if self.stream_time <= latest:
+            return bool(jumped)
+        self.stream_time = -1
+        return True
 
     def text(self) -> str:
-        """The metadata for an offset."""
-        return msgspec.json.encode(self).decode()
+        """The metadata for an offset. If it must be shorter, later tasks learn less, and wait longer."""
+        if len(data := msgspec.json.encode(self)) > _MOST_BYTES:
+            held = {ALL_STEPS: min(self.held.values())} if self.held else {}
+            data = msgspec.json.encode(msgspec.structs.replace(self, watermarks={}, held=held))
+        return data.decode()
+
+    @classmethod
+    def of(cls, text: str) -> Checkpoint:
+        """Read the metadata of one offset."""
+        try:
+            return msgspec.json.decode(text, type=cls)
+        except msgspec.DecodeError:
+            return cls()  # a tool has set this offset, so time begins anew
 
     @classmethod
     def newest(cls, texts: Iterable[str]) -> Checkpoint:
-        """Merge the metadata of committed offsets."""
+        """Merge the times and marks of committed offsets."""
         newest = cls()
-        for text in texts:
-            try:
-                found = msgspec.json.decode(text, type=cls)
-            except msgspec.DecodeError:
-                continue  # a tool has set this offset, so time begins anew
+        for found in map(cls.of, texts):
             newest.stream_time = max(newest.stream_time, found.stream_time)
             for name, mark in found.marks.items():
                 newest.marks[name] = max(mark, newest.marks.get(name, mark))
         return newest
+
+    @classmethod
+    def plausible(cls, texts: Iterable[str], latest: int) -> Checkpoint:
+        """Like `newest`, for several tasks. One whose time has jumped far ahead must not take the others along."""
+        return cls.newest(text for text in texts if cls.of(text).stream_time <= latest)

@@ -11,6 +11,7 @@ from typing import Any, Final
 from barnabas.client.dead_letters.headers import Stage, failure_headers
 from barnabas.client.positions import ConsumerRecord
 from barnabas.streams.errors import (
+    FutureRecord,
     LateRecord,
     NullRecord,
     RecordError,
@@ -21,10 +22,12 @@ from barnabas.streams.errors import (
 from barnabas.streams.policies import DeadLetterTopic, Policies, Reported
 from barnabas.streams.state import StateError
 from barnabas.streams.steps.batch import Batch
+from barnabas.streams.steps.past import Past
 from barnabas.streams.steps.step import Forward
 from barnabas.streams.task.checkpoint import Checkpoint
-from barnabas.streams.task.inputs import Inputs
+from barnabas.streams.task.inputs import Inputs, TooFarAhead
 from barnabas.streams.task.ready import Call, Counters, Output, Ready
+from barnabas.streams.topology.timing import Timing
 from barnabas.streams.topology.topology import SubTopology
 
 Done = Callable[[Any, Exception | None], None]
@@ -50,6 +53,9 @@ class Shared:
         self.policies: Final = policies
         self.inputs: Final = inputs
         self.checkpoint: Final = checkpoint
+        self.timing = Timing()
+        self.edited = frozenset[str]()
+        self.pasts: Mapping[str, Past] = {}
         self.now = 0.0
         self.ready = Ready()
         self.in_flight: Final[dict[int, Done]] = {}
@@ -97,6 +103,10 @@ class StepContext:
         self.name: Final = name
         self.partition: Final = shared.partition
         self.marks: Final = shared.checkpoint.marks
+        self.is_governed: Final = shared.timing.is_governed
+        self.is_edited: Final = name in shared.edited
+        self.is_reordered: Final = name in shared.timing.reordered
+        self.has_two_clocks: Final = name in shared.timing.two_clocks
         self.counters: Final = Counters()
 
     @property
@@ -115,6 +125,17 @@ class StepContext:
     def store(self, name: str) -> Any:
         return self._shared.stores[name]
 
+    def past(self, store: str) -> Past | None:
+        return self._shared.pasts.get(store)
+
+    def out_of_order(self, count: int) -> None:
+        self.counters.out_of_order += count
+
+    @property
+    def newest_wins(self) -> bool:
+        topics = self._shared.timing.collecting.get(self.name, ())
+        return any(one.source.topic in topics and not one.is_replacing for one in self._shared.inputs.sorted)
+
     def is_shared(self, store: str) -> bool:
         return sum(store in node.stores for node in self._shared.plan.nodes) > 1
 
@@ -129,13 +150,16 @@ class StepContext:
 
     def undecodable(self, batch: Batch, part: str, error: Exception) -> None:
         """The batch's only record has a key, value or timestamp that cannot be read."""
+        if isinstance(error, StateError):
+            raise error
         self.counters.undecodable += 1
         stage: Stage = "KEY_CONVERTER" if part == "key" else "VALUE_CONVERTER"
-        self._give_up(UndecodableInput, f"cannot read the {part}: {error}", batch, 0, error, stage)
+        kind = FutureRecord if isinstance(error, TooFarAhead) else UndecodableInput
+        self._give_up(kind, f"cannot read the {part}: {error}", batch, 0, error, stage)
 
     def failed(self, batch: Batch, row: int, error: Exception) -> None:
         if isinstance(error, StateError):
-            raise error  # a fault of the disk is not the record's, so no policy may skip it
+            raise error  # a fault of the state is not the record's, so no policy may skip it
         self.counters.failed += 1
         self._give_up(StepFailed, _with_advice(error), batch, row, error)
 
@@ -219,6 +243,8 @@ def _input_record(batch: Batch, row: int) -> ConsumerRecord | None:
     if raw is None or offset < 0:
         return None
     at = bisect_left(raw.offsets, offset)
+    if raw.offsets[at : at + 1] != [offset]:  # a sorted input
+        at = raw.offsets.index(offset)
     return ConsumerRecord(
         raw.topic, raw.partition, offset, raw.timestamps[at], raw.keys[at], raw.values[at], list(raw.headers[at])
     )

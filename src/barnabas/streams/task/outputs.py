@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections import defaultdict, deque
 from collections.abc import Callable
-from itertools import repeat
+from itertools import chain, repeat
 from types import NoneType
 from typing import Any, Final
 
+from barnabas.schemas.notes import NOTES, is_stale, without_notes
 from barnabas.streams.errors import SchemaNotLookedUp
 from barnabas.streams.serdes import BYTES, JSON, LONG, PYTHON, PYTHON_KEY, TEXT, TEXT_OR_JSON, Serde
-from barnabas.streams.steps.batch import Batch
+from barnabas.streams.serdes.defaults import warn_of_filled
+from barnabas.streams.steps.batch import Batch, Headers
 from barnabas.streams.steps.step import Context, Step, each_present
 from barnabas.streams.task.ready import Output
 from barnabas.streams.topology.nodes import Routing, Sink
@@ -51,6 +53,8 @@ class Write(Step):
                 self.context.failed(batch, row, errors[row])
             good = [row for row in range(len(batch)) if row not in errors]
             batch, encoded = batch.take(good), encoded.take(good)
+        if PYTHON_KEY.name not in sink.key.name:
+            warn_of_filled(sink.topic, batch.keys)
         if sink.partition is None:
             self._send_to(None, encoded)
             return
@@ -63,7 +67,16 @@ class Write(Step):
 
     def _send_to(self, partition: int | None, batch: Batch) -> None:
         if batch.keys:
-            self._send(Output(self._sink.topic, partition, batch.keys, batch.values, batch.timestamps, batch.headers))
+            self._send(
+                Output(self._sink.topic, partition, batch.keys, batch.values, batch.timestamps, self._headers(batch))
+            )
+
+    def _headers(self, batch: Batch) -> list[Headers]:
+        """A change source's notes stay only on bytes that pass through untouched."""
+        if not any(batch.headers) or NOTES.isdisjoint(dict(chain.from_iterable(batch.headers))):
+            return batch.headers
+        rows = zip(batch.headers, batch.keys, batch.values, strict=True)
+        return [row[0] if self._sink.value is BYTES and not is_stale(*row) else without_notes(row[0]) for row in rows]
 
 
 class Route(Step):

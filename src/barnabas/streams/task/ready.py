@@ -53,3 +53,4 @@ class Counters(msgspec.Struct):
     late: int = 0
     null: int = 0
     dead_letters: int = 0
+    out_of_order: int = 0

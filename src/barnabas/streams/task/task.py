@@ -14,23 +14,32 @@ The shell opens, restores, commits and closes the stores. `now` is the clock, in
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from math import inf
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from itertools import accumulate
 from typing import Any, Final
+
+from msgspec.structs import replace
 
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.streams.errors import SchemaNotLookedUp, StepFailed
 from barnabas.streams.policies import Policies
+from barnabas.streams.state import Backend, MemoryBackend
+from barnabas.streams.state.timed import latest_time
 from barnabas.streams.steps.batch import Batch, RawColumns
-from barnabas.streams.steps.step import Forward, Step, WindowedStep
+from barnabas.streams.steps.joins.lookup import Delay
+from barnabas.streams.steps.step import Forward, Step
+from barnabas.streams.task.census import Census
 from barnabas.streams.task.checkpoint import Checkpoint
 from barnabas.streams.task.context import Shared, StepContext
-from barnabas.streams.task.inputs import Input, Inputs
+from barnabas.streams.task.inputs import Input, Inputs, SortedInput
+from barnabas.streams.task.memory import Memory
 from barnabas.streams.task.outputs import Route, Write
-from barnabas.streams.task.pace import Pace
 from barnabas.streams.task.ready import Counters, Output, Ready
+from barnabas.streams.task.watermark import Governor
 from barnabas.streams.task.wiring import children_of, one_by_one
-from barnabas.streams.topology.nodes import Node, Sink
+from barnabas.streams.topology.nodes import Node, Sink, Source
+from barnabas.streams.topology.timing import Timing
 from barnabas.streams.topology.topology import SubTopology
 
 
@@ -42,7 +51,11 @@ class Task:
         partition_counts: by topic. It must have the task's inputs and outputs.
         committed: by input topic, the group's offset for this partition, where there is one.
         max_idle: seconds to wait for an input that is read to its end. None never waits for any input.
-        is_paced: whether windows behind a repartition topic wait until the shell gives `pace` a clearance.
+        max_ahead: a timestamp that is more seconds ahead of the clock does not move time.
+        census: checks where the keys of its inputs are.
+        timing: what waits until the shell offers the `governor` a watermark. By default, nothing does.
+        edited: the names of the steps for which `Context.is_edited` holds.
+        scratch: gives an empty backend for the waiting records of an input topic and partition.
     """
 
     def __init__(
@@ -56,21 +69,31 @@ class Task:
         committed: Mapping[str, OffsetAndMetadata],
         policies: Policies,
         max_idle: float | None = 0.0,
-        is_paced: bool = False,
+        max_ahead: float | None = None,
+        census: Census | None = None,
+        timing: Timing | None = None,
+        edited: frozenset[str] = frozenset(),
+        scratch: Callable[[str, int], Backend] = lambda *_: MemoryBackend(),
         now: float,
     ) -> None:
         self.plan: Final = plan
         self.partition: Final = partition
-        self.may_wait: Final = max_idle is not None
+        self.timing: Final = timing or Timing()
         inputs = [
-            Input(source, committed[topic].offset if topic in committed else None)
+            _input(source, committed.get(topic), self.timing, partial(scratch, topic, partition))
             for topic, source in plan.sources.items()
             if partition < partition_counts[topic]
         ]
-        self._inputs: Final = Inputs(inputs, max_idle)
+        self._inputs: Final = Inputs(inputs, max_idle, self.timing)
         checkpoint = Checkpoint.newest(offset.metadata for offset in committed.values())
         self._shared: Final = Shared(application, plan, partition, stores, policies, self._inputs, checkpoint)
-        self._shared.now = now
+        self._census: Final = census
+        self._max_ahead: Final = max_ahead
+        for one in inputs:
+            one.is_dated = one.source.topic in plan.dated
+        self._set_clock(now)
+        self._memory: Final = Memory(self.timing, stores)
+        self._shared.timing, self._shared.pasts, self._shared.edited = self.timing, self._memory.pasts, edited
         self._sources: Final[dict[str, tuple[StepContext, Forward]]] = {}
         self._steps: Final[list[Step]] = []
         self._followers: Final[list[Step]] = []
@@ -79,9 +102,14 @@ class Task:
         self.routed: Final[dict[str, Sink]] = {}
         """The topics that the user's functions have chosen so far."""
         self._wire(partition_counts)
+        self.has_rewound: Final = checkpoint.rewind(self._latest)
+        """Whether the committed time lay in the future."""
+        for step in self._steps if self.has_rewound else ():
+            step.rewind(self._latest)
         self._limiting: Final = [step for step in self._steps if step.room() is not None]
-        paced = [step for node, step in zip(plan.nodes, self._steps, strict=True) if is_paced and node in plan.paced]
-        self.pace: Final = Pace([step for step in paced if isinstance(step, WindowedStep)], self._inputs)
+        steps = dict(zip(plan.nodes, self._steps, strict=True))
+        self._delays: Final = [step for node in self.timing.following if isinstance(step := steps[node], Delay)]
+        self.governor: Final = Governor(self.timing, steps, self.counters, self._inputs, checkpoint, self._memory, now)
         for step in self._steps:
             step.start()
 
@@ -96,12 +124,23 @@ class Task:
         return self._shared.checkpoint.stream_time
 
     def add(self, columns: RawColumns) -> None:
-        """Queue input records."""
+        """Queue input records. Raises MisplacedKeys."""
+        if self._census is not None:
+            self._census.see(columns)
         self._inputs.by_topic[columns.topic].add(columns)
 
     def buffered(self, topic: str) -> int:
-        """How many records of this input wait. The shell pauses a partition that has many."""
+        """How many records of this input wait."""
         return self._inputs.by_topic[topic].buffered
+
+    def queued(self, topic: str) -> int:
+        """Like `buffered`, without those that are being sorted. The shell pauses a partition that has many."""
+        return self._inputs.by_topic[topic].queued
+
+    @property
+    def backlog(self) -> int:
+        """How many records are known to wait, here and at the brokers."""
+        return sum(one.buffered + (one.lag or 0) for one in self._inputs.by_topic.values())
 
     def set_lag(self, topic: str, lag: int | None, position: int | None = None) -> None:
         """The broker has `lag` records beyond those that were added, and the consumer has read up to `position`."""
@@ -119,26 +158,16 @@ class Task:
         one = self._inputs.by_topic[topic]
         one.end, one.end_at = end, at
 
-    def next_timestamp(self, now: float) -> float | None:
-        """That of the record that `process` would take. inf if there is none, and None if that is not known yet."""
-        if not self._shared.look_ups and (chosen := self._choose(now)) is not None:
-            return chosen[0].head()
-        return inf if self._inputs.are_empty else None
-
-    def process(self, now: float, most: int = 10_000, limit: int | None = None) -> int:
-        """Process up to `most` records, and return their number. Raises RecordError if a policy says to stop.
-
-        It stops before the first record whose timestamp is `limit` or later.
-        """
-        self._shared.now = now
+    def process(self, now: float, most: int = 10_000) -> int:
+        """Process up to `most` records, and return their number. Raises RecordError if a policy says to stop."""
+        self._set_clock(now)
         self._keep_pace()  # with async steps under load, no call is in flight only just after a commit
         done = 0
         while (room := self._room(most - done)) > 0 and (chosen := self._choose(now)) is not None:
             one, before = chosen
-            if limit is not None:
-                if one.head() >= limit:
-                    break
-                before = limit if before is None else min(before, limit)
+            if self._delays and one.source.topic in self.timing.tables:
+                stops = [before, *(delay.make_way(one.head()) for delay in self._delays)]
+                before = min((stop for stop in stops if stop is not None), default=None)
             is_followed = any(step.needs_each_record for step in self._followers)
             batch, undecodable = one.take(1 if is_followed else room, before)
             done += len(batch)
@@ -148,7 +177,9 @@ class Task:
                 context.undecodable(batch, *undecodable)
                 continue
             checkpoint = self._shared.checkpoint
-            checkpoint.stream_time = max(checkpoint.stream_time, max(batch.timestamps))
+            if (newest := max(batch.timestamps)) > self._latest:
+                newest = max((time for time in batch.timestamps if time <= self._latest), default=-1)
+            checkpoint.stream_time = max(checkpoint.stream_time, newest)
             forward(batch)
             for step in self._followers:
                 step.advance(checkpoint.stream_time)
@@ -156,14 +187,14 @@ class Task:
 
     def tick(self, now: float) -> None:
         """Run the timers on the clock, and close the windows of silent inputs."""
-        self._shared.now = now
+        self._set_clock(now)
         self._keep_pace()
         for step in self._steps:
             step.tick(now)
 
     def next_deadline(self) -> float | None:
         """When `tick` or `process` may have work, even if nothing else happens."""
-        if self.pace.is_due and not self._shared.in_flight:
+        if not self._shared.in_flight and self.governor.is_due:
             return self._shared.now
         deadlines = [self._inputs.idle_until, *(step.next_deadline() for step in self._steps)]
         return min((deadline for deadline in deadlines if deadline is not None), default=None)
@@ -179,16 +210,20 @@ class Task:
                 return False
             step.flush()
         self._shared.warned.clear()
+        self._shared.checkpoint.held = self.governor.held()
+        if not self._shared.in_flight:
+            self._memory.forget(self._shared.checkpoint.held)
         return not self._shared.in_flight
 
     def positions(self) -> dict[str, OffsetAndMetadata]:
         """The offsets to commit, by topic. They are right only after `flush` has returned True."""
-        metadata = self._shared.checkpoint.text()
-        return {
-            topic: OffsetAndMetadata(one.position, metadata)
-            for topic, one in self._inputs.by_topic.items()
-            if one.position is not None
-        }
+        checkpoint, positions = self._shared.checkpoint, {}
+        for topic, one in self._inputs.by_topic.items():
+            if (position := one.position) is not None:
+                stairs = one.stairs() if isinstance(one, SortedInput) else []
+                its = replace(checkpoint, stairs={position: stairs}) if stairs else checkpoint
+                positions[topic] = OffsetAndMetadata(position, its.text())
+        return positions
 
     def ready(self) -> Ready:
         """Take what the shell must do."""
@@ -198,7 +233,8 @@ class Task:
     @property
     def needs_closing(self) -> bool:
         """Whether `close` has anything to do."""
-        return any(type(step).close is not Step.close for step in self._steps)
+        uses_scratch = any(one.sorter.uses_scratch for one in self._inputs.sorted)
+        return uses_scratch or any(type(step).close is not Step.close for step in self._steps)
 
     def close(self) -> list[StepFailed]:
         """End the steps, also after an exception. Returns their errors, which no longer affect any result."""
@@ -208,11 +244,19 @@ class Task:
                 self._steps.pop(0).close()
             except StepFailed as error:
                 errors.append(error)
+        for one in self._inputs.sorted:
+            one.sorter.close()
         return errors
+
+    def _set_clock(self, now: float) -> None:
+        self._shared.now = now
+        self._latest = latest_time(now, self._max_ahead)
+        for one in self._inputs.by_topic.values():
+            one.latest = self._latest
 
     def _keep_pace(self) -> None:
         if not self._shared.in_flight:
-            self.pace.go_on()
+            self.governor.go_on(self._shared.now)
 
     def _room(self, most: int) -> int:
         if self._shared.look_ups:
@@ -235,6 +279,8 @@ class Task:
         entrances: dict[Node, Forward] = {}
         for node in reversed(nodes):
             listeners: defaultdict[str, list[Forward]] = defaultdict(list)
+            for past in filter(None, map(self._memory.pasts.get, node.writes)):
+                listeners[""].append(past.note)
             for child in children[node]:
                 listeners[child.outlet].append(entrances[child])
             outlets = {name: _outlet(targets, node in split) for name, targets in listeners.items()}
@@ -251,18 +297,36 @@ class Task:
     def _make(self, node: Node, context: StepContext, partition_counts: Mapping[str, int]) -> Step:
         if node.sink is not None:
             partitions = partition_counts[node.sink.topic] if node.sink.partition else 0
-            send = self._send_watched if node.sink.topic in self.plan.watched else self._shared.send
+            send = self._publish if node.sink.topic in self.timing.published else self._shared.send
+            if node.sink.topic in self.timing.steadied:
+                send = partial(self._steady, f"{node.parents[0].name}/time", send)
             return Write(context, node.sink, partitions, send)
         if node.routing is not None:
             return Route(context, node.routing, self._shared.send, self.routed)
         return (node.make or _PassOn)(context)
 
-    def _send_watched(self, output: Output) -> None:
-        self._shared.checkpoint.sent(output.topic, max(output.timestamps))
+    def _steady(self, mark: str, send: Callable[[Output], None], output: Output) -> None:
+        marks = self._shared.checkpoint.marks
+        plausible = (time if time <= self._latest else 0 for time in output.timestamps)
+        _, *times = accumulate(plausible, max, initial=marks.get(mark, 0))
+        marks[mark] = times[-1]
+        send(replace(output, timestamps=times))
+
+    def _publish(self, output: Output) -> None:
+        if output.timestamps[-1] <= self._latest:
+            self._shared.checkpoint.watermarks[output.topic] = output.timestamps[-1]
         self._shared.send(output)
 
     def __str__(self) -> str:
         return f"{self.plan.name}-{self.partition}"
+
+
+def _input(source: Source, at: OffsetAndMetadata | None, timing: Timing, scratch: Callable[[], Backend]) -> Input:
+    """After an edit, an input that needs no sorting any more may still have stairs."""
+    position, stairs = (None, []) if at is None else (at.offset, Checkpoint.of(at.metadata).stairs.get(at.offset, []))
+    if stairs or source.topic in timing.gated & timing.mixed:
+        return SortedInput(source, position, stairs, scratch, is_replacing=source.topic in timing.replacing)
+    return Input(source, position)
 
 
 class _PassOn(Step):

@@ -27,6 +27,10 @@ class StepDescription(msgspec.Struct, frozen=True, omit_defaults=True):
     parents: tuple[str, ...] = ()
     topic: str | None = None
     stores: tuple[str, ...] = ()
+    is_retimed: bool = False
+    """Whether a source finds the timestamps in its records' contents."""
+    written_by: tuple[str, ...] = ()
+    is_rekeyed: bool = False
 
 
 class StoreDescription(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -60,6 +64,10 @@ class Description(msgspec.Struct, frozen=True):
     steps: tuple[StepDescription, ...]
     stores: dict[str, StoreDescription]
     topics: dict[str, TopicDescription]
+    versions: dict[str, int] = {}
+    """How many migrations each store or repartition topic has."""
+    pasts: tuple[str, ...] = ()
+    """The changelogs of tables' replaced rows. Earlier releases would refuse to start if they were among `stores`."""
 
     def __str__(self) -> str:
         lines = []
@@ -77,6 +85,8 @@ def describe(topology: Topology, partitions: Mapping[str, int] | None = None) ->
     parts, counts = (*topology.sub_topologies, *topology.global_tables), partitions or {}
     stores = {}
     for name, spec in topology.stores.items():
+        if name in topology.pasts:
+            continue
         changelog = None if name in topology.global_stores else topology.changelog(name)
         kind = "global" if changelog is None else spec.kind
         inputs, count = topology.topics_filling(name), counts.get(changelog or "")
@@ -88,14 +98,30 @@ def describe(topology: Topology, partitions: Mapping[str, int] | None = None) ->
         for part in parts
         for topic, source in part.sources.items()
     }
-    return Description(topology.application, tuple(step for part in parts for step in _steps(part)), stores, topics)
+    steps = tuple(step for part in parts for step in _steps(part))
+    pasts = tuple(sorted(map(topology.changelog, topology.pasts)))
+    return Description(topology.application, steps, stores, topics, topology.ledger.versions, pasts)
 
 
 def _steps(part: SubTopology) -> Iterator[StepDescription]:
     for node in part.nodes:
         end = node.source or node.sink
         parents = tuple(parent.name for parent in node.parents)
-        yield StepDescription(node.name, node.kind, part.name, parents, end.topic if end else None, node.stores)
+        is_retimed, written_by = (
+            (node.source.timestamp is not None, node.source.written_by) if node.source else (False, ())
+        )
+        is_rekeyed = node.sink is not None and node.sink.is_rekeyed
+        yield StepDescription(
+            node.name,
+            node.kind,
+            part.name,
+            parents,
+            end.topic if end else None,
+            node.stores,
+            is_retimed,
+            written_by,
+            is_rekeyed,
+        )
 
 
 def _name_in_code(topology: Topology, topic: str) -> str | None:
@@ -106,7 +132,18 @@ def _name_in_code(topology: Topology, topic: str) -> str | None:
 
 def objections(last: Description, new: Description, retired: Collection[str] = ()) -> list[str]:
     """Why the new topology cannot go on where the last one stopped. Empty if it can."""
-    return [*_about_stores(last, new, retired), *_about_rows(last, new), *_about_topics(last, new, retired)]
+    return [
+        *_about_stores(last, new, retired),
+        *_about_rows(last, new),
+        *_about_topics(last, new, retired),
+        *_about_versions(last, new),
+    ]
+
+
+def _about_versions(last: Description, new: Description) -> Iterator[str]:
+    for name, version in last.versions.items():
+        if (name in new.stores or f"{new.application}-{name}" in new.topics) and new.versions.get(name, 0) < version:
+            yield f"{name} needs the migrations of the last start, which had {version}: put them back"
 
 
 _WAY_OUT = "Undo the edit, give it a new name= and retire the old one, or reset the application"
@@ -132,8 +169,10 @@ def _about_stores(last: Description, new: Description, retired: Collection[str])
             ("number of partitions", was.partitions, now.partitions),
         ):
             yield f"the store {name} {change}. {_WAY_OUT}"
+        elif new.versions.get(name) != last.versions.get(name):
+            continue
         elif lacking := newly_required(was.fields, now.fields):
-            yield f"the values in the store {name} lack {lacking[0]}: give it a default, or reset the application"
+            yield f"the values in the store {name} lack {lacking[0]}: give it a default, or add a migration"
     for name, now in new.stores.items():
         topic = now.holds.removeprefix("table of ")
         if name not in last.stores and now.changelog and now.inputs == (topic,) and topic in last.topics:

@@ -9,11 +9,17 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable
-from typing import Final
+from typing import Any, Final, TypeVar
+
+from msgspec.structs import replace
 
 from barnabas.streams.errors import TopologyError
+from barnabas.streams.serdes import Serde
+from barnabas.streams.shapes.ledger import Ledger, Migrations
 from barnabas.streams.steps.step import Context, Step
 from barnabas.streams.topology.nodes import Node, Sink, Source, StoreSpec
+
+End = TypeVar("End", Source, Sink)
 
 _LEGAL_NAME: Final = re.compile(r"[a-zA-Z0-9._-]{1,249}")
 
@@ -28,10 +34,14 @@ def check_name(name: object, what: str) -> str:
 class Graph:
     """Nodes in the order in which they were added, so parents come before their children."""
 
-    def __init__(self, application: str) -> None:
+    def __init__(self, application: str, migrations: Migrations | None = None) -> None:
         self.application: Final = check_name(application, "the application's name")
         self.nodes: Final[dict[str, Node]] = {}
         self.stores: Final[dict[str, StoreSpec]] = {}
+        self.ledger: Final = Ledger(migrations or {})
+        self.formats_read: Final[list[Serde[Any]]] = []
+        """A flow that has one of these has the values of a user's topic."""
+        self._declared: Final[dict[str, StoreSpec]] = {}
         self.repartitions: Final[dict[str, int | None]] = {}
         """The internal topics between sub-topologies, with their number of partitions if the user has chosen it."""
 
@@ -61,23 +71,33 @@ class Graph:
         if any(node.source and node.source.topic == source.topic for node in self.nodes.values()):
             raise TopologyError(f"the application already reads {source.topic}: use that stream or table again")
         node = self.add("source", (), name=source.topic)
-        node.source = source
+        node.source = self._in_ledger(source)
         return node
 
     def add_sink(self, parent: Node, sink: Sink) -> Node:
         """Add a node that writes a topic."""
         node = self.add("sink", [parent], name="to-" + check_name(sink.topic, "a topic's name"))
-        node.sink = sink
+        node.sink = self._in_ledger(sink)
         return node
 
-    def add_store(self, spec: StoreSpec) -> str:
-        """Declare a store, and return its name."""
+    def add_store(self, spec: StoreSpec, *, is_shared: bool = False, takes_raw: bool = False) -> str:
+        """Declare a store, and return its name. One that `is_shared` may be declared again."""
+        if is_shared and self._declared.get(spec.name) is spec:
+            return spec.name
         check_name(spec.name, "a store's name")
         check_name(changelog_topic(self.application, spec.name), "the name of a store's changelog")
         if spec.name in self.stores:
             raise TopologyError(f"two stores would have the name {spec.name}: give one of them another with name=")
-        self.stores[spec.name] = spec
+        self._declared[spec.name] = spec
+        value = self.ledger.values(spec.name, spec.value, takes_raw=takes_raw)
+        self.stores[spec.name] = replace(spec, key=self.ledger.keys(spec.name, spec.key), value=value)
         return spec.name
+
+    def add_table(self, spec: StoreSpec, read_as: Serde[Any] | None, *, is_whole: bool = False) -> None:
+        """Declare the store of a table whose flow has this format. `is_whole`: it gets the records' own bytes."""
+        self.add_store(spec, takes_raw=is_whole)
+        if read_as is not None and read_as in self.formats_read:
+            self.ledger.note_type(spec.name, "whole record" if is_whole else "part of a record", read_as)
 
     def add_repartition_topic(self, name: str, partitions: int | None = None) -> str:
         """Declare an internal topic, and return its full name. The caller adds its sinks and its source."""
@@ -86,6 +106,12 @@ class Graph:
             raise TopologyError(f"two topics would have the name {topic}: give one of the steps another with name=")
         self.repartitions[topic] = partitions
         return topic
+
+    def _in_ledger(self, end: End) -> End:
+        if end.topic not in self.repartitions:
+            return end
+        holder = end.topic.removeprefix(f"{self.application}-")
+        return replace(end, key=self.ledger.keys_in_topic(holder, end.key), value=self.ledger.values(holder, end.value))
 
     def _free(self, name: str) -> str:
         candidate, number = name, 1

@@ -66,6 +66,23 @@ class Source(msgspec.Struct, frozen=True):
     is_global: bool = False
     is_timestamp_in_key: bool = False
     """Whether `timestamp` gets the key instead of the value."""
+    is_derived: bool = False
+    """Whether the tasks of another application write it, or have written it."""
+    written_by: tuple[str, ...] = ()
+    """Those applications, if the user has named them."""
+    keeps_keys: bool = False
+    """Whether all records of one key have come the same way."""
+    has_held_results: bool = False
+    """Whether a step of another application may hold its records back."""
+    is_gathered: bool = False
+    """Whether it has a table's records from partitions that may share keys."""
+    is_shuffled: bool = False
+    """Whether several tasks are known to write one key, so that its last record need not be its newest."""
+
+    @property
+    def has_keys_in_order(self) -> bool:
+        """Whether no record has overtaken another of its key."""
+        return (self.is_table and not self.is_gathered and not self.is_shuffled) or self.keeps_keys
 
 
 class Sink(msgspec.Struct, frozen=True):
@@ -78,6 +95,10 @@ class Sink(msgspec.Struct, frozen=True):
     """Chooses the partition from the key, the value and the number of partitions. None hashes the key's bytes."""
     partitions_bytes: bool = False
     """Whether `partition` gets the key and the value as they are written."""
+    keeps_versions: bool = False
+    """Whether it is a table in which a stream of another application looks up the row of its time."""
+    is_rekeyed: bool = False
+    """Whether several of its tasks may write one key."""
 
 
 class Routing(msgspec.Struct, frozen=True):
@@ -111,10 +132,18 @@ class Node(msgspec.Struct, eq=False):
     follows_stream_time: bool = False
     """Whether it needs the task's stream time after each record. The task then takes records one by one."""
     routing: Routing | None = None
-    closing: Callable[[int], int] | None = None
-    """For an aggregate in windows, the next timestamp after a given one that closes a window."""
+    needs_order: Literal["", "key", "time"] = ""
+    """Whether its results depend on the order of each key's records, or of all records."""
+    holds_back: bool = False
+    """Whether it keeps results until a later time. An aggregate does if it has the outlet `FINAL`."""
+    retracts: bool = False
+    """Whether its records take back earlier ones."""
     has_windows: bool = False
     """Whether its step is a `WindowedStep`."""
+    repeated: Callable[..., object] | None = None
+    """The user's function, if it also runs on the value that a table's update replaces."""
+    keying: Callable[..., object] | None = None
+    """The user's function, if it gives a stream's records new keys."""
 
     @property
     def stores(self) -> tuple[str, ...]:

@@ -7,14 +7,16 @@ all topics that feed the store's users must have the same number of partitions.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from typing import Final, TypeVar
 
 import msgspec
 
 from barnabas.streams.errors import TopologyError
+from barnabas.streams.serdes import BYTES
 from barnabas.streams.topology.graph import Graph, changelog_topic
 from barnabas.streams.topology.nodes import Node, Source, StoreSpec
+from barnabas.streams.topology.timing import Timing, Timings, past_of
 
 T = TypeVar("T", bound=Hashable)
 
@@ -32,23 +34,22 @@ class SubTopology(msgspec.Struct, frozen=True, eq=False):
     """By name. Without the stores of global tables that it only reads."""
     is_global: bool
     """Whether it fills a global table. Every process runs it for all partitions. Its store has no changelog."""
-    closings: tuple[Callable[[int], int], ...] = ()
-    """The `closing` of each node that it feeds through one repartition topic."""
-    paced: tuple[Node, ...] = ()
-    """Its nodes that have windows and get records from a repartition topic."""
-    stages: tuple[tuple[str, ...], ...] = ()
-    """The topics on the way to those nodes. Each stage feeds the next, and the last has its own repartition topics."""
-    watched: frozenset[str] = frozenset()
-    """The topics that it writes on the way to any paced node. Its tasks commit the newest timestamp sent to each."""
-
-    def is_fed_by_many(self, partitions: Mapping[str, int]) -> bool:
-        """Whether records can overtake each other on the way to its paced nodes."""
-        writers = [sum(partitions[topic] for topic in stage) for stage in self.stages[:-1]]
-        return bool(writers) and max(*writers, len(self.sources)) > 1
+    timing: Timing
+    dated: frozenset[str]
+    """The inputs in which a timestamp from the future makes a record bad."""
 
     def task_count(self, partitions: Mapping[str, int]) -> int:
         """The number of its tasks, which is also that of its changelogs' partitions."""
         return max(partitions[topic] for topic in self.sources)
+
+
+class Meeting(msgspec.Struct, frozen=True):
+    """Topics in which equal keys must be in partitions with one number. At least one is the user's."""
+
+    topics: tuple[str, ...]
+    is_join: bool
+    joins_repartitioned: bool
+    """Whether they also meet a repartition topic in a join."""
 
 
 class Topology:
@@ -57,7 +58,10 @@ class Topology:
     def __init__(self, graph: Graph) -> None:
         self.application: Final = graph.application
         self.nodes: Final = tuple(graph.nodes.values())
+        self.ledger: Final = graph.ledger
         self.stores: Final = dict(graph.stores)
+        self.pasts: Final[set[str]] = set()
+        """The stores that no step has declared. They come and go with edits."""
         self.repartitions: Final = dict(graph.repartitions)
         """The internal topics between sub-topologies, with their number of partitions if the user has chosen it."""
         if not self.nodes:
@@ -67,12 +71,10 @@ class Topology:
         self.global_stores: Final = frozenset(
             store for node in self.nodes if self._feeding[node] <= global_topics for store in node.writes
         )
-        self._paced: Final = [
-            it for it in self.nodes if it.has_windows and self._feeding[it] & self.repartitions.keys()
-        ]
-        for spec in [self.stores[store] for node in self._paced for store in node.writes]:
-            self.stores[spec.name] = msgspec.structs.replace(spec, is_paced=spec.retention is not None)
-        parts = self._split()
+        groups = _connected([[node, *node.parents] for node in self.nodes] + self._users_of_stores())
+        members = [tuple(node for node in self.nodes if node in group) for group in groups]
+        self._timings: Final = Timings(graph, members, self._feeding)
+        parts = sorted(map(self._part, members), key=lambda part: part.name)
         self.sub_topologies: Final = tuple(part for part in parts if not part.is_global)
         self.global_tables: Final = tuple(part for part in parts if part.is_global)
         self.copartition_groups: Final = self._copartition_groups()
@@ -95,16 +97,31 @@ class Topology:
         """The topics whose records change a store without passing through another topic."""
         return tuple(sorted({topic for node in self.nodes if store in node.writes for topic in self._feeding[node]}))
 
-    def repartitions_after(self, topic: str) -> set[str]:
-        """The repartition topics that this topic's records reach without passing through another."""
-        written = {node.sink.topic for node in self.nodes if node.sink and topic in self._feeding[node]}
-        return written & self.repartitions.keys()
+    def meetings(self) -> list[Meeting]:
+        """Processors do not count, because they may keep their state by partition."""
+        users = [[node for node in nodes if node.kind != "process"] for nodes in self._users_of_stores()]
+        joins = [node for nodes in users for node in nodes if node.kind.endswith(("join", "register"))]
+        sinks = [node.sink for node in self.nodes if node.sink and node.sink.topic in self.repartitions]
+        hashed, found = {sink.topic for sink in sinks if sink.partition is None}, []
+        for group in _connected([topic for node in nodes for topic in self._feeding[node]] for nodes in users):
+            if own := sorted(group - self.repartitions.keys()):
+                is_join, internal = any(self._feeding[node] & group for node in joins), sorted(group & hashed)
+                found.append(Meeting(tuple(own if is_join else own + internal), is_join, is_join and bool(internal)))
+        return found
 
-    def partition_counts(self, inputs: Mapping[str, int]) -> dict[str, int]:
+    def timing_of(self, part: SubTopology, partitions: Mapping[str, int]) -> Timing:
+        """The part's timing, without the waits that these numbers of partitions make needless."""
+        if len(part.sources) > 1 or not self._timings.is_single_file(part.name, partitions):
+            return part.timing
+        paced = {node: before for node, before in part.timing.paced.items() if before}
+        reordered = part.timing.reordered if part.timing.following else frozenset()
+        return msgspec.structs.replace(part.timing, gated=frozenset(), paced=paced, reordered=reordered)
+
+    def partition_counts(self, inputs: Mapping[str, int], last: Mapping[str, int] | None = None) -> dict[str, int]:
         """The number of partitions of each input, repartition topic and changelog, given those of the `inputs`.
 
-        A repartition topic gets as many as the topics that it is joined with, or else as many as its writer has tasks.
-        Raises TopologyError if topics that must be co-partitioned are not.
+        A repartition topic gets as many as the topics that it is joined with, or else keeps its `last` number, or else
+        gets as many as its writer has tasks. Raises TopologyError if topics are not co-partitioned as they must be.
         """
         counts = {topic: inputs[topic] for topic in self.inputs}
         counts |= {topic: count for topic, count in self.repartitions.items() if count is not None}
@@ -123,7 +140,8 @@ class Topology:
                 group = next((group for group in self.copartition_groups if topic in group), (topic,))
                 writers = [node for node in self.nodes if node.sink and node.sink.topic in group]
                 count = max(counts.get(feeding, 1) for node in writers for feeding in self._feeding[node])
-                counts |= dict.fromkeys(group, count)
+                kept = [last[member] for member in group if last and member in last]
+                counts |= dict.fromkeys(group, max(kept, default=count))
         for part in self.sub_topologies:
             counts |= {self.changelog(store): part.task_count(counts) for store in part.stores}
         return counts
@@ -132,31 +150,21 @@ class Topology:
         local = [store for store in self.stores if store not in self.global_stores]
         return [[node for node in self.nodes if store in node.stores] for store in local]
 
-    def _split(self) -> list[SubTopology]:
-        parts = []
-        on_the_way = frozenset(topic for stage in self._stages(self._paced) for topic in stage)
-        for members in _connected([[node, *node.parents] for node in self.nodes] + self._users_of_stores()):
-            nodes = tuple(node for node in self.nodes if node in members)
-            sources = {node.source.topic: node.source for node in nodes if node.source}
-            is_global = any(source.is_global for source in sources.values())
-            used = [store for node in nodes for store in node.stores if is_global or store not in self.global_stores]
-            written = {node.sink.topic for node in nodes if node.sink} & self.repartitions.keys()
-            closings = tuple(node.closing for node in self.nodes if node.closing and self._feeding[node] & written)
-            stores = {name: self.stores[name] for name in used}
-            paced = tuple(node for node in self._paced if node in members)
-            stages, watched = self._stages(paced), on_the_way & written
-            parts.append(SubTopology(min(sources), nodes, sources, stores, is_global, closings, paced, stages, watched))
-        return sorted(parts, key=lambda part: part.name)
-
-    def _stages(self, nodes: Iterable[Node]) -> tuple[tuple[str, ...], ...]:
-        stages: list[tuple[str, ...]] = []
-        topics = {topic for node in nodes for topic in self._feeding[node] if topic in self.repartitions}
-        while topics:
-            stages.insert(0, tuple(sorted(topics)))
-            internal = topics & self.repartitions.keys()
-            writers = [node for node in self.nodes if node.sink and node.sink.topic in internal]
-            topics = {topic for node in writers for topic in self._feeding[node]}
-        return tuple(stages)
+    def _part(self, nodes: tuple[Node, ...]) -> SubTopology:
+        sources = {node.source.topic: node.source for node in nodes if node.source}
+        is_global = any(source.is_global for source in sources.values())
+        timing = self._timings.of(nodes)
+        paced = [node for node in nodes if node in timing.paced or node.name in timing.two_clocks]
+        for spec in [self.stores[store] for node in paced for store in node.writes]:
+            self.stores[spec.name] = msgspec.structs.replace(spec, is_paced=spec.retention is not None)
+        used = [store for node in nodes for store in node.stores if is_global or store not in self.global_stores]
+        for table in [self.stores[name] for name in timing.remembered if self.stores[name].kind == "key_value"]:
+            name = past_of(table.name)
+            self.stores[name] = StoreSpec(name, "window", BYTES, BYTES, "replaced rows", in_memory=table.in_memory)
+            self.pasts.add(name)
+            used.append(name)
+        stores, dated = {name: self.stores[name] for name in used}, self._timings.dated().intersection(sources)
+        return SubTopology(min(sources), nodes, sources, stores, is_global, timing, dated)
 
     def _copartition_groups(self) -> list[tuple[str, ...]]:
         meeting = [[topic for node in users for topic in self._feeding[node]] for users in self._users_of_stores()]

@@ -13,7 +13,7 @@ from tests.support.connect.debezium.events import MARKS, assert_same, comparable
 from tests.support.connect.debezium.in_a_driver import Watcher, summary
 from tests.support.logs import capture_logs
 
-JSON = JsonConverter(JsonConverter.settings_class.parse({}))
+JSON = JsonConverter(JsonConverter.settings_class.parse({"replace.null.with.default": "true"}))  # as Java's
 HEADERS = SimpleHeaderConverter(SimpleHeaderConverter.settings_class.parse({}))
 
 

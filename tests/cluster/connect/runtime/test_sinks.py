@@ -13,6 +13,7 @@ from barnabas.connect.api import Converter
 from barnabas.connect.transforms import patterns
 from barnabas.testing import embedded
 from tests.support.client.suite import new_topic
+from tests.support.connect.http_server import http_server
 from tests.support.connect.tasks import committed, make_worker, records_of, running, until
 
 pytestmark = pytest.mark.cluster
@@ -333,3 +334,60 @@ async def test_tasks_log_in_as_the_worker_unless_they_have_their_own_login(acces
         async with running(worker, config | own) as task:
             await until(lambda: task.heard.traces)
     assert "AuthenticationFailed" in task.heard.traces[0]
+
+
+@pytest.mark.parametrize(
+    ("fault", "said"),
+    [
+        ("start", "keeps trying: down"),
+        ("put", "keeps trying: down"),
+        ("hang", "one call"),
+        ("flush", "written nothing"),
+    ],
+)
+async def test_a_sink_is_shown_as_failed_until_it_can_write(bootstrap, topic, config, fault, said):
+    is_up = threading.Event()
+
+    def reach(name, error=RetriableError):
+        if name == fault and not is_up.is_set():
+            raise error("down")
+
+    class Outage(Sink):
+        def start(self):
+            reach("start")
+
+        def put(self, records):
+            reach("put")
+            if fault == "hang":
+                is_up.wait()
+
+        def flush(self, offsets):
+            reach("flush", OSError)
+
+    await produce(bootstrap, topic, "a")
+    config |= {"connector.class": "Outage", "errors.retry.delay.max.ms": "10"}
+    settings = {"barnabas.connect.unhealthy.after.ms": "10", "offset.flush.interval.ms": "50"}
+    async with make_worker(bootstrap, [Outage], settings) as worker, running(worker, config) as task:
+        try:
+            await until(lambda: any(said in trace for trace in task.heard.traces) and task.state == "FAILED")
+        finally:
+            is_up.set()
+        await until_committed(bootstrap, config, 1)
+        await until(lambda: (task.state, task.trace) == ("RUNNING", None))
+
+
+@pytest.mark.parametrize("behavior", ["log", "fail"])
+async def test_the_http_sink_reports_answers_and_refusals(bootstrap, topic, name, config, behavior):
+    await produce(bootstrap, topic, "good", "bad", keys=[b"k", None])
+    config |= {"connector.class": "HttpSink", "behavior.on.error": behavior, "batch.max.size": "2"}
+    config |= {"reporter.bootstrap.servers": bootstrap, "reporter.result.topic.value.format": "string"}
+    config |= {"auth.type": "BEARER", "bearer.token": "q7Zx9k"}
+    with http_server() as server:
+        server.answer = lambda request: (400, {}, "no q7Zx9k") if "bad" in request.body else (201, {}, "yes")
+        async with make_worker(bootstrap) as worker, running(worker, config | {"http.api.url": server.url}):
+            await until(lambda: server.requests)
+            [result], [error] = [await records_of(bootstrap, f"{name}-{end}", 1) for end in ("success", "error")]
+    assert (result.key, result.value, dict(result.headers)["status_code"]) == (b'"k"', b"yes", b"201")
+    assert error.value == b'"127.0.0.1 answered 400: no [hidden]"'
+    assert {("input_record_offset", b"1"), ("payload", b"bad")} <= set(error.headers)
+    assert dict(error.headers)["response_content"] == b"no [hidden]"

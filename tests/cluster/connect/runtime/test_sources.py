@@ -93,6 +93,25 @@ async def test_a_source_that_gives_up_its_own_topic_goes_on_from_the_copy(bootst
         assert await worker.offsets(config) == altered
 
 
+async def test_a_source_whose_own_topic_is_lost_fails_until_its_offsets_are_set(bootstrap, name, config):
+    own = config | {"offsets.storage.topic": f"{name}-own"}
+    async with make_worker(bootstrap, [Counter], distributed(name)) as worker, Admin(bootstrap) as admin:
+        async with running(worker, own):
+            await values_of(bootstrap, config["topic"], 5)
+        await admin.delete_topics([f"{name}-own"])
+
+        async def is_gone():
+            return f"{name}-own" not in [each.name for each in await admin.list_topics()]
+
+        await until(is_gone)
+        async with running(worker, own) as task:
+            await until(lambda: task.heard.states)
+        assert "alter or reset its offsets" in task.heard.traces[0]
+        await worker.alter_offsets(own, [{"partition": PLACE, "offset": {"number": 5}}])
+        async with running(worker, own | {"last": "6"}):
+            assert await values_of(bootstrap, config["topic"], 6) == numbers(6)
+
+
 async def test_malformed_offsets_can_be_reset(bootstrap, name, config):
     async with make_worker(bootstrap, [Counter], distributed(name)) as worker, Producer(bootstrap) as producer:
         assert await worker.offsets(config) == []
@@ -441,3 +460,27 @@ async def test_a_fatal_error_waits_for_a_restart_by_hand_and_shows_no_password(b
         await until(lambda: task.statistics.failures == 2)
     assert task.heard.states == ["FAILED", "RESTARTING", "FAILED"]
     assert "the slot is gone, says [hidden]" in task.trace
+
+
+@pytest.mark.parametrize("fault", ["start", "poll"])
+async def test_a_source_is_shown_as_failed_while_it_is_held_back(bootstrap, config, fault):
+    is_up = threading.Event()
+
+    def reach(name):
+        if name == fault and not is_up.is_set():
+            raise RetriableError("down")
+
+    class Outage(Counter):
+        def start(self, offsets):
+            reach("start")
+
+        def poll(self):
+            reach("poll")
+            return []
+
+    config |= {"connector.class": "Outage", "errors.retry.delay.max.ms": "10"}
+    settings = {"barnabas.connect.unhealthy.after.ms": "10"}
+    async with make_worker(bootstrap, [Outage], settings) as worker, running(worker, config) as task:
+        await until(lambda: task.state == "FAILED" and "keeps trying: down" in task.trace)
+        is_up.set()
+        await until(lambda: (task.state, task.trace) == ("RUNNING", None))

@@ -34,30 +34,28 @@ FORBIDDEN = [
     "CREATE STREAM peek (qty INT) WITH (kafka_topic='orders', value_format='JSON');",
     "CREATE STREAM peek (total INT) WITH (kafka_topic='TOTALS', value_format='JSON');",
     "CREATE SOURCE TABLE peek (k STRING PRIMARY KEY, v INT) WITH (kafka_topic='TOTALS', value_format='JSON');",
-    "CREATE STREAM peek WITH (kafka_topic='mine') AS SELECT * FROM orders;",
     "CREATE STREAM peek WITH (kafka_topic='unwritable') AS SELECT * FROM open;",
-    "INSERT INTO orders SELECT * FROM open;",
     "INSERT INTO open VALUES ('tea', 1);",
-    "INSERT INTO orders SELECT product, 'x' AS z FROM open;",
-    "ALTER STREAM orders ADD COLUMN qty INT;",
     "EXPLAIN CREATE OR REPLACE STREAM orders WITH (kafka_topic='mine') AS SELECT * FROM open;",
-    "DROP STREAM orders;",
     "DROP STREAM open;",
     "ALTER STREAM open ADD COLUMN more INT;",
     "DROP TABLE totals;",
-    "TERMINATE ALL;",
-    "PAUSE ALL;",
-    "EXPLAIN SELECT * FROM orders;",
     "SHOW CONNECTORS;",
+]
+UNSEEN = [
+    "CREATE STREAM peek WITH (kafka_topic='mine') AS SELECT * FROM orders;",
+    "INSERT INTO orders SELECT * FROM open;",
+    "INSERT INTO orders SELECT product, 'x' AS z FROM open;",
+    "ALTER STREAM orders ADD COLUMN qty INT;",
+    "DROP STREAM orders;",
+    "EXPLAIN SELECT * FROM orders;",
 ]
 FORBIDDEN_QUERIES = [
     "SELECT * FROM totals WHERE product = 'tea';",
     "SELECT nothing FROM totals;",
     "SELECT * FROM totals EMIT CHANGES;",
-    "SELECT * FROM orders;",
     "SELECT * FROM open o JOIN totals t ON o.product = t.product EMIT CHANGES;",
     "PRINT 'TOTALS';",
-    f"SELECT * FROM `{SERVICE}_command_topic`;",
 ]
 
 
@@ -111,8 +109,9 @@ async def test_a_user_gets_no_more_than_the_acls_allow(kafka, tmp_path):
         assert {text: await refusal(anna.rows(text)) for text in FORBIDDEN_QUERIES} == dict.fromkeys(
             FORBIDDEN_QUERIES, 403
         )
+        await anna.run("TERMINATE ALL;")
         assert await refusal(anna.engine.terminate_cluster(anna.session)) == 403
-        for text in (FORBIDDEN_QUERIES[-1], f"PRINT '{SERVICE}_command_topic';"):
+        for text in (f"SELECT * FROM `{SERVICE}_command_topic`;", f"PRINT '{SERVICE}_command_topic';"):
             assert await refusal(boss.rows(text)) == 403
         assert await refusal(boss.run(FORBIDDEN[0].replace("orders", f"{SERVICE}_command_topic"))) == 403
         assert (await anna.run("DESCRIBE totals;"))["sourceDescription"]["statement"] == ""
@@ -120,19 +119,25 @@ async def test_a_user_gets_no_more_than_the_acls_allow(kafka, tmp_path):
         assert [each["name"] for each in (await anna.run("SHOW STREAMS;"))["streams"]] == ["OPEN"]
         assert (await anna.run("SHOW QUERIES;"))["queries"] == []
         assert list(await anna.engine.statuses(anna.session)) == ["stream/`OPEN`/create"]
-        for text in ("DESCRIBE orders;", f"EXPLAIN {id};"):
-            with pytest.raises(SqlError, match="There is no"):
+        for text in (*UNSEEN, "DESCRIBE orders;", f"EXPLAIN {id};"):
+            with pytest.raises(SqlError, match="or you may not see it"):
                 await anna.run(text)
         for text in ("DROP STREAM ordrs;", "INSERT INTO ordrs VALUES (1);", f"PAUSE {id}0;", f"TERMINATE {id}0;"):
-            with pytest.raises(SqlError, match=r"There is no [^?]*$"):
+            with pytest.raises(SqlError, match=r"or you may not see it\.$"):
                 await anna.run(text)
         async with boss.query("SELECT * FROM orders EMIT CHANGES;") as rows:
-            assert await refusal(anna.run(f"TERMINATE {rows.id};")) == 403
+            with pytest.raises(SqlError, match="or you may not see it"):
+                await anna.run(f"TERMINATE {rows.id};")
 
         await anna.run("CREATE STREAM view (qty INT) WITH (kafka_topic='open', value_format='JSON'); DROP STREAM view;")
         await anna.run("CREATE TABLE mine WITH (kafka_topic='mine') AS SELECT qty, COUNT(*) FROM open GROUP BY qty;")
         await boss.run("INSERT INTO open VALUES ('tea', 7);")
         assert {each["owner"] for each in (await boss.run("SHOW QUERIES;"))["queries"]} == {None, "anna"}
+        await anna.run("PAUSE ALL;")
+        assert [
+            each["owner"] for each in (await boss.run("SHOW QUERIES;"))["queries"] if "PAUSED" in str(each["state"])
+        ] == ["anna"]
+        await anna.run("RESUME ALL;")
         by_key = "SELECT * FROM mine WHERE qty = 7;"
         await anna.until_rows(by_key, [(7, 1)])
         assert await refusal(anna.run("DROP TABLE mine DELETE TOPIC;")) == 403
@@ -146,7 +151,8 @@ async def test_a_user_gets_no_more_than_the_acls_allow(kafka, tmp_path):
         await boss.run("TERMINATE ALL;")
         assert (await anna.run("DESCRIBE totals;"))["sourceDescription"]["statement"] == ""
         assert "SELECT" in (await boss.run("DESCRIBE totals;"))["sourceDescription"]["statement"]
-        await until(boss.topics, {"orders", "open", "TOTALS", "mine", f"{SERVICE}_command_topic"})
+        own = f"{SERVICE}_command_topic"
+        await until(boss.topics, {"orders", "open", "TOTALS", "mine", own, f"{own}_witness"})
 
 
 async def test_a_users_own_query_puts_no_value_into_the_shared_log(kafka, tmp_path, monkeypatch):

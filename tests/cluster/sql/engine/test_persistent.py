@@ -41,7 +41,10 @@ async def test_a_table_outlives_its_server_and_leaves_nothing_when_it_is_dropped
         assert (described["partitions"], [query["id"] for query in described["writeQueries"]]) == (3, [id])
         assert (await sql.run(f"EXPLAIN {id};"))["queryDescription"]["sinks"] == ["TOTALS"]
         await sql.run("DROP TABLE totals DELETE TOPIC;")
-        await until(sql.topics, {"orders", "_barnabas-sql-default__command_topic"})
+        await until(
+            sql.topics,
+            {"orders", "_barnabas-sql-default__command_topic", "_barnabas-sql-default__command_topic_witness"},
+        )
         assert await sql.engine.context.own.admin.list_groups() == []
         assert (await sql.engine.statuses(sql.session))["table/`TOTALS`/create"]["status"] == "TERMINATED"
     assert [*tmp_path.iterdir()] == []
@@ -60,6 +63,14 @@ async def test_a_paused_query_answers_pull_queries_and_reads_on_after_resume(ser
         assert (await sql.rows(ALL), (await states(sql))[id]) == ([("tea", 1)], "PAUSED")
         await sql.run("RESUME ALL;")
         await sql.until_rows(ALL, [("tea", 3)])
+
+
+async def test_a_table_that_gains_a_column_warns_of_its_old_rows(server):
+    create = "CREATE OR REPLACE TABLE totals AS SELECT product, SUM(qty) AS total {} FROM orders GROUP BY product;"
+    async with server() as sql:
+        await sql.run(ORDERS)
+        answers = [await sql.run(create.format(more)) for more in ("", ", 1 AS one", ", 1 AS one")]
+    assert ["NULL for what is new in ONE," in str(answer) for answer in answers] == [False, True, False]
 
 
 async def test_a_replaced_query_keeps_its_state(server):
@@ -181,7 +192,10 @@ async def test_terminating_the_cluster_empties_the_catalog_and_deletes_only_deri
         await sql.run(ORDERS + TOTALS)
         await sql.engine.terminate_cluster(sql.session, [".*"])
         assert (await sql.run("SHOW STREAMS;"))["streams"] == []
-        await until(sql.topics, {"orders", "_barnabas-sql-default__command_topic"})
+        await until(
+            sql.topics,
+            {"orders", "_barnabas-sql-default__command_topic", "_barnabas-sql-default__command_topic_witness"},
+        )
 
 
 async def test_without_a_server_only_the_users_own_topics_stay(server):

@@ -250,7 +250,10 @@ def test_kafka_users_log_in_and_read_only_what_they_may():
             assert list(pool.map(lambda _: boss.get("/info").status_code, range(20))) == [200] * 20
             stream(boss, "secret")
             assert boss.get("/info", auth=("few", "wrong")).status_code == 401
+            boss.post("/ksql", json={"ksql": "CREATE STREAM veiled AS SELECT * FROM secret;"})
+            assert "VEILED" in boss.get("/metrics").text
+            assert "VEILED" not in boss.get("/metrics", auth=None).text
             assert few.rows("SELECT n FROM open;") == [[1]]
-            for statement in ("SELECT n FROM secret;", "PRINT secret;"):
-                assert few.post("/query", json={"ksql": statement}).status_code == 403
-            assert few.post("/inserts-stream", json={"target": "secret"}).status_code == 403
+            for statement, status in ("SELECT n FROM secret;", 400), ("PRINT secret;", 403):
+                assert few.post("/query", json={"ksql": statement}).status_code == status
+            assert few.post("/inserts-stream", json={"target": "secret"}).status_code == 400

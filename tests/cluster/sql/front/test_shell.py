@@ -16,6 +16,7 @@ from contextlib import suppress
 
 import pytest
 
+from barnabas.sql.client import SqlClient
 from barnabas.testing.ports import free_base_port
 from tests.support.cli.command_harness import run_here
 from tests.support.cli.dev_harness import COMMAND, SECONDS, Dev, Lines
@@ -86,6 +87,29 @@ def test_answers_are_tables(url, statement, words):
     done = run_here("sql", "--url", url, "-e", statement)
     assert (done.returncode, done.stderr) == (0, "")
     assert words in " ".join(done.stdout.split())
+
+
+@pytest.mark.parametrize(
+    ("query", "identity"),
+    [
+        ("total, product FROM sold", (1,)),
+        ("total FROM sold", None),
+        ("product FROM orders", None),
+        ("COUNT(*) FROM orders", ()),
+        ("product, COUNT(*) FROM orders WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY product", None),
+        ("product, WINDOWEND, COUNT(*) FROM orders WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY product", (0, 1)),
+        ("product, WINDOWEND, COUNT(*) FROM orders WINDOW SESSION (1 HOUR) GROUP BY product", None),
+    ],
+)
+async def test_a_query_says_which_columns_tell_the_rows_of_a_table_apart(url, query, identity):
+    async with SqlClient(url).query(f"SELECT {query} EMIT CHANGES;") as rows:
+        assert rows.identity == identity
+
+
+def test_without_a_cluster_no_statement_succeeds(tmp_path):
+    (config := tmp_path / "client.properties").write_text("default.api.timeout.ms=1000")
+    done = run_here("sql", "--bootstrap", "127.0.0.1:1", "--command-config", str(config), "-e", "SHOW STREAMS")
+    assert (done.returncode, done.stdout, "127.0.0.1:1" in done.stderr) == (1, "", True)
 
 
 def test_a_record_that_cannot_be_read_is_mentioned(place, kafka, request):

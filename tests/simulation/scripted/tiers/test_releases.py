@@ -125,6 +125,31 @@ def test_a_stale_replica_waits_for_the_right_url_though_the_wrong_one_describes_
     run(script, brokers=2)
 
 
+def test_a_stale_replica_waits_for_the_right_url_though_it_has_led_under_the_wrong_one():
+    async def script(site):
+        cluster = site.cluster
+        stale, other = (cluster.brokers[each - 1] for each in site.topic("t").partitions[0].replicas)
+        await write(site, b"a")
+        wrong = stale.store = SimulatedStore(0, cluster.nursery, cluster.trace.note, now_ms, "file:///typo")
+        await install(site, Release(), [stale])
+        await settled(site)
+        await install(site, other.release, [other])
+        await settled(site)
+        await until(lambda: any(name.endswith("/head") for name in wrong.objects.contents), PATIENCE, "no head")
+        await stale.stop()
+        await upload(site, b"b", b"c")
+        await other.kill()
+        stale.start()
+        await until(lambda: site.topic("t").partitions[0].leader == stale.id, PATIENCE, "nobody leads")
+        assert "has no records of this partition" in await complaint(site)
+        await stale.stop()
+        stale.store = None
+        stale.start()
+        assert await write(site, b"d") == [3]
+
+    run(script, brokers=2)
+
+
 def test_a_crash_of_all_brokers_does_not_hold_up_a_topic_without_uploads():
     async def script(site):
         await write(site, b"a")

@@ -222,7 +222,7 @@ CASES = {
         CREATE TABLE whole (id int PRIMARY KEY, n int, a text); ALTER TABLE whole REPLICA IDENTITY FULL;
         ALTER TABLE whole ALTER a SET STORAGE EXTERNAL; INSERT INTO whole VALUES (1, 0, {LARGE})""",
         ["UPDATE large SET n = 1; UPDATE large SET id = 2; UPDATE whole SET n = 1"],
-        {"snapshot.mode": "no_data"},
+        {"snapshot.mode": "no_data", "reselect.enabled": "false"},
     ),
     # Each ALTER has its own step: Debezium may read the catalog before a transaction's own ALTER shows there.
     "schema_changes": Case(

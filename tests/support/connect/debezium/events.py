@@ -3,6 +3,8 @@
 import json
 from pathlib import Path
 
+from barnabas.connect.changes.headers import PREFIX
+
 CLASS = "io.debezium.connector.postgresql.PostgresConnector"
 MARKS = "zz"
 """A table that gets a row after each step. Its event says that the connector has read the step."""
@@ -74,6 +76,7 @@ def comparable(records, *, names):
         (key_schema, key), (value_schema, value) = payload(key), payload(value)
         for part in filter(None, (key, value)):
             _steady(part, rank, is_boundary=topic.endswith(".transaction"))
+        headers = [each for each in headers if not each[0].startswith(PREFIX)]
         headers = [[name, "any" if name.endswith("runId") else parsed(data)] for name, data in headers]
         event = {"topic": parsed(topic.encode()), "key": key, "value": value, "headers": headers}
         events.append(event | {"schemas": [key_schema, value_schema]})

@@ -31,6 +31,12 @@ class RunningSource:
         """Returns once the task has written its records and its offset, and has left the slot."""
         self.ask("PUT", "/stop")
         eventually(lambda: self.ask("GET", "/status")["tasks"] == [], "the task has stopped", pause=0.1)
+        # A status can go before its task. The task stores its last offset before it leaves the slot.
+        eventually(lambda: not self.slot("active"), "the task has left the slot", pause=0.1)
+
+    def slot(self, column):
+        rows = self._database.sql(f"SELECT {column} FROM pg_replication_slots WHERE slot_name = current_database()")
+        return rows[0][0] if rows else None
 
     def ask(self, method, path, body=None):
         answer = httpx.request(method, self._url + path, json=body, timeout=None, trust_env=False)

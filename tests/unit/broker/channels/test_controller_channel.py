@@ -14,6 +14,7 @@ from barnabas.broker.channels.controller_channel import ControllerChannel, Contr
 from barnabas.broker.channels.forwarding import Forwarder, Origin, patience_of
 from barnabas.broker.lifecycle.driver import BrokerIdentity, LifecycleDriver
 from barnabas.broker.lifecycle.heartbeats import BrokerLifecycle, BrokerState
+from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.partitions.alter_partition import AlterPartitionSender
 from barnabas.broker.partitions.isr import IsrChange
 from barnabas.metadata.cluster import BrokerRegistration
@@ -126,7 +127,7 @@ REQUEST = CreateTopicsRequest(topics=[CreateTopicsRequest.CreatableTopic(name="t
 async def test_an_envelope_holds_request_principal_and_address(autojump_clock: MockClock) -> None:
     async with world() as w:
         w.one.answers[ApiKey.ENVELOPE] = create_topics()
-        response = await Forwarder(w.channel()).forward(ORIGIN, REQUEST, 7)
+        response = await Forwarder(w.channel(), MetadataCache().wait_until).forward(ORIGIN, REQUEST, 7)
         assert isinstance(response, CreateTopicsResponse)
         assert [topic.name for topic in response.topics] == ["t"]
         (envelope,) = w.one.asked
@@ -150,12 +151,12 @@ async def test_not_controller_is_asked_again(not_controller: Callable[[Any], Any
 
         w.one.answers[ApiKey.ENVELOPE] = resign
         w.two.answers[ApiKey.ENVELOPE] = create_topics()
-        response = await Forwarder(channel).forward(ORIGIN, REQUEST, 7)
+        response = await Forwarder(channel, MetadataCache().wait_until).forward(ORIGIN, REQUEST, 7)
         assert isinstance(response, CreateTopicsResponse)
         assert response.topics[0].error_code == ErrorCode.NONE
         (first,), (again,) = w.one.asked, w.two.asked
         assert first.request_id == again.request_id != bytes(16)
-        await Forwarder(channel).forward(ORIGIN, REQUEST, 7)
+        await Forwarder(channel, MetadataCache().wait_until).forward(ORIGIN, REQUEST, 7)
         assert w.two.asked[-1].request_id != again.request_id
 
 
@@ -174,7 +175,7 @@ async def test_a_silent_controller_is_left_when_the_leader_moves(autojump_clock:
         w.one.answers[ApiKey.ENVELOPE] = hang
         w.two.answers[ApiKey.ENVELOPE] = create_topics()
         started = trio.current_time()
-        await Forwarder(channel).forward(ORIGIN, REQUEST, 7)
+        await Forwarder(channel, MetadataCache().wait_until).forward(ORIGIN, REQUEST, 7)
         assert trio.current_time() - started < 1.0
 
 
@@ -190,7 +191,7 @@ async def test_a_silent_connection_is_left_when_its_controller_is_elected_again(
 
         w.one.answers[ApiKey.ENVELOPE] = lambda _: w.nursery.start_soon(come_back)
         started = trio.current_time()
-        await Forwarder(channel).forward(ORIGIN, REQUEST, 7)
+        await Forwarder(channel, MetadataCache().wait_until).forward(ORIGIN, REQUEST, 7)
         assert trio.current_time() - started < 1.0
 
 
@@ -199,7 +200,7 @@ async def test_no_controller_in_time(autojump_clock: MockClock) -> None:
         w.leader = None
         started = trio.current_time()
         with pytest.raises(ControllerUnavailable, match="no controller") as caught:
-            await Forwarder(w.channel(retry_timeout=3.0)).forward(ORIGIN, REQUEST, 7)
+            await Forwarder(w.channel(retry_timeout=3.0), MetadataCache().wait_until).forward(ORIGIN, REQUEST, 7)
         assert trio.current_time() - started == pytest.approx(3.0, abs=0.1)
         assert not caught.value.may_have_arrived
 
@@ -208,7 +209,7 @@ async def test_a_controller_that_does_not_answer_may_have_done_it(autojump_clock
     async with world() as w:
         w.one.answers[ApiKey.ENVELOPE] = lambda _: None
         with pytest.raises(ControllerUnavailable) as caught:
-            await Forwarder(w.channel(retry_timeout=7.0)).forward(ORIGIN, REQUEST, 7)
+            await Forwarder(w.channel(retry_timeout=7.0), MetadataCache().wait_until).forward(ORIGIN, REQUEST, 7)
         assert caught.value.may_have_arrived
 
 
@@ -218,7 +219,7 @@ async def test_a_broker_that_others_have_left_behind_does_not_try(autojump_clock
             w.network, lambda: None, w.nursery, client_id="b", request_timeout=5.0, is_hopeless=lambda: True
         )
         with pytest.raises(ControllerUnavailable) as caught:
-            await Forwarder(channel).forward(ORIGIN, REQUEST, 7)
+            await Forwarder(channel, MetadataCache().wait_until).forward(ORIGIN, REQUEST, 7)
         assert (trio.current_time(), caught.value.may_have_arrived) == (0, False)
 
 

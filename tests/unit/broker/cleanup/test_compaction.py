@@ -118,6 +118,20 @@ async def test_nothing_is_cleaned_that_is_not_replicated(broker: BrokerHarness) 
     assert not await cleaner_of(broker).clean_filthiest()
 
 
+async def test_the_end_of_a_log_is_durable_before_a_round_relies_on_its_markers(broker: BrokerHarness) -> None:
+    broker.create_topic("t", cleanup_policy="compact")
+    fill(broker, "t", b"a", b"a")
+    broker.produce(("t", 0, build_batch([(broker.now_ms, b"b", b"1")])))
+    log, unsynced = broker.partition("t").log, set()
+
+    async def watched(work):
+        unsynced.add(log.log_end_offset - log.recovery_point)
+        return await inline(work)
+
+    assert await LogCleaner(broker.manager, CleanerConfig(), watched).clean_filthiest()
+    assert unsynced == {0}
+
+
 async def test_what_is_not_durable_is_flushed_and_cleaned_the_next_time(broker: BrokerHarness) -> None:
     broker.create_topic("t", cleanup_policy="compact")
     partition = broker.partition("t")

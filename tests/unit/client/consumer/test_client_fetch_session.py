@@ -204,3 +204,15 @@ async def test_a_lost_answer_begins_a_new_session(brokers: FakeCluster, autojump
             brokers.lost_answers[ApiKey.FETCH] = number % 2
             fill(partition, b"%d" % number)
             assert (await anext(consumer)).value == b"%d" % number
+
+
+async def test_a_quiet_partition_that_is_assigned_anew_learns_its_end(
+    brokers: FakeCluster, autojump_clock: MockClock
+) -> None:
+    fill(brokers.create("t")[0], b"old")
+    async with Cluster(brokers.bootstrap, network=brokers.network) as cluster, Consumer(cluster) as consumer:
+        for _ in range(2):
+            await consumer.assign({("t", 0): 1})
+            assert await consumer.read_columns(max_wait=10) is None
+            assert consumer.statistics().partitions["t", 0].lag == 0
+        assert sum(epoch == 0 for epoch, _ in fetches(brokers)) == 2

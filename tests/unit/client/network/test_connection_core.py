@@ -144,7 +144,7 @@ class PureServer:
             view = view[count:]
         if view:
             self.frames.feed(view)
-        while self.frames.frames and self.pipeline.may_read:
+        while self.frames.frames and self.pipeline.may_read():
             frame = self.frames.frames.popleft()
             header, offset = framing.decode_request_header(frame)
             message, _ = codec.decode(request_class(header.api_key), header.api_version, frame, offset)

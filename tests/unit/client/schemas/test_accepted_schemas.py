@@ -14,7 +14,7 @@ from barnabas.client.schemas import AvroSerializer, SchemaDeserializer, SchemaRe
 from barnabas.client.schemas.formats import format_of, written_with
 from barnabas.client.schemas.schema import Reference, Schema, WithReferences
 from barnabas.client.serializer import LookUpFirst
-from barnabas.protocol.schema_languages.avro_parser import parse_avro
+from barnabas.schemas.avro.parser import parse_avro
 from tests.support.registry import avro_schemas
 from tests.support.registry.memory_registry import MemoryConnections
 
@@ -38,7 +38,7 @@ def test_generated_avro_schemas():
         except (ValueError, RecursionError):
             continue
         if not parsed.flaws and not parsed.strict_flaws:
-            format = format_of(WithReferences(Schema(text)))
+            format = format_of(WithReferences(Schema(text)), bare_bytes="plain")
             assert format.decode_json(format.encode_json(value)) == value, text
             written += 1
     assert written > 500

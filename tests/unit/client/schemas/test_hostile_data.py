@@ -7,10 +7,10 @@ import json
 import pytest
 
 from barnabas.client.schemas.avro import AvroFormat
-from barnabas.client.schemas.avro_bounds import is_unbounded
 from barnabas.client.schemas.framing import prefix, split
 from barnabas.client.schemas.schema import Schema, WithReferences
-from barnabas.protocol.schema_languages.avro_parser import parse_avro
+from barnabas.schemas.avro.bounds import is_unbounded
+from barnabas.schemas.avro.parser import parse_avro
 
 
 def record(name, *types):

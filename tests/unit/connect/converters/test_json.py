@@ -41,7 +41,7 @@ def test_the_envelope_has_the_bytes_of_java():
         (Schema("float32"), 0.10000000149011612, b"0.1"),
         (Schema("float64"), 3, b"3.0"),
         (Schema.decimal(2), Decimal("1.5"), b'"AJY="'),
-        (Schema.timestamp(), datetime(1969, 12, 31, 23, 59, 59, 999_500), b"-1"),
+        (Schema.timestamp(), datetime(1969, 12, 31, 23, 59, 59, 999_000), b"-1"),
         (ADDRESS, {"zip": 1, "city": "a"}, b'{"city":"a","zip":1}'),
         (ROW, {"id": 1}, b'{"id":1,"name":null,"state":"new"}'),
         (ROW, None, b"null"),
@@ -68,7 +68,8 @@ def test_a_field_name_may_have_any_letters(converter):
 def test_nulls_may_stay_null():
     exact = plugin("JsonConverter", {"replace.null.with.default": False})
     data = exact.encode("t", ROW, {"id": 1})
-    assert (exact.decode("t", data)[1]["state"], JSON.decode("t", data)[1]["state"]) == (None, "new")
+    as_java = plugin("JsonConverter", {"replace.null.with.default": True})
+    assert [each.decode("t", data)[1]["state"] for each in (exact, JSON, as_java)] == [None, None, "new"]
     with pytest.raises(DataError, match="required"):
         exact.encode("t", Schema("int8", default=1), None)
 

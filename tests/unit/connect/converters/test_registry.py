@@ -175,8 +175,8 @@ def test_protobuf_of_other_writers_is_read_and_can_be_written(make, registry, to
             oneof by { string iban = 3; int32 card = 4; } }
         message Refund { repeated Pay of = 1; }"""
     head = prefix(registry.register(f"{topic}-value", schemas.Schema(text, "PROTOBUF")))
-    pay = b"\x08\x01" + b"\x10" + b"\xff" * 9 + b"\x01" + b"\x20\x00"
-    expected = {"kind": "CARD", "n": -1, "by_0": {"iban": None, "card": 0}}
+    pay = b"\x08\x01" + b"\x10\x07" + b"\x20\x00"
+    expected = {"kind": "CARD", "n": 7, "by_0": {"iban": None, "card": 0}}
     schema, value = make("ProtobufConverter").decode(topic, head + b"\0" + pay)
     assert (schema.name, value) == ("shop.Pay", expected)
     assert make("ProtobufConverter", LATEST).encode(topic, None, value) == head + b"\0" + pay

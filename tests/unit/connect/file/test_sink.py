@@ -8,8 +8,11 @@ from decimal import Decimal
 
 import pytest
 
+from barnabas.connect import Schema
 from barnabas.connect.connectors.file.sink import FileSink
+from barnabas.connect.connectors.file.tables import Table
 from barnabas.connect.driver import SinkDriver
+from tests.support.connect.captured import DAY, PRICE, captured, refusals
 
 
 @pytest.fixture
@@ -46,7 +49,7 @@ def test_a_table_gets_one_header_and_keeps_it(out):
         driver.restart()
         driver.send("t", [{"b": True, "a": 2.5}, {"c": 1}, "text"])
         assert [str(error) for _, error in driver.reported] == [
-            "the file has no column c",
+            "the file has no column c: rename the file, and the sink begins a new one",
             "a row of CSV needs a value with fields",
         ]
     assert out.read_text() == 'a,b\n1,"x,\ny"\n,[1]\n2.5,true\n'
@@ -73,3 +76,27 @@ def test_without_a_file_it_writes_to_the_standard_output(capfd):
         driver.send("t", ["a"])
         driver.flush()
     assert capfd.readouterr().out == "a\n"
+
+
+@pytest.mark.parametrize(
+    ("format", "line"),
+    [("csv", '2024-01-31,6.00,NaN,"",'), ("jsonl", '{"a":"2024-01-31","b":6.00,"c":"NaN","d":"","e":null}')],
+)
+def test_captured_values_say_what_they_are(out, format, line):
+    text, odd = Schema("string"), (Schema("float64"), float("nan"))
+    record = captured(0, plain=True, a=(DAY, 19753), b=(PRICE, "Alg="), c=odd, d=(text, ""), e=(text, None))
+    assert refusals(SinkDriver(FileSink, {"file": out, "format": format, "readable.values": True}), record) == {}
+    assert out.read_text().splitlines()[-1] == line
+
+
+def test_by_default_captured_values_keep_the_form_of_their_records(out):
+    record = captured(0, plain=True, a=(DAY, 19753), b=(PRICE, "Alg="))
+    assert refusals(SinkDriver(FileSink, {"file": out, "format": "csv"}), record) == {}
+    assert out.read_text() == "a,b\n19753,Alg=\n"
+
+
+def test_a_single_column_takes_no_null_for_empty_text(out):
+    records = [captured(at, a=(Schema("string", optional=True), value)) for at, value in enumerate(["", None])]
+    assert "column a" in refusals(SinkDriver(FileSink, {"file": out, "format": "csv"}, tolerant=True), *records)[1]
+    header, *rows = out.read_text().splitlines(keepends=True)
+    assert list(Table([header]).read(rows, is_all=True)) == [(1, {"a": ""})]

@@ -3,10 +3,6 @@
 from __future__ import annotations
 
 import socket
-import ssl
-import threading
-from collections import namedtuple
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
@@ -15,43 +11,14 @@ from barnabas.connect.connectors.http import sink as http_sink
 from barnabas.connect.connectors.http.endpoint import retry_after
 from barnabas.connect.connectors.http.sink import HttpSink
 from barnabas.connect.driver import SinkDriver
+from tests.support.connect.http_server import http_server
 from tests.support.security.tls import authority
-
-Request = namedtuple("Request", "method path headers body")
-
-
-class Handler(BaseHTTPRequestHandler):
-    def serve(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
-        self.server.requests.append(request := Request(self.command, self.path, self.headers, body))
-        status, headers, text = self.server.answer(request)
-        self.send_response(status)
-        for name, value in headers.items():
-            self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(text.encode())
-
-    do_POST = do_PUT = do_DELETE = serve
-
-    def log_message(self, *_):
-        pass
 
 
 @pytest.fixture
 def server(request):
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        if getattr(request, "param", None) == "mutual TLS":
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.verify_mode = ssl.CERT_REQUIRED
-            authority().configure_trust(context)
-            authority().issue_cert("127.0.0.1").configure_cert(context)
-            server.socket = context.wrap_socket(server.socket, server_side=True)
-        server.requests, server.answer = [], lambda request: (200, {}, "")
-        server.url = f"http://127.0.0.1:{server.server_port}"
-        server.bodies = lambda: [request.body for request in server.requests]
-        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+    with http_server(mutual_tls=getattr(request, "param", None) == "mutual TLS") as server:
         yield server
-        server.shutdown()
 
 
 def sink(url, *, tolerant=False, **config):
@@ -176,7 +143,7 @@ def test_an_expired_token_is_renewed(server):
             {"auth_type": "OAUTH2", "oauth2_token_url": "http://u:p@127.0.0.1/", "oauth2_client_id": "a"},
             "oauth2.token.url",
         ),
-        ("http://a/", {"reporter_result_topic_name": "a"}, "reporter.result.topic.name"),
+        ("http://a/", {"regex_patterns": "a"}, "regex.patterns"),
     ],
 )
 def test_wrong_settings_are_refused_by_name(url, config, name):
@@ -241,3 +208,40 @@ def test_a_record_that_the_server_has_taken_is_not_sent_again_when_the_answer_br
     with sink(server.url) as driver, pytest.raises(RetriableError, match="gave no answer"):
         driver.send("t", "ab")
     assert server.bodies() == ["a", "b"]
+
+
+def test_a_token_under_another_name_through_a_proxy_with_a_login(server):
+    server.answer = lambda request: (200, {}, '{"jwt": "x"}')
+    proxy = {"http_proxy_host": "127.0.0.1", "http_proxy_port": server.server_port}
+    login = {"auth_type": "OAUTH2", "oauth2_token_url": server.url, "oauth2_token_property": "jwt"}
+    login |= {"oauth2_client_auth_mode": "url", "oauth2_client_id": "i", "oauth2_client_secret": "s"}
+    with sink(server.url, http_proxy_user="a", http_proxy_password="b", **proxy, **login) as driver:
+        driver.send("t", ["1"])
+    asked, sent = server.requests
+    assert asked.body == "grant_type=client_credentials&client_id=i&client_secret=s"
+    assert (sent.headers["Authorization"], sent.headers["Proxy-Authorization"]) == ("Bearer x", "Basic YTpi")
+
+
+def test_a_login_that_the_server_repeats_is_masked(server):
+    server.answer = lambda it: (401, {}, " ".join(it.headers[name] for name in ("Authorization", "X-Key", "Accept")))
+    login = {"auth_type": "BASIC", "connection_user": "ada", "connection_password": "sesame"}
+    with (
+        sink(server.url, headers="X-Key: 12345678|Accept: text/plain", **login) as driver,
+        pytest.raises(ConnectError, match=r"Basic \[hidden\] \[hidden\] text/plain"),
+    ):
+        driver.send("t", ["1"])
+
+
+def test_so_are_short_logins_and_the_secrets_of_the_url(server):
+    server.answer = lambda it: (401, {}, f"{it.path} T0ps3cret a/b {it.headers['Authorization']} customers spin")
+    url = server.url + "/customers/T0ps3cret/${topic}?sig=a%2Fb"
+    with sink(url, auth_type="BEARER", bearer_token="pin") as driver, pytest.raises(ConnectError) as raised:
+        driver.send("t", ["1"])
+    assert str(raised.value).replace("[hidden]", "*").endswith(": */t?sig=* * * Bearer * * spin")
+
+
+def test_a_short_step_of_the_path_is_masked_but_no_fields_name(server):
+    server.answer = lambda it: (401, {}, '{"hooks": ["x7Q", "sesame", "v1"]}')
+    with sink(server.url + "/v1/hooks/x7Q/sesame") as driver, pytest.raises(ConnectError) as raised:
+        driver.send("t", ["1"])
+    assert str(raised.value).endswith('{"hooks": ["[hidden]", "[hidden]", "v1"]}')

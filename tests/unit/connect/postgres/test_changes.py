@@ -109,7 +109,6 @@ def test_an_offset_that_makes_no_sense_is_refused(offset):
         {"database.sslrootcert": "", "database.sslmode": "verify-full"},
         {"heartbeat.action.query": "SELECT 1"},
         {"include.schema.changes": "true"},
-        {"schema.history.internal.kafka.topic": "history"},
         {"signal.data.collection": "public.signals"},
     ],
 )

@@ -11,8 +11,6 @@ from barnabas.connect.clients.settings import ConsumerSettings, ProducerSettings
 from barnabas.connect.connectors.file.settings import FileSinkSettings, FileSourceSettings
 from barnabas.connect.connectors.http.sink_settings import HttpSinkSettings
 from barnabas.connect.connectors.http.webhook import WebhookSettings
-from barnabas.connect.connectors.iceberg.settings import IcebergSettings
-from barnabas.connect.connectors.search.settings import SearchSettings
 from barnabas.connect.converters.settings import ConverterSettings
 from barnabas.connect.runtime.settings import WorkerSettings
 from tests.support.connect.tasks import make_worker
@@ -71,9 +69,7 @@ def test_a_page_names_every_setting(page, settings):
     assert [name for name in names if f"`{name}`" not in text_of(page)] == []
 
 
-@pytest.mark.parametrize(
-    "settings", [WorkerSettings, ProducerSettings, ConverterSettings, HttpSinkSettings, SearchSettings, IcebergSettings]
-)
+@pytest.mark.parametrize("settings", [WorkerSettings, ProducerSettings, ConverterSettings])
 def test_one_table_has_all_settings_without_effect(settings):
     table = text_of("settings").partition("## Settings without effect")[2].replace("*`", "`")
     assert [name for name in settings.without_effect if f"`{name}`" not in table] == []

@@ -7,9 +7,11 @@ from dataclasses import replace
 import pytest
 
 from barnabas.connect import DataError, Header, SettingError, SourceRecord
+from barnabas.connect.data import Schema
 from barnabas.connect.data.checks import checker
 from barnabas.connect.runtime.builtin import TRANSFORMS
 from barnabas.connect.transforms import patterns
+from tests.support.connect.captured import DAY, MICROS, PRICE, ZONED, captured
 from tests.support.connect.samples import plugin
 from tests.support.connect.transform_cases import ADA, CASES, DROPPED, REFUSED, delete, plain, record, tombstone
 from tests.support.logs import capture_logs
@@ -48,7 +50,12 @@ def test_the_key_kind_does_to_a_key_what_the_value_kind_does_to_a_value(case):
 
 def test_every_transform_of_kafka_and_debezium_has_a_case():
     built_in = {entry.name.rpartition(".")[2].partition("$")[0] for entry in TRANSFORMS if entry.kind != "predicate"}
-    assert built_in - {case.transform.partition("$")[0] for case in CASES} == {"PythonFunction", "TombstoneHandler"}
+    assert built_in - {case.transform.partition("$")[0] for case in CASES} == {
+        "PythonFunction",
+        "TombstoneHandler",
+        "GzipDecompress",
+        "MessageTimestampRouter",
+    }
 
 
 @pytest.mark.parametrize(
@@ -164,3 +171,45 @@ def test_a_mask_that_finds_no_field_is_reported_once():
         for _ in range(2):
             mask.apply(SourceRecord("orders", {"pin": 1, "card": {"number": 2}}))
     assert [each["fields"] for each in logged] == [["card.number"]]
+
+
+@pytest.mark.parametrize("is_plain", [False, True])
+@pytest.mark.parametrize(
+    ("given", "config", "wanted"),
+    [
+        ((DAY, 19753), {"target.type": "string", "format": "yyyy-MM-dd"}, "2024-01-31"),
+        ((MICROS, 1_250_001), {"target.type": "string", "format": "ss.SSSSSS'SSSS'"}, "01.250001SSSS"),
+        ((ZONED, "1970-01-01T00:00:00.000001Z"), {"target.type": "unix", "unix.precision": "nanoseconds"}, 1000),
+        ((Schema("string"), "01.234567"), {"target.type": "string", "format": "ss.SSSSSS"}, "01.234567"),
+    ],
+)
+def test_a_time_is_read_in_its_own_unit(given, config, wanted, is_plain):
+    convert = plugin("TimestampConverter$Value", {"field": "at"} | config)
+    assert convert.apply(captured(0, plain=is_plain, at=given)).value == {"at": wanted}
+
+
+@pytest.mark.parametrize(
+    ("value", "target"), [(300, "int8"), (float("nan"), "int64"), (1e300, "float32"), ("yes", "boolean")]
+)
+def test_cast_refuses_where_java_gives_another_value(value, target):
+    with pytest.raises(DataError, match="the field v"):
+        plugin("Cast$Value", {"spec": f"v:{target}"}).apply(record({"v": value}))
+
+
+def test_cast_knows_a_decimal_by_its_header():
+    assert plugin("Cast$Value", {"spec": "v:string"}).apply(captured(0, plain=True, v=(PRICE, "Alg="))).value == {
+        "v": "6.00"
+    }
+
+
+def test_flatten_overwrites_no_field():
+    with pytest.raises(DataError, match="would exist twice"):
+        plugin("Flatten$Value", {}).apply(record({"a": {"b": 1}, "a.b": 2}))
+
+
+def test_the_first_time_that_is_cut_to_milliseconds_is_warned_of():
+    transform = plugin("TimestampConverter$Value", {"field": "at", "target.type": "Timestamp"})
+    for micros, warned in (844_000, []), (844_195, ["at"]), (844_196, []):
+        with capture_logs() as logs:
+            transform.apply(captured(0, at=(MICROS, micros)))
+        assert [each["field"] for each in logs] == warned

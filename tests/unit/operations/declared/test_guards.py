@@ -45,6 +45,7 @@ def test_users_that_the_cluster_needs_stay(plan, caller, super_users, deleted):
     access = RealAccess(users, rules=Authorizer(frozenset(super_users), False), caller=caller)
     found = plan("scope: '*'\nusers: {}", access=access, topic_names=["_schemas"])
     assert {each.wanted.name for each in found.steps.users} == deleted
+    assert {each.name for each in found.notes if "connectors and queries" in each.text} == deleted
 
 
 @pytest.mark.parametrize(

@@ -21,7 +21,7 @@ from barnabas.operations.records.lines import long_line, record_fields, record_l
 from barnabas.operations.records.search import Condition, Query, Search
 from barnabas.operations.records.slices import Batch, Entry
 from barnabas.operations.records.writer_schemas import WriterSchemas
-from barnabas.protocol.schema_languages.avro_parser import parse_avro
+from barnabas.schemas.avro.parser import parse_avro
 from tests.support.skips import DOES_NOT_APPLY
 
 

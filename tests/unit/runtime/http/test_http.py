@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from base64 import b64encode
 from collections.abc import Mapping
 
 import pytest
@@ -12,6 +13,7 @@ import trio.testing
 from barnabas.net.memory import MemoryNetwork
 from barnabas.net.transport import Transport
 from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.http.node_listener import bind_pages
 from barnabas.runtime.http.node_pages import Page, node_pages, show
 from barnabas.runtime.http.server import Answer, HttpServer, json_answer
 from barnabas.runtime.monitoring.metrics import Metrics
@@ -198,3 +200,19 @@ async def test_ready(missing: list[str], status: int, content: object, nursery: 
     assert b" 200 OK" in await node.get(request("/health/live"))
     assert json.loads(head_and_body(await node.get(request("/status")))[1]) == {"id": 1}
     assert b"process_resident_memory_bytes" in await node.get(request("/metrics"))
+
+
+async def test_a_password_keeps_names_but_lets_probes_in(nursery: trio.Nursery) -> None:
+    network, metrics, status = MemoryNetwork(), Metrics(), {"ready": True, "controller": {"why": "veiled"}}
+    metrics.gauge("a", "b", lambda: {("veiled",): 1}, ["topic"])
+    server = await bind_pages(Settings.of({"barnabas.metrics.password": "right"}), network, metrics, list, status.copy)
+    assert server is not None
+    nursery.start_soon(server.serve)
+    node = Web(network, server)
+    right, wrong = (f"Authorization: Basic {b64encode(each).decode()}" for each in (b"a:right", b"a:wrong"))
+    for path in "/metrics", "/status":
+        assert b"veiled" in await node.get(request(path, "GET", right))
+        for asked in request(path), request(f"{path}/"), request(path, "GET", wrong):
+            assert b"veiled" not in await node.get(asked)
+    for path in "/health/ready", "/status":
+        assert json.loads(head_and_body(await node.get(request(path)))[1])["ready"]

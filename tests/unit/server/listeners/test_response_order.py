@@ -49,27 +49,27 @@ def test_request_without_reply_holds_nobody_up() -> None:
 def test_64_in_flight_until_one_is_wholly_sent() -> None:
     pipeline = Pipeline()
     slots = opened(pipeline, 63)
-    assert pipeline.may_read
+    assert pipeline.may_read()
     slots += opened(pipeline, 1)
-    assert not pipeline.may_read
+    assert not pipeline.may_read()
     pipeline.complete(slots[1], [b"later"])
-    assert not pipeline.may_read
+    assert not pipeline.may_read()
     pipeline.complete(slots[0], [b"reply"])
-    assert not pipeline.may_read
+    assert not pipeline.may_read()
     pipeline.sent(4)
-    assert not pipeline.may_read
+    assert not pipeline.may_read()
     pipeline.sent(1)
-    assert pipeline.may_read
+    assert pipeline.may_read()
 
 
 def test_bytes_of_requests_and_of_unsent_replies_count() -> None:
     pipeline = Pipeline(max_bytes=100)
     (slot,) = opened(pipeline, 1, size=1000)  # one larger than the bound is let in, and then no other
-    assert not pipeline.may_read
+    assert not pipeline.may_read()
     pipeline.complete(slot, [b"x" * 100])
-    assert not pipeline.may_read
+    assert not pipeline.may_read()
     pipeline.sent(1)
-    assert pipeline.may_read
+    assert pipeline.may_read()
     pipeline.sent(99)
     assert pipeline.idle
 
@@ -89,7 +89,7 @@ def test_against_a_naive_twin(data: st.DataObject) -> None:
     for _ in range(data.draw(st.integers(0, 40))):
         waiting = [index for index in range(len(slots)) if index not in replies]
         action = data.draw(st.sampled_from(["open", "reply", "send"]))
-        if action == "open" and pipeline.may_read:
+        if action == "open" and pipeline.may_read():
             slots += opened(pipeline, 1, data.draw(st.integers(1, 30)))
         elif action == "reply" and waiting:
             index = data.draw(st.sampled_from(waiting))
@@ -107,4 +107,4 @@ def test_against_a_naive_twin(data: st.DataObject) -> None:
         held += sum(len(replies[index]) for index in range(done, len(slots)) if index in replies)
         unsent = sum(1 for index, end in enumerate(ends) if end > len(out) and replies[index])
         assert pipeline.in_flight == unsent + len(slots) - done
-        assert pipeline.may_read == (pipeline.in_flight < 5 and held + len(expected) - len(out) < 60)
+        assert pipeline.may_read() == (pipeline.in_flight < 5 and held + len(expected) - len(out) < 60)

@@ -58,9 +58,9 @@ def limited(key: str, value: float, windows: int = 11) -> ClientQuotas:
 def test_a_consumer_gains_nothing_by_reconnecting(windows: int) -> None:
     quotas, read = limited(CONSUMED, 1000.0, windows), 0
     for step in range(1000):
-        size = quotas.may_consume("u", "c", step / 10, has_paused=False)
+        size = quotas.may_consume(quotas.account("u", "c", 0.0), step / 10, has_paused=False)
         assert size is not None
-        assert quotas.pause_after("u", "c", step / 10, consumed=size) <= 1.001
+        assert quotas.pause_after(quotas.account("u", "c", 0.0), step / 10, consumed=size) <= 1.001
         read += size
     assert 90_000 <= read <= 1000 * (windows + 100)
 
@@ -70,25 +70,25 @@ def test_consumers_that_share_a_quota_take_turns() -> None:
     read, wakes = [0] * 3, [0.0] * 3
     while (now := min(wakes)) < 1000:
         number = wakes.index(now)
-        size = quotas.may_consume("u", "c", now, has_paused=now > 0) or 0
+        size = quotas.may_consume(quotas.account("u", "c", 0.0), now, has_paused=now > 0) or 0
         read[number] += size
-        wakes[number] = now + quotas.pause_after("u", "c", now, consumed=size)
+        wakes[number] = now + quotas.pause_after(quotas.account("u", "c", 0.0), now, consumed=size)
     assert sum(read) == pytest.approx(1_000_000, rel=0.02)
     assert min(read) > 300_000
 
 
 def test_a_huge_batch_is_paid_off_in_short_pauses() -> None:
     quotas = limited(CONSUMED, 1000.0)
-    assert quotas.pause_after("u", "c", 0.0, consumed=110_000) == 11
-    assert quotas.may_consume("u", "c", 80.0, has_paused=True) == 0
-    assert quotas.may_consume("u", "c", 100.0, has_paused=False) == 1000
+    assert quotas.pause_after(quotas.account("u", "c", 0.0), 0.0, consumed=110_000) == 11
+    assert quotas.may_consume(quotas.account("u", "c", 0.0), 80.0, has_paused=True) == 0
+    assert quotas.may_consume(quotas.account("u", "c", 0.0), 100.0, has_paused=False) == 1000
 
 
 def test_producers_that_never_paused_leave_no_debt_of_hours() -> None:
     quotas = limited(PRODUCED, 1000.0)
-    pauses = [quotas.produced("u", "c", 20_000, 5.0 * run) for run in range(1000)]
+    pauses = [quotas.produced(quotas.account("u", "c", 0.0), 20_000, 5.0 * run) for run in range(1000)]
     assert max(pauses) == 140, "the requests of the last 20 + 11 seconds"
-    assert quotas.produced("u", "c", 100, 5040.0) == 0
+    assert quotas.produced(quotas.account("u", "c", 0.0), 100, 5040.0) == 0
 
 
 def test_a_producer_that_pauses_gets_its_limit() -> None:
@@ -97,7 +97,7 @@ def test_a_producer_that_pauses_gets_its_limit() -> None:
     while now < 50_000:
         size = rng.choice((1, 10, 100, 20_000))
         used += size
-        now += max(quotas.produced("u", "c", size, now), 0.001)
+        now += max(quotas.produced(quotas.account("u", "c", 0.0), size, now), 0.001)
     assert used / now == pytest.approx(100, rel=0.01)
 
 
@@ -144,7 +144,7 @@ def test_clients_that_are_gone_are_forgotten() -> None:
     quotas = ClientQuotas(11, 1.0)
     quotas.configure(image(({"client-id": None}, PRODUCED, 1.0)))
     for number in range(10_000):
-        quotas.produced("u", f"client-{number}", 1, number / 10)
+        quotas.produced(quotas.account("u", f"client-{number}", number / 10), 1, number / 10)
     assert len(quotas._produced._buckets) < 1000
 
 
@@ -155,14 +155,27 @@ def test_the_longest_pause_counts() -> None:
         image(({"user": "u"}, PRODUCED, 10.0), ({"user": "u"}, WORKED, 1.0), ({"user": "u"}, CONSUMED, 9.0))
     )
     assert quotas.is_on
-    assert quotas.produced("v", "c", 10**9, 0.0) == 0
-    assert quotas.pause_after("u", "c", 0.0, consumed=100, asked=0.5) == pytest.approx(100 / 9 - 10)
-    assert quotas.produced("u", "c", 200, 0.0) == 10
-    assert quotas.pause_after("u", "c", 0.0, has_produced=True, asked=0.5) == 10
-    quotas.worked("u", "c", 60.0, 0.0)
-    assert quotas.pause_after("u", "c", 0.0) == 1, "no longer than a window"
-    assert quotas.pause_after("u", "c", 0.0, asked=3) == 3
+    assert quotas.produced(quotas.account("v", "c", 0.0), 10**9, 0.0) == 0
+    assert quotas.pause_after(quotas.account("u", "c", 0.0), 0.0, consumed=100, asked=0.5) == pytest.approx(
+        100 / 9 - 10
+    )
+    assert quotas.produced(quotas.account("u", "c", 0.0), 200, 0.0) == 10
+    assert quotas.pause_after(quotas.account("u", "c", 0.0), 0.0, has_produced=True, asked=0.5) == 10
+    quotas.worked(quotas.account("u", "c", 0.0), 60.0, 0.0)
+    assert quotas.pause_after(quotas.account("u", "c", 0.0), 0.0) == 1, "no longer than a window"
+    assert quotas.pause_after(quotas.account("u", "c", 0.0), 0.0, asked=3) == 3
     counted = {key: count for key, count in quotas.throttled.items() if count}
     assert counted == {CONSUMED: 1, PRODUCED: 1, WORKED: 1, "controller_mutation_rate": 1}
     quotas.configure(image())
     assert not quotas.is_on
+
+
+def test_an_account_is_out_of_date_once_its_bucket_is_forgotten():
+    quotas = ClientQuotas(11, 1.0)
+    quotas.configure(QuotasImage({(("client-id", None),): {PRODUCED: 100.0}}))
+    kept = quotas.account("u", "quiet", 0.0)
+    assert kept.edition == quotas.edition
+    for number in range(200):
+        quotas.account("u", f"client-{number}", 0.0)
+    assert quotas.account("u", "quiet", 0.0).produced is not kept.produced
+    assert kept.edition != quotas.edition

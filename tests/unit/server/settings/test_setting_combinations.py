@@ -9,7 +9,7 @@ import pytest
 from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.authorization.setup import STANDARD
 from barnabas.server.settings.roles import Role, parts_of
-from barnabas.server.startup.node_checks import check_node, notes
+from barnabas.server.startup.node_checks import check_node, exposes_names, notes
 from tests.support.kafka.example_settings import EXAMPLES
 
 BROKER = """
@@ -225,3 +225,10 @@ def test_settings_without_a_use_here_are_known_by_their_whole_names() -> None:
     ]
     with pytest.raises(SettingsError, match=r"super\.user is not a known setting"):
         settings_of("super.user=User:a")
+
+
+def test_pages_beyond_loopback_expose_what_acls_hide():
+    exposed = f"authorizer.class.name={STANDARD} http.listener=:9292"
+    assert exposes_names(settings_of(BROKER, exposed))
+    for cure in "http.listener", "http.listener=none", "barnabas.metrics.password=a", "authorizer.class.name":
+        assert not exposes_names(settings_of(BROKER, f"{exposed} {cure}"))

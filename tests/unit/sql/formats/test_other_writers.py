@@ -149,11 +149,12 @@ def test_a_json_column_that_is_not_in_upper_case_takes_only_its_own_spelling():
     assert [decode(data) for data in [b'{"E": 1, "n": 2}'] * 3 + [b'{"e": 3}']] == [(None, 2)] * 3 + [(3, None)]
 
 
-def test_an_unsigned_number_wraps_around_as_in_java(topic):
+def test_an_unsigned_number_does_not_wrap_around(topic):
     data = proto(topic, "message Hit { fixed64 hash = 1; }") + b"\0\x09" + b"\xff" * 8
-    assert topic.read(PROTOBUF, topic.columns(PROTOBUF), data) == (-1,)
     assert topic.read(PROTOBUF, columns("hash DECIMAL(20, 0)"), data) == (2**64 - 1,)
-    assert topic.write(PROTOBUF, topic.columns(PROTOBUF), (-1,)) == data
+    assert topic.write(PROTOBUF, columns("hash BIGINT"), (1,))
+    with pytest.raises(ValueError, match="hash: "):
+        topic.write(PROTOBUF, topic.columns(PROTOBUF), (-1,))
 
 
 def test_a_oneof_is_a_struct_or_its_own_fields(topic):
@@ -206,3 +207,42 @@ def test_print_shows_the_window_of_a_key(topic):
 def test_print_shows_a_bare_decimal_as_its_number(topic, format):
     key = topic.write(format, columns("price DECIMAL(6, 2)"), (Decimal("5.50"),), is_key=True)
     assert trio.run(Printer(topic.name, True, topic.registry).show, key) == (format.name, "5.50")
+
+
+def test_avro_records_get_the_aliases_and_defaults_of_the_version_that_has_the_columns(topic):
+    def payment(*fields):
+        return record("Payment", lines={"type": "array", "items": ["null", record("Line") | {"fields": fields}]})
+
+    amount = {"name": "amount", "type": "int", "aliases": ["amt"]}
+    decimal = {"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 2}
+    added = [
+        {"name": "fee", "type": decimal, "default": "\x00\xfa"},
+        {"name": "note", "type": ["string", "null"], "default": "none"},
+        {"name": "by", "type": record("By", id=["int", "string"]), "default": {"id": 3}},
+    ]
+    old = avro(topic, payment({"name": "amt", "type": "int"}), {"lines": [{"amt": 7}]})
+    new = avro(topic, payment(amount, *added), {"lines": [{"amount": 8, "fee": Decimal(1), "note": None}]})
+    inferred = topic.columns(AVRO)
+    topic.register(payment(amount))
+    by = {"ID": {"INT": 3, "STRING": None}}
+    assert topic.read(AVRO, inferred, old) == ([{"AMOUNT": 7, "FEE": Decimal("2.50"), "NOTE": "none", "BY": by}],)
+    assert topic.read(AVRO, inferred, new) == ([{"AMOUNT": 8, "FEE": Decimal(1), "NOTE": None, "BY": by}],)
+    assert topic.read(AVRO, columns("lines ARRAY<STRUCT<amt INT, x INT>>"), new) == ([{"AMT": 8, "X": None}],)
+
+
+@pytest.mark.parametrize(
+    ("name", "later", "value"),
+    [
+        ("Sale", [{"name": "x", "type": "string", "default": ""}], None),
+        ("Refund", [{"name": "x", "type": "int", "default": 1}], None),
+        ("Sale", [{"name": "x", "type": "int", "default": 0, "aliases": it} for it in (["a"], [])], 7),
+        ("Sale", [{"name": new, "type": "int", "default": 0, "aliases": [old]} for old, new in ("ax", "xy")], 7),
+    ],
+    ids=["placeholder", "other record", "alias dropped", "renamed twice"],
+)
+def test_an_old_record_is_read_by_the_version_that_fits_it(topic, name, later, value):
+    data = avro(topic, record("Sale", a="int"), {"a": 7})
+    topic.confluent.set_compatibility(f"{topic.name}-value", "NONE")
+    for field in later:
+        topic.register({"type": "record", "name": name, "fields": [field]}, "AVRO")
+    assert topic.read(AVRO, columns("x INT"), data) == (value,)

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import random
+import re
+from types import SimpleNamespace
 
 import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 
-from barnabas.sql.client import SqlRefused, columns_of
+from barnabas.sql.client import Row, SqlRefused, columns_of
 from barnabas.sql.reports import blocks_of
 from barnabas.sql.shell.completion import Names
+from barnabas.sql.shell.output import Output, Screen
 from barnabas.sql.shell.tables import LiveTable, breadth
 from tests.support.cli.command_harness import run_here
 
@@ -25,6 +28,30 @@ def test_a_column_grows_and_a_terminal_gets_the_heading_again():
 def test_cells_wrap_and_many_columns_become_blocks():
     assert list(LiveTable(["A", "B"]).lines([["x", "one two three"]], 12))[2:] == ["x  one two", "   three"]
     assert list(LiveTable(["FIRST", "SECOND"]).lines([["1", "2"]], 10)) == ["FIRST   1", "SECOND  2", ""]
+
+
+@pytest.mark.parametrize(
+    ("identity", "height", "shown"),
+    [
+        ((0,), 9, ["a 2", "c 1"]),
+        ((0,), 4, ["a 1", "b 1", "a 2", "b <deleted>", "c 1"]),
+        (None, 9, ["a 1", "b 1", "a 2", "b <deleted>", "c 1"]),
+    ],
+)
+async def test_a_table_changes_in_place_while_it_fits(identity, height, shown):
+    batches, screen = [[Row(["a", 1]), Row(["b", 1])], [Row(["a", 2]), Row(["b", None], True), Row(["c", 1])], []], []
+
+    async def read():
+        return batches.pop(0)
+
+    async def write(text):
+        if erase := re.match(r"\x1b\[(\d+)F\x1b\[J", text):
+            del screen[-int(erase[1]) :]
+        screen.extend(text[erase.end() if erase else 0 :].splitlines())
+
+    rows = SimpleNamespace(columns=[("K", "STRING"), ("N", "BIGINT")], identity=identity, read=read, ending="")
+    await Output(Screen(write, print, lambda: 80, lambda: height), as_json=False).rows(rows, is_live=True)
+    assert [" ".join(line.split()) for line in screen[2:]] == shown
 
 
 def test_any_text_fits_and_is_harmless():

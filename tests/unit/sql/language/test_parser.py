@@ -198,6 +198,13 @@ def test_variables():
     assert parse(text, values) == parse(replaced)
 
 
+@pytest.mark.parametrize("variables", [{}, {"other": "1"}])
+def test_two_dollars_escape_only_a_variable_or_a_connectors_placeholder(variables):
+    text = "INSERT INTO notes VALUES ('${name} owes $${amount}, $$${x} or $${')"
+    assert substitute(text, variables) == text
+    assert substitute("CREATE SINK CONNECTOR c WITH (t = '$${topic}')", variables).endswith("'${topic}')")
+
+
 @pytest.mark.parametrize("value", ["s; DROP STREAM s", "s WHERE a", "select", "", "'open"])
 def test_a_variable_cannot_change_the_shape_of_a_statement(value):
     assert "must be one name or one constant" in refusal("SELECT a FROM ${x}", variables={"x": value})

@@ -94,8 +94,8 @@ REFUSALS = {
     "CREATE OR REPLACE STREAM slow AS SELECT visitor, page, ms FROM clicks": "only add columns at the end",
     "CREATE OR REPLACE STREAM slow AS SELECT visitor, cents AS ms FROM buys": "cannot change the sources",
     "CREATE OR REPLACE TABLE totals AS SELECT page, SUM(ms + 1) AS ms FROM clicks GROUP BY page": "how the query",
-    "CREATE OR REPLACE TABLE hourly AS SELECT page, COUNT(*) AS n FROM clicks WINDOW TUMBLING (SIZE 1 HOUR) "
-    "WHERE ms > 0 GROUP BY page": "has windows",
+    "CREATE OR REPLACE TABLE hourly AS SELECT page, COUNT(*) AS n FROM clicks WINDOW TUMBLING (SIZE 1 HOUR, "
+    "GRACE PERIOD 7 MINUTES) GROUP BY page": "the grace",
     "SELECT * FROM clicks ORDER BY ms": "There is no ORDER BY",
     "SELECT * FROM clicks WHERE ms > 1 ORDER BY ms": "There is no ORDER BY",
     "SELECT * FROM (SELECT * FROM clicks)": "no subqueries",

@@ -48,7 +48,7 @@ SHAPES = st.builds(
     keys=st.integers(1, 12),
     segment_bytes=st.sampled_from((600, 1000, 2500, 20_000)),
     steps=st.integers(1, 60),
-    map_bytes=st.sampled_from((1, 600, 1500, AMPLE)),
+    map_bytes=st.sampled_from((1, 200, 600, 1500, AMPLE)),
     tombstones=st.sampled_from((0.0, 0.2, 0.7)),
     codecs=st.sampled_from(((Compression.NONE,), (Compression.NONE, Compression.ZSTD), tuple(Compression))),
 )

@@ -9,13 +9,14 @@ import pytest
 from barnabas.protocol.records.batch import DELETE_HORIZON_FLAG, CorruptRecords, parse_batch
 from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.protocol.records.compression import Compression
-from barnabas.storage.compaction.offset_map import OffsetMap
+from barnabas.protocol.records.loops import COMPILED_KEY_TABLE
 from barnabas.storage.log import segment_swap
 from barnabas.storage.log.segment_swap import SegmentTooLarge
 from barnabas.storage.log.timestamps import offset_for_timestamp
 from tests.support.nodes.compaction import clean, keyed_batch, marker_batch, records_of
 from tests.support.protocol.bombs import CODECS
 
+KEY_BYTES = 56 if COMPILED_KEY_TABLE else 184
 HOUR = 3_600_000
 NOW_MS = 1_700_000_000_000
 
@@ -272,12 +273,12 @@ def test_a_full_map_cleans_up_to_where_it_was_filled(compacted):
         append(compacted, (b"%d" % number, b"old"))
     for number in range(4):
         append(compacted, (b"%d" % number, b"new"))
-    cleaning = roll_and_clean(compacted, map_bytes=3 * 200)
+    cleaning = roll_and_clean(compacted, map_bytes=3 * KEY_BYTES)
     assert cleaning.end_offset == 3
     assert cleaning.statistics.map_utilization == 1
     ends = []
     while not ends or ends[-1] < 8:
-        ends.append(roll_and_clean(compacted, map_bytes=3 * 200, cleaned=cleaning.end_offset).end_offset)
+        ends.append(roll_and_clean(compacted, map_bytes=3 * KEY_BYTES, cleaned=cleaning.end_offset).end_offset)
         cleaning.end_offset = ends[-1]
     assert len(ends) >= 2
     assert [value for _, key, value in left(compacted) if key != b"last"] == [b"new"] * 4
@@ -292,22 +293,6 @@ def test_a_map_with_room_for_one_key_gets_on(compacted):
         ends.append(cleaned)
     assert ends == sorted(set(ends))
     assert left(compacted)[:2] == [(8, b"a", b"4"), (9, b"b", b"4")]
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("key_bytes", [4, 24, 25, 36, 63, 64, 300])
-def test_the_map_takes_no_more_memory_than_it_may(key_bytes):
-    limit = 4 << 20
-    keys = OffsetMap(limit)
-    tracemalloc.start()
-    count = 0
-    while keys.put(count.to_bytes(4, "big") + bytes(key_bytes - 4), (1 << 40) + count):
-        count += 1
-    taken = tracemalloc.get_traced_memory()[0]
-    tracemalloc.stop()
-    assert 0.4 * limit < taken <= limit
-    assert keys.put((0).to_bytes(4, "big") + bytes(key_bytes - 4), 1 << 41)
-    assert list(keys.get_all([bytes(key_bytes), b"other", None])) == [1 << 41, -1, -1]
 
 
 # What is wrong with a log

@@ -306,6 +306,12 @@ def test_descending_offsets_are_taken_as_they_are(rules: ProduceRules) -> None:
     assert [record.offset for record in checked(data, rules).records()] == [2, 1, 0]
 
 
+def test_offsets_are_put_in_order_for_the_cleaner() -> None:
+    payload = b"".join(bytes((16, 0, 0, delta << 1, 2, 75, 2, value, 0)) for delta, value in ((1, 65), (0, 66)))
+    batch = checked(around(payload, 2, Compression.NONE), ProduceRules(compacted=True))
+    assert [(record.offset, record.value) for record in batch.records()] == [(0, b"A"), (1, b"B")]
+
+
 def test_compressed_offsets_are_put_in_order_when_they_are_read() -> None:
     data = with_deltas([2, 1, 0], Compression.GZIP)
     batch = checked(data, FULL)

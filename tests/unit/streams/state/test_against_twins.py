@@ -41,7 +41,8 @@ class KeyValueTwin:
         rows = [(key, *row) for key, row in sorted(self.rows.items()) if row[0] is not None]
         entries = [next((row[1:] for row in rows if row[0] == key), None) for key in KEYS]
         assert store.entries(KEYS) == [store.entry(key) for key in KEYS] == entries
-        assert store.get_all(KEYS) == [store.get(key) for key in KEYS] == [entry and entry[0] for entry in entries]
+        values, _ = store.get_all_at(KEYS, [0] * len(KEYS))
+        assert values == [store.get(key) for key in KEYS] == [entry and entry[0] for entry in entries]
         assert list(store.range()) == rows
         assert list(store.range(b"a", b"ab", reverse=True)) == [row for row in rows[::-1] if b"a" <= row[0] <= b"ab"]
         assert list(store.range(b"ab", b"a")) == []

@@ -123,7 +123,7 @@ def test_a_cut_manifest_leaves_no_hole_below_the_checkpoint(tmp_path, flushes_ke
         assert (folder.offsets(), folder.backend("s", 0).get(b"2")) == ({}, b"")
 
 
-@pytest.mark.parametrize("read", [lambda store, keys: store.get_all(keys), lambda store, keys: list(store.range())])
+@pytest.mark.parametrize("read", [lambda store, keys: store.entries(keys), lambda store, keys: list(store.range())])
 def test_damage_that_only_a_read_finds_is_raised_and_remembered(tmp_path, read):
     table = with_a_table_file(tmp_path)
     with table.open("r+b") as file:

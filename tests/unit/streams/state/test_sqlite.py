@@ -78,3 +78,20 @@ def test_the_other_engine_starts_empty_and_frees_the_room(tmp_path, file, monkey
     with StateFolder(tmp_path, "app") as state:
         assert state.backend("s", 255).checkpoint == Checkpoint()
     assert not file.exists()
+
+
+@pytest.mark.parametrize("flipped", [b"00000", b"09000"])
+@pytest.mark.parametrize(
+    "use",
+    [
+        lambda backend: backend.get(b"01000"),
+        lambda backend: backend.scan(Span(b"01000", b"01001"), 9),
+        lambda backend: backend.scan(Span(b"00998", b"01003"), 9),
+        lambda backend: backend.scan(Span(b"00998", b"01003"), 9, reverse=True),
+        lambda backend: backend.write([(b"01000", b"new")], Checkpoint("log", 8)),
+    ],
+)
+def test_a_changed_key_does_not_hide_its_row(tmp_path, file, flipped, use):
+    file.write_bytes(file.read_bytes().replace(b"01000value", flipped + b"value"))
+    with StateFolder(tmp_path, "app") as state, pytest.raises(DamagedState, match="checksum"):
+        use(state.backend("s", 255))

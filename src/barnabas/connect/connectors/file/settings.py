@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Literal
 
 from barnabas.connect.api import SettingError, Settings, setting
+from barnabas.connect.connectors.exact import round_fields_setting
 
 
 class FileSettings(Settings):
@@ -64,3 +65,7 @@ class FileSourceSettings(FileSettings):
 
 class FileSinkSettings(FileSettings):
     file: str = setting("The file to append to. Without it, the standard output.", default="", importance="high")
+    readable_values: bool = setting(
+        "Whether jsonl and csv have every time in ISO 8601 and every decimal as a number.", default=False
+    )
+    round_fields: list[str] = round_fields_setting()

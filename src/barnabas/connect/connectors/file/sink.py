@@ -2,22 +2,32 @@
 
 from __future__ import annotations
 
-import csv
+import math
 import os
 import stat
 from collections.abc import Mapping, Sequence
-from io import StringIO
+from datetime import date, datetime, time
 from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 
 from barnabas.connect.api import ConnectError, Place, Sink
+from barnabas.connect.connectors.exact import (
+    OR_ROUND,
+    SourceText,
+    inner_schema,
+    known_schema,
+    may_round,
+    meant,
+    with_true_row,
+)
 from barnabas.connect.connectors.file.settings import FileSinkSettings
 from barnabas.connect.connectors.file.tables import Table
 from barnabas.connect.connectors.file.text import Text
-from barnabas.connect.data import DataError, SinkRecord
+from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.data.text import plain_text, scalar_text
+from barnabas.schemas.times import Infinity, Interval, Temporal
 
 _JSON: Final = msgspec.json.Encoder(decimal_format="number")
 _STANDARD_OUTPUT: Final = 1
@@ -35,7 +45,7 @@ class FileSink(Sink[FileSinkSettings]):
         self._columns: list[str] = []
         self._delimiter = self.settings.delimiter or ","
         self._is_synced = True
-        self._line = {"lines": _plain_line, "jsonl": _json_line, "csv": self._row}[self.settings.format]
+        self._line = {"lines": _plain_line, "jsonl": self._json_line, "csv": self._row}[self.settings.format]
         self._current()
 
     def put(self, records: Sequence[SinkRecord]) -> None:
@@ -43,7 +53,7 @@ class FileSink(Sink[FileSinkSettings]):
         for record in records:
             try:
                 lines.append(line(record))
-            except (ValueError, TypeError) as error:
+            except (ValueError, TypeError, RecursionError) as error:
                 self.context.report(record, error)
         data = memoryview(b"\n".join([*lines, b""]))
         self._is_synced = False
@@ -82,23 +92,48 @@ class FileSink(Sink[FileSinkSettings]):
             table = Table(Text(head, "utf-8").lines(head)[0], self.settings.delimiter)
             self._columns, self._delimiter = table.columns, table.delimiter
 
+    def _value(self, record: SinkRecord) -> Any:
+        schema = known_schema(record) if self.settings.readable_values else None
+        has_counts = schema is None and record.value_schema is None
+        record = with_true_row(record, self.settings.round_fields, takes_text=True, keeps_millis=has_counts)
+        return _readable(record.value, schema)
+
+    def _json_line(self, record: SinkRecord) -> bytes:
+        return _JSON.encode(self._value(record))
+
     def _row(self, record: SinkRecord) -> bytes:
-        value = record.value
+        value = self._value(record)
         if not isinstance(value, dict) or not value:
             raise DataError("a row of CSV needs a value with fields")
-        columns = self._columns or list((record.value_schema and record.value_schema.fields) or value)
-        if unknown := value.keys() - set(columns):
-            raise DataError(f"the file has no column {min(map(str, unknown))}")
+        known = schema.fields if (schema := known_schema(record)) else {}
+        columns = self._columns or list((record.value_schema and known) or {**value, **known})
+        if unknown := (value if self.settings.readable_values else record.value).keys() - set(columns):
+            raise DataError(
+                f"the file has no column {min(map(str, unknown))}: rename the file, and the sink begins a new one"
+            )
+        if (
+            len(columns) == 1
+            and value.get(columns[0]) is None
+            and not may_round(columns[0], self.settings.round_fields)
+        ):
+            raise DataError(
+                f"column {columns[0]}: CSV with one column cannot tell null from empty text; use jsonl, {OR_ROUND}"
+            )
         row = self._joined([_cell(value.get(name)) for name in columns])
         if not self._columns:
             row = self._joined(columns) + b"\n" + row
             self._columns = columns
         return row
 
-    def _joined(self, cells: Sequence[str]) -> bytes:
-        text = StringIO()
-        csv.writer(text, delimiter=self._delimiter).writerow(cells)
-        return text.getvalue().removesuffix("\r\n").encode()
+    def _joined(self, cells: Sequence[str | None]) -> bytes:
+        """As in PostgreSQL, quotes tell an empty text from null. But readers would skip an empty line."""
+        return (
+            self._delimiter.join("" if cell is None else self._quoted(str(cell)) for cell in cells) or '""'
+        ).encode()
+
+    def _quoted(self, cell: str) -> str:
+        is_safe = cell and not any(mark in cell for mark in (self._delimiter, '"', "\r", "\n"))
+        return cell if is_safe else '"' + cell.replace('"', '""') + '"'
 
 
 def _open(path: Path) -> int:
@@ -129,11 +164,24 @@ def _plain_line(record: SinkRecord) -> bytes:
     return value if isinstance(value, bytes) else plain_text(value, record.value_schema).encode()
 
 
-def _json_line(record: SinkRecord) -> bytes:
-    return _JSON.encode(record.value)
+def _readable(value: Any, schema: Schema | None) -> Any:
+    """With a schema, each value says what it is. Without, only those that the record's form would lose."""
+    if isinstance(value, SourceText):
+        return value.text
+    if schema is not None and not isinstance(value, date | time):
+        value = meant(schema, value)
+    if isinstance(value, dict):
+        return {name: _readable(item, inner_schema(schema, name)) for name, item in value.items()}
+    if isinstance(value, list):
+        return [_readable(item, schema and schema.values) for item in value]
+    if isinstance(value, float) and not math.isfinite(value):
+        return scalar_text(value)
+    return value.text() if isinstance(value, Temporal | Infinity | Interval) else value
 
 
-def _cell(value: Any) -> str:
+def _cell(value: Any) -> str | None:
     if value is None or isinstance(value, float):
-        return "" if value is None else repr(value)
+        return None if value is None else repr(value)
+    if isinstance(value, datetime | time) and value.microsecond % 1000:
+        return Temporal.of(value).text()
     return _JSON.encode(value).decode() if isinstance(value, dict | list) else scalar_text(value)

@@ -12,7 +12,7 @@ from barnabas.connect.connectors.file.formats import NOTHING, Format, JsonLines,
 from barnabas.connect.connectors.file.settings import FileSourceSettings
 from barnabas.connect.connectors.file.tables import Table
 from barnabas.connect.connectors.file.tail import StandardInput, Tail
-from barnabas.connect.connectors.file.text import Text
+from barnabas.connect.connectors.file.text import Text, is_readable
 from barnabas.connect.data import DataError, SourceRecord
 from barnabas.runtime.logging import get_logger
 
@@ -47,6 +47,7 @@ class FileSource(Source[FileSourceSettings]):
         self._changes = 0
         self._size = _LEAST
         self._waits_at = -1
+        self._has_replaced = False
 
     def stop(self) -> None:
         if self._tail is not None:
@@ -91,6 +92,11 @@ class FileSource(Source[FileSourceSettings]):
             values, used = list[Any](), format.preamble if format.preamble <= len(lines) else 0
         else:
             values, used = self._values(tail, format, lines, whole if not tail.is_finished else len(lines), is_all)
+        if isinstance(format, PlainLines) and not self._has_replaced and not all(map(is_readable, lines[:used])):
+            self._has_replaced = True
+            _log.warning("bytes that are not text become U+FFFD; set file.encoding", file=self.settings.file)
+        if used > whole and not tail.is_finished:
+            _log.warning("a line without an end is taken as whole; see last.line.wait.ms", file=self.settings.file)
         tail.advance(text.bytes_of(lines[:used], data))
         if self._line is not None:
             self._line += used

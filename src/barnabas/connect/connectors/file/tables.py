@@ -80,6 +80,8 @@ class Table:
 
     def _value(self, cells: list[str], *, is_whole: bool) -> Any:
         text, width = "".join(cells), len(self.columns)
+        if width == 1 and cells == [""]:  # it was in quotes, because an empty line has no cell
+            return {self.columns[0]: ""}
         if not text.strip(PADDING):
             return NOTHING
         if len(self._header) > 1 and cells[0].strip(PADDING) == self._header[0] and _trimmed(cells) == self._header:

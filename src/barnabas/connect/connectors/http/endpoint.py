@@ -14,7 +14,8 @@ import msgspec
 import trio
 
 from barnabas.client.tls.properties import context_of_properties
-from barnabas.connect.api import ConnectError, RetriableError
+from barnabas.connect.api import MASK, ConnectError, RetriableError
+from barnabas.connect.connectors.http.echoes import pattern_of, secrets_of_headers
 from barnabas.connect.connectors.http.sink_settings import HttpSinkSettings
 from barnabas.connect.data import DataError
 from barnabas.net.addresses import host_port_text
@@ -24,19 +25,18 @@ _MOST_SHOWN: Final = 500
 _NOT_THE_RECORDS_FAULT: Final = (401, 403, 405, 407)
 
 
-class _Answer(msgspec.Struct):
+class Answer(msgspec.Struct):
     status: int
     retry_after: str
     body: bytes
-
-
-class _Token(msgspec.Struct):
-    access_token: str
+    is_whole: bool
 
 
 class Endpoint:
     def __init__(self, settings: HttpSinkSettings) -> None:
         self._settings: Final = settings
+        self.answer: Answer | None = None
+        """To the last `send`."""
         self._host: Final = httpx2.URL(settings.http_api_url).host
         """Messages name only the host, because the path of a webhook is often its secret."""
         kind = "application/json" if settings.request_body_format == "json" else "text/plain; charset=utf-8"
@@ -46,11 +46,13 @@ class Endpoint:
             self._headers["Authorization"] = _basic(settings.connection_user, settings.connection_password)
         elif settings.auth_type == "BEARER":
             self._headers["Authorization"] = f"Bearer {settings.bearer_token}"
+        self._hidden = self._secrets()
         proxy = host_port_text(settings.http_proxy_host.strip("[]"), settings.http_proxy_port)
+        login = (settings.http_proxy_user, settings.http_proxy_password) if settings.http_proxy_user else None
         self._client: Final = httpx2.AsyncClient(
             verify=context_of_properties(settings.tls_properties()),
             timeout=httpx2.Timeout(None, connect=settings.http_connect_timeout_ms / 1000),
-            proxy=f"http://{proxy}" if settings.http_proxy_host else None,
+            proxy=httpx2.Proxy(f"http://{proxy}", auth=login) if settings.http_proxy_host else None,
             trust_env=False,
         )
 
@@ -60,6 +62,7 @@ class Endpoint:
     async def send(self, method: str, url: str, body: bytes) -> None:
         """Raises DataError if the server refuses the records, RetriableError if it may take them later, and
         ConnectError if it would refuse any."""
+        self.answer = None
         has_tokens = self._settings.auth_type == "OAUTH2"
         if has_tokens and "Authorization" not in self._headers:
             await self._log_in()
@@ -67,12 +70,24 @@ class Endpoint:
         if has_tokens and answer.status == 401:
             await self._log_in()
             answer = await self._ask(method, url, content=body, headers=self._headers)
+        answer.body = self._hidden.sub(MASK.encode(), answer.body)
+        self.answer = answer
         if 200 <= answer.status < 300 or (method == "DELETE" and answer.status in (404, 410)):
             return
         text = f"{self._host} answered {answer.status}: {answer.body[:_MOST_SHOWN].decode(errors='replace').strip()}"
         if self._settings.is_retried(answer.status):
             raise RetriableError(text, after=retry_after(answer.retry_after, time.time()))
-        raise (ConnectError if answer.status < 400 or answer.status in _NOT_THE_RECORDS_FAULT else DataError)(text)
+        if answer.status < 400 or answer.status in _NOT_THE_RECORDS_FAULT:
+            raise ConnectError(text)
+        raise DataError(text)
+
+    def _secrets(self) -> re.Pattern[bytes]:
+        settings, url = self._settings, httpx2.URL(self._settings.http_api_url)
+        found = list(secrets_of_headers(self._headers.multi_items()))
+        for user, password in (settings.http_proxy_user, settings.http_proxy_password), (url.username, url.password):
+            if user or password:
+                found += [password, _basic(user, password).removeprefix("Basic ")]
+        return pattern_of([*found, settings.connection_password, settings.oauth2_client_secret], settings.http_api_url)
 
     async def _log_in(self) -> None:
         settings = self._settings
@@ -80,6 +95,9 @@ class Endpoint:
         if settings.oauth2_client_scope:
             form["scope"] = settings.oauth2_client_scope
         login = {"Authorization": _basic(settings.oauth2_client_id, settings.oauth2_client_secret)}
+        if settings.oauth2_client_auth_mode == "url":
+            form |= {"client_id": settings.oauth2_client_id, "client_secret": settings.oauth2_client_secret}
+            login = {}
         answer = await self._ask(
             "POST",
             settings.oauth2_token_url,
@@ -91,15 +109,17 @@ class Endpoint:
             raise RetriableError(
                 f"oauth2.token.url answered {answer.status}", after=retry_after(answer.retry_after, time.time())
             )
+        name = settings.oauth2_token_property
         try:
-            token = msgspec.json.decode(answer.body, type=_Token).access_token
+            token = msgspec.convert(msgspec.json.decode(answer.body, type=dict[str, Any]).get(name), str)
         except ValueError:
-            raise ConnectError(f"oauth2.token.url answered {answer.status}, without an access_token") from None
+            raise ConnectError(f"oauth2.token.url answered {answer.status}, without an {name}") from None
         self._headers["Authorization"] = f"Bearer {token}"
+        self._hidden = self._secrets()
 
-    async def _ask(self, method: str, url: str, *, needs_body: bool = False, **request: Any) -> _Answer:
+    async def _ask(self, method: str, url: str, *, needs_body: bool = False, **request: Any) -> Answer:
         """Unless it `needs_body`, a 2xx counts even if the rest never comes: the server has taken the records."""
-        body, response = b"", None
+        body, response, is_whole = b"", None, False
         try:
             with trio.fail_after(self._settings.http_request_timeout_ms / 1000):
                 async with (
@@ -110,12 +130,14 @@ class Endpoint:
                         body += piece
                         if len(body) > _MOST_READ:
                             break
+                    else:
+                        is_whole = True
         except httpx2.InvalidURL as error:
             raise DataError(f"the record makes no valid URL: {error}") from None
         except (httpx2.TransportError, trio.TooSlowError, OSError) as error:
             if needs_body or response is None or not response.is_success:
                 raise RetriableError(f"{httpx2.URL(url).host} gave no answer: {_reason(error)}") from None
-        return _Answer(response.status_code, response.headers.get("Retry-After", ""), body)
+        return Answer(response.status_code, response.headers.get("Retry-After", ""), body, is_whole)
 
 
 def retry_after(header: str, now: float) -> float | None:

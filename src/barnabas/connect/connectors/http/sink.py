@@ -12,7 +12,8 @@ from urllib.parse import quote
 import msgspec
 import trio
 
-from barnabas.connect.api import ConnectError, Place, RetriableError, Sink
+from barnabas.connect.api import ConnectError, Place, RetriableError
+from barnabas.connect.api.reporting import Outcome, ReportingSink
 from barnabas.connect.connectors.http.endpoint import Endpoint
 from barnabas.connect.connectors.http.sink_settings import PLACEHOLDER, HttpSinkSettings
 from barnabas.connect.data import DataError, SinkRecord
@@ -35,7 +36,7 @@ class _Item(NamedTuple):
     fault: Exception | None = None
 
 
-class HttpSink(Sink[HttpSinkSettings]):
+class HttpSink(ReportingSink[HttpSinkSettings]):
     _endpoint: Endpoint | None = None
 
     async def start(self) -> None:
@@ -43,6 +44,7 @@ class HttpSink(Sink[HttpSinkSettings]):
         self._unsent: dict[Place, deque[list[_Item]]] = {}
         """The rest of a `put` that was held back. The worker offers all of its records again."""
         self._retries = 0
+        self._reported = self.settings.report_topics(self.context.connector)
 
     async def stop(self) -> None:
         if self._endpoint is not None:
@@ -71,7 +73,7 @@ class HttpSink(Sink[HttpSinkSettings]):
             if fault is not None and len(batch) > 1:
                 batches.popleft()
                 batches.extendleft([batch[len(batch) // 2 :], batch[: len(batch) // 2]])  # to find the bad record
-            elif fault is None or self._gives_up(batch[0].record, fault, is_first=is_first):
+            elif fault is None or self._gives_up(batch[0], fault, is_first=is_first):
                 batches.popleft()
             else:
                 break
@@ -79,11 +81,13 @@ class HttpSink(Sink[HttpSinkSettings]):
             self.context.rewind({place: batches[0][0].record.offset})
         del self._unsent[place]
 
-    def _gives_up(self, record: SinkRecord, fault: Exception, *, is_first: bool) -> bool:
+    def _gives_up(self, item: _Item, fault: Exception, *, is_first: bool) -> bool:
         """Before a record fails the task, the task goes back to it. A restart then repeats none of those before."""
-        if self.settings.behavior_on_error == "fail":
-            if not (self.context.tolerant or is_first):
-                return False
+        record, fails = item.record, self.settings.behavior_on_error == "fail"
+        if fails and not (self.context.tolerant or is_first):
+            return False
+        self._tell([item], fault)
+        if fails:
             self.context.report(record, fault)
         elif self.settings.behavior_on_error == "log":
             self._log("a record is skipped", record, reason=str(fault))
@@ -106,7 +110,24 @@ class HttpSink(Sink[HttpSinkSettings]):
                 error.after = settings.retry_backoff_ms / 1000
             raise
         self._retries = 0
+        self._tell(batch, None)
         return None
+
+    def _tell(self, batch: list[_Item], fault: Exception | None) -> None:
+        """The URL is left out, because its path may be a secret."""
+        assert self._endpoint is not None
+        if ("error" if fault else "result") not in self._reported:
+            return
+        answer = None if batch[0].fault else self._endpoint.answer
+        headers = {"status_code": b"%d" % answer.status} if answer else {}
+        if answer and not answer.is_whole:
+            headers["response_truncated"] = b"true"
+        if fault:
+            headers |= {"response_content": answer.body, "payload": self._body(batch)} if answer else {}
+            self.outcomes.append(Outcome("error", batch[0].record, str(fault), headers))
+        elif answer:
+            text = answer.body.decode(errors="backslashreplace")
+            self.outcomes.extend(Outcome("result", item.record, text, headers) for item in batch)
 
     def _body(self, batch: list[_Item]) -> bytes:
         settings, values = self.settings, [item.body for item in batch]

@@ -3,24 +3,26 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from pathlib import Path
-from typing import ClassVar, Final, Literal
+from typing import Final, Literal
 from urllib.parse import urlsplit
 
-from barnabas.connect.api import SettingError, Settings, setting
+from barnabas.client.tls.properties import tls_settings
+from barnabas.client.tls.settings import TlsMistake
+from barnabas.connect.api import SettingError, setting
+from barnabas.connect.api.reporting import ReporterSettings
+from barnabas.connect.connectors import java_settings
 
 PLACEHOLDER: Final = re.compile(r"\$\{([^}]+)\}")
 _HEADER: Final = re.compile(r"\s*([\w!#$%&'*+.^`|~-]+)\s*:\s*([ -~]*?)\s*", re.ASCII)
 _CODES: Final = re.compile(r"(\d{3})(-(\d{3})?)?")
 _AN_ADDRESS: Final = "give an address such as https://example.com/events"
+_OF_FILES: Final = (".location", ".password")
 _BATCHES, _LOGIN, _RETRIES, _TLS = "Batches", "Login", "Retries", "TLS"
 
 
-class HttpSinkSettings(Settings):
-    without_effect: ClassVar[Mapping[str, tuple[str, ...]]] = dict.fromkeys(
-        ("confluent.license", "confluent.topic", "confluent.topic."), ()
-    )
+class HttpSinkSettings(ReporterSettings):
+    _lacks = java_settings.HTTP
 
     http_api_url: str = setting("Where to send. Its path and query may have ${topic}, ${key} or a field's ${name}.")
     request_method: Literal["POST", "PUT", "PATCH"] = setting("The method of requests.", default="POST")
@@ -37,6 +39,8 @@ class HttpSinkSettings(Settings):
     http_request_timeout_ms: int = setting("How long a request may take.", default=30_000, minimum=1, importance="low")
     http_proxy_host: str = setting("A proxy for the requests.", default="", importance="low")
     http_proxy_port: int = setting("Its port.", default=80, minimum=1, maximum=65535, importance="low")
+    http_proxy_user: str = setting("Its user.", default="", importance="low")
+    http_proxy_password: str = setting("That user's password.", default="", secret=True, importance="low")
 
     batch_max_size: int = setting("The most records in a request.", default=1, minimum=1, group=_BATCHES)
     batch_json_as_array: bool = setting("Whether JSON values are sent in an array.", default=True, group=_BATCHES)
@@ -67,7 +71,17 @@ class HttpSinkSettings(Settings):
     oauth2_client_id: str = setting("The client's id.", default="", group=_LOGIN)
     oauth2_client_secret: str = setting("The client's secret.", default="", secret=True, group=_LOGIN)
     oauth2_client_scope: str = setting("The scope to ask for.", default="", group=_LOGIN)
+    oauth2_token_property: str = setting("The answer's field with the token.", default="access_token", group=_LOGIN)
+    oauth2_client_auth_mode: Literal["header", "url"] = setting(
+        "With url, the id and secret go into the request's form.", default="header", group=_LOGIN
+    )
 
+    ssl_enabled: bool = setting("Whether to insist on an https URL.", default=False, importance="low")
+    https_ssl_protocol: str = setting("The newest version of TLS to use.", default="", group=_TLS)
+    https_ssl_enabled_protocols: str = setting("The versions to allow.", default="", group=_TLS)
+    https_ssl_cipher_suites: str = setting("The ciphers to allow.", default="", group=_TLS)
+    https_ssl_truststore_type: str = setting("Not needed: the file shows its type.", default="", group=_TLS)
+    https_ssl_keystore_type: str = setting("Not needed either.", default="", group=_TLS)
     https_ssl_truststore_location: Path | None = setting(
         "The authorities to trust, as PEM, PKCS12 or JKS. By default the system's.", default=None, group=_TLS
     )
@@ -79,6 +93,12 @@ class HttpSinkSettings(Settings):
     def check(self) -> None:
         _check_url("http.api.url", self.http_api_url)
         self.header_pairs()
+        if self.ssl_enabled and urlsplit(self.http_api_url).scheme != "https":
+            raise SettingError("ssl.enabled", "http.api.url must then begin with https")
+        try:
+            tls_settings({name: text for name, text in self.tls_properties().items() if not name.endswith(_OF_FILES)})
+        except TlsMistake as mistake:
+            raise SettingError(f"https.{mistake.setting}", mistake.reason) from None
         if not re.fullmatch(r"[\w.-]*|\[?[\da-fA-F]*:[\da-fA-F]*:[\da-fA-F:.]*\]?", self.http_proxy_host):
             raise SettingError("http.proxy.host", "give only the host; its port goes into http.proxy.port")
         if not (self.bearer_token.isascii() and self.bearer_token.isprintable()):

@@ -6,6 +6,7 @@ They can name neither a class to import, nor a file outside the allowed folders,
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -32,6 +33,10 @@ _FOR_FILES: Final = (
     *("s3.access-key-id", "s3.secret-access-key", "s3.session-token"),
 )
 _REQUEST_SECONDS: Final = 60.0
+_REFUSED_BY_S3: Final = re.compile(
+    r"AWS Error (ACCESS_DENIED|INVALID_ACCESS_KEY_ID|SIGNATURE_DOES_NOT_MATCH|NO_SUCH_BUCKET)|HTTP status 40[13]"
+)
+"""Arrow raises a plain OSError for each answer of S3."""
 _PASSING: Final = (
     OSError,
     OperationalError,
@@ -59,6 +64,8 @@ def asking_the_catalog() -> Iterator[None]:
     except (PermissionError, FileNotFoundError) as error:
         raise ConnectError(f"a file of the table cannot be used: {error}") from None
     except _PASSING as error:
+        if isinstance(error, OSError) and _REFUSED_BY_S3.search(str(error)):
+            raise ConnectError(f"S3 refuses: check the bucket, the keys and their rights: {error}") from None
         raise RetriableError(f"the catalog or its store has failed: {error}") from None
     except exceptions.RESTError as error:
         raise ConnectError(f"the catalog refuses: {error}") from None

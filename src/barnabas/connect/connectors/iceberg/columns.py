@@ -15,9 +15,9 @@ from pyiceberg.schema import sanitize_column_names
 from pyiceberg.table.name_mapping import MappedField
 from pyiceberg.table.update.schema import UpdateSchema
 
-from barnabas.connect.data import DATE, DECIMAL, TIME, TIMESTAMP, DataError, Schema
+from barnabas.connect.data import DECIMAL, DataError, Schema
 from barnabas.connect.data.checks import may_be_null
-from barnabas.connect.data.logical import PRECISION
+from barnabas.connect.data.logical import PRECISION, logical_type
 
 Change = Callable[[UpdateSchema], object]
 Aliases = Mapping[int, Sequence[str]]
@@ -31,11 +31,14 @@ _TYPES: Final[dict[str, types.IcebergType]] = {
     "boolean": types.BooleanType(),
     "string": types.StringType(),
     "bytes": types.BinaryType(),
-    DATE: types.DateType(),
-    TIME: types.TimeType(),
-    TIMESTAMP: types.TimestamptzType(),
+    "date": types.DateType(),
+    "time": types.TimeType(),
+    "timestamp": types.TimestampType(),
+    "instant": types.TimestamptzType(),
+    "decimal": types.StringType(),  # for those whose values each have a scale of their own
 }
 _WIDER: Final = {(types.IntegerType, "int64"), (types.FloatType, "float64")}
+_GUESSED: Final = "guessed from a value"
 _MOST_DIGITS: Final = 38
 _DEEPEST: Final = 50
 _BY_CLASS: Final[dict[type, Schema]] = {
@@ -51,9 +54,17 @@ _BY_CLASS: Final[dict[type, Schema]] = {
 }
 
 
-def guessed_schema(value: dict[str, Any]) -> Schema:
+def guessed_schema(value: dict[str, Any], known: Schema | None) -> Schema:
     """For a record without one. Fields that are null or empty are left out, because they have no type yet."""
-    return _schema_of(_outline(value, 0) or ())
+    return _overlaid(_schema_of(_outline(value, 0) or ()), known)
+
+
+@lru_cache(1000)
+def _overlaid(guess: Schema, known: Schema | None) -> Schema:
+    if known is None or known.type != "struct" or guess.type != "struct":
+        return known or guess
+    guessed = {name: _overlaid(field, known.fields.get(name)) for name, field in guess.fields.items()}
+    return known.replace(fields={**known.fields, **guessed})
 
 
 def _outline(value: Any, depth: int) -> Any:
@@ -74,7 +85,7 @@ def _outline(value: Any, depth: int) -> Any:
 @lru_cache(1000)
 def _schema_of(outline: Any) -> Schema:
     if not isinstance(outline, tuple):
-        return _BY_CLASS[outline].replace(optional=True)
+        return _BY_CLASS[outline].replace(optional=True, doc=_GUESSED)
     if outline[:1] == (list,):
         return Schema.array(_schema_of(outline[1]), optional=True)
     return Schema.struct({name: _schema_of(inner) for name, inner in outline}, optional=True)
@@ -97,15 +108,15 @@ class Types:
 
     def of(self, schema: Schema) -> types.IcebergType:
         if schema.logical == DECIMAL:
-            if not 0 <= schema.scale <= _MOST_DIGITS:
-                raise DataError(f"Iceberg has no decimals with a scale of {schema.scale}")
-            stated = schema.parameters.get(PRECISION, "")
-            precision = min(max(int(stated), schema.scale, 1), _MOST_DIGITS) if stated.isdecimal() else _MOST_DIGITS
-            return types.DecimalType(precision, schema.scale)
+            if schema.scale > _MOST_DIGITS:
+                return types.StringType()
+            return types.DecimalType(_digits(schema, max(schema.scale, 0)), max(schema.scale, 0))
+        if (logical := logical_type(schema)) and logical.kind in _TYPES:
+            return _TYPES[logical.kind]
         if schema.type == "struct":
             return types.StructType(*self.fields(schema))
         if schema.values is None:
-            return _TYPES[schema.logical or schema.type]
+            return _TYPES[schema.type]
         item = next(self._ids), self.of(schema.values), self._is_required(schema.values)
         return (
             types.ListType(*item)
@@ -115,6 +126,12 @@ class Types:
 
     def _is_required(self, schema: Schema) -> bool:
         return not (self._all_optional or may_be_null(schema))
+
+
+def _digits(schema: Schema, scale: int) -> int:
+    """How many a column with this scale needs for a decimal."""
+    stated = schema.parameters.get(PRECISION, "")
+    return min(max(int(stated) - schema.scale + scale, scale, 1), _MOST_DIGITS) if stated.isdecimal() else _MOST_DIGITS
 
 
 def check_names(fields: Sequence[types.NestedField]) -> None:
@@ -143,7 +160,7 @@ def other_names(field: types.NestedField, struct: types.StructType, aliases: Ali
 def changes(
     column: types.IcebergType, schema: Schema, aliases: Aliases, path: tuple[str, ...] = (), *, is_guess: bool
 ) -> Iterator[Change]:
-    """What a column needs to hold values of this schema. A guessed schema only adds columns."""
+    """What a column needs to hold values of this schema. A guessed type widens nothing."""
     if isinstance(column, types.StructType) and schema.type == "struct":
         names = {own.name: (own.name, *other_names(own, column, aliases)) for own in column.fields}
         existing = {name: own for own in column.fields for name in names[own.name]}
@@ -164,5 +181,10 @@ def changes(
         yield from changes(column.element_type, schema.values, aliases, (*path, "element"), is_guess=is_guess)
     elif isinstance(column, types.MapType) and schema.values is not None:
         yield from changes(column.value_type, schema.values, aliases, (*path, "value"), is_guess=is_guess)
-    elif (type(column), schema.logical or schema.type) in _WIDER and not is_guess:
+    elif schema.doc == _GUESSED:
+        return
+    elif isinstance(column, types.DecimalType) and schema.logical == DECIMAL:
+        if (digits := _digits(schema, column.scale)) > column.precision:
+            yield partial(UpdateSchema.update_column, path=path, field_type=types.DecimalType(digits, column.scale))
+    elif (type(column), schema.logical or schema.type) in _WIDER:
         yield partial(UpdateSchema.update_column, path=path, field_type=_TYPES[schema.type])

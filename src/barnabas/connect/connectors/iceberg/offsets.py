@@ -44,15 +44,24 @@ def stored(table: Table, key: str) -> Position:
         raise FatalError(f"the property {key} of {'.'.join(table.name())} is damaged") from None
 
 
-def append(table: Table, rows: pyarrow.Table, began: Mapping[str, Position], reached: Mapping[str, Position]) -> None:
-    """Append the records between two sets of positions, by key. After any error, the call may be made again."""
-    watched = _WatchedTable(table, began)
+def append(
+    table: Table,
+    rows: pyarrow.Table,
+    began: Mapping[str, Position],
+    reached: Mapping[str, Position],
+    units: Mapping[str, str],
+) -> None:
+    """Append the records between two sets of positions, by key. After any error, the call may be made again.
+
+    `units` are properties on which the rows rely. The first commit sets them, under the same check as the offsets.
+    """
+    watched = _WatchedTable(table, began, units)
     try:
         watched.refresh()
         offsets = {key: str(position) for key, position in reached.items()}
         with watched.transaction() as transaction:
             transaction.append(rows, snapshot_properties=offsets)
-            transaction.set_properties(offsets)
+            transaction.set_properties({**offsets, **units})
     except _OffsetsMoved:
         # They may have moved because an earlier try has worked, and only its answer was lost.
         if any(stored(watched, key) != position for key, position in reached.items()):
@@ -64,13 +73,16 @@ class _OffsetsMoved(Exception):
 
 
 class _WatchedTable(Table):
-    def __init__(self, table: Table, expected: Mapping[str, Position]) -> None:
+    def __init__(self, table: Table, expected: Mapping[str, Position], units: Mapping[str, str]) -> None:
         super().__init__(table.name(), table.metadata, table.metadata_location, table.io, table.catalog, table.config)
         self._expected: Final = expected
+        self._units: Final = units
 
     def refresh(self) -> Table:
         super().refresh()
         if any(stored(self, key) != position for key, position in self._expected.items()):
             raise _OffsetsMoved
+        if other := [key for key, unit in self._units.items() if self.properties.get(key, unit) != unit]:
+            raise ConnectError(f"another task has set {other[0]} first, so this one must read its records again")
         self.metadata = with_short_folders(self.metadata)
         return self

@@ -7,9 +7,11 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from pyiceberg.partitioning import PARTITION_FIELD_ID_START, PartitionField, PartitionSpec
+import pyarrow
+from pyiceberg.io.pyarrow import schema_to_pyarrow
+from pyiceberg.partitioning import PARTITION_FIELD_ID_START, PartitionField, PartitionSpec, partition_record_value
 from pyiceberg.schema import Schema
-from pyiceberg.transforms import IdentityTransform, Transform, parse_transform
+from pyiceberg.transforms import BucketTransform, IdentityTransform, Transform, parse_transform
 from pyiceberg.types import NestedField, StructType
 
 from barnabas.connect.data import DataError
@@ -47,7 +49,25 @@ def partition_spec(text: str, schema: Schema) -> PartitionSpec:
         if not transform.can_transform(source.field_type):
             raise ValueError(f"{column} is a {source.field_type}, which cannot be partitioned by {transform}")
         fields.append(PartitionField(source.field_id, number, transform, name))
-    return PartitionSpec(*fields)
+    check_transforms(spec := PartitionSpec(*fields), schema)
+    return spec
+
+
+def check_transforms(spec: PartitionSpec, schema: Schema) -> None:
+    """Raises ValueError for one that Iceberg allows, but on which pyiceberg would fail at the commit."""
+    for field in spec.fields:
+        source = schema.find_field(field.source_id)
+        type = schema_to_pyarrow(source.field_type)
+        nothing = pyarrow.nulls(1, getattr(type, "storage_type", type))
+        try:
+            field.transform.pyarrow_transform(source.field_type)(nothing)
+            if isinstance(field.transform, BucketTransform):
+                partition_record_value(field, 0, schema)
+        except (ValueError, AttributeError, NotImplementedError):
+            raise ValueError(
+                f"this connector cannot partition the {source.field_type} column {source.name} by {field.transform}; "
+                "choose another transform"
+            ) from None
 
 
 class PartitionColumns:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import math
+import re
 import struct
 from base64 import b64decode
-from collections.abc import Callable
-from datetime import UTC, date, datetime, time
-from decimal import Decimal
+from collections.abc import Callable, Collection
+from datetime import datetime, time
+from decimal import ROUND_HALF_UP, Context, Decimal
 from functools import partial
 from typing import Any, Final
 from uuid import UUID
@@ -14,86 +16,157 @@ from uuid import UUID
 from pyiceberg import types
 
 from barnabas.connect.api import FatalError
+from barnabas.connect.connectors.exact import (
+    OR_ROUND,
+    SourceText,
+    fitted_time,
+    has_kafkas_millis,
+    inner_schema,
+    may_round,
+    meant,
+    time_type,
+)
 from barnabas.connect.connectors.iceberg.columns import Aliases, is_respelled, other_names
 from barnabas.connect.converters.json.writing import write_schemaless
 from barnabas.connect.data import DataError, Schema
-from barnabas.connect.data.logical import date_from_days, time_from_millis, timestamp_from_millis
-from barnabas.connect.data.text import scalar_text
+from barnabas.connect.data.logical import logical_type
+from barnabas.connect.data.text import nearest_float32, scalar_text
+from barnabas.schemas.logical import Logical
+from barnabas.schemas.times import DAY, MICRO, MILLI, Infinity, Interval, Temporal, time_from_iso
 
 Fit = Callable[[Any], Any]
 
-_PER_MILLISECOND: Final[dict[str | None, int]] = {
-    f"io.debezium.time.{unit}{kind}": count
-    for unit, count in (("Micro", 1000), ("Nano", 1_000_000))
-    for kind in ("Time", "Timestamp")
+_KINDS: Final[dict[type, str]] = {
+    types.DateType: "date",
+    types.TimeType: "time",
+    types.TimestampType: "timestamp",
+    types.TimestamptzType: "instant",
 }
+_NUMBERS: Final = (types.IntegerType, types.LongType, types.FloatType, types.DoubleType, types.DecimalType)
+_BELOW_A_MICROSECOND: Final = re.compile(r"[.,]\d{6}0*[1-9]")
+_WIDE: Final = Context(prec=200, rounding=ROUND_HALF_UP)
 
 
-def row_maker(columns: types.StructType, aliases: Aliases, schema: Schema | None) -> Fit:
-    """A function that makes a row of a value, or raises DataError. It leaves out the fields that have no column."""
-    renamed = {old: field.name for field in columns.fields for old in other_names(field, columns, aliases)}
-    given = dict(schema.fields) if schema is not None and schema.type == "struct" else {}
-    given = {name: given[old] for old, name in renamed.items() if old in given} | given
-    fields = [(it.name, _nullable(it.field_type, it.required, aliases, given.get(it.name))) for it in columns.fields]
+class RowMaker:
+    """Makes rows of the values of one schema. It leaves out the fields that have no column."""
 
-    def make_row(value: Any) -> dict[str, Any]:
-        if not isinstance(value, dict):
-            raise DataError(f"a row needs fields, but this is a {type(value).__name__}")
-        if renamed:
-            value = {name: value[old] for old, name in renamed.items() if old in value} | value
-        row = {}
-        for name, fit in fields:
+    def __init__(
+        self,
+        columns: types.StructType,
+        aliases: Aliases,
+        unit_of: Callable[[int, str, Logical], int | None],
+        rounded: Collection[str],
+        leave_out: Callable[[str], None],
+        schema: Schema | None,
+    ) -> None:
+        self._leave_out: Final = leave_out
+        self._aliases: Final = aliases
+        self._unit_of: Final = unit_of
+        self._rounded: Final = rounded
+        self.make: Final = self._struct(columns, schema, "")
+        """Raises DataError."""
+
+    def _struct(self, columns: types.StructType, schema: Schema | None, prefix: str) -> Fit:
+        renamed = {old: field.name for field in columns.fields for old in other_names(field, columns, self._aliases)}
+        given = dict(schema.fields) if schema is not None else {}
+        known = {*renamed, *(it.name for it in columns.fields)}
+        by_alias = {name: given[old] for old, name in renamed.items() if old in given}
+        fields = [
+            (it.name, self._nullable(it, inner_schema(schema, it.name) or by_alias.get(it.name), prefix + it.name))
+            for it in columns.fields
+        ]
+
+        def make_row(value: Any) -> dict[str, Any]:
+            if not known.issuperset(value):
+                for name, each in value.items():
+                    if name not in known and each is not None:
+                        self._leave_out(f"{prefix}{name}")
+            if renamed:
+                value = {name: value[old] for old, name in renamed.items() if old in value} | value
+            return {name: fit(value.get(name)) for name, fit in fields}
+
+        return make_row
+
+    def _nullable(self, field: types.NestedField, schema: Schema | None, path: str) -> Fit:
+        fit, column, is_required = self._fit(field, schema, path), field.field_type, field.required
+
+        def fit_or_null(value: Any) -> Any:
+            if value is None:
+                if is_required:
+                    raise _Misfit(f"column {path}: it is required, but the value is null; make the column optional")
+                return None
+            if type(value) is SourceText:
+                if not isinstance(column, types.StringType):
+                    raise _Misfit(f"column {path}: {value.refusal}, {OR_ROUND}")
+                return value.text
             try:
-                row[name] = fit(value.get(name))
+                return fit(value)
+            except _Misfit:
+                raise
             except (ValueError, TypeError, ArithmeticError) as error:
-                raise DataError(f"column {name}: {error}") from None
-        return row
+                raise _Misfit(
+                    f"column {path} ({column}): {error}; put a column of another type in its place. "
+                    "round.fields allows rounding numbers and times"
+                ) from None
 
-    return make_row
+        return fit_or_null
+
+    def _fit(self, field: types.NestedField, schema: Schema | None, path: str) -> Fit:
+        column, rounds = field.field_type, may_round(path, self._rounded)
+        if isinstance(column, types.StructType):
+            make = self._struct(column, schema, f"{path}.")
+            return lambda value: make(value if isinstance(value, dict) else _only(value, dict))
+        if isinstance(column, types.ListType):
+            item = self._item(column.element_field, schema and schema.values, path)
+            return lambda value: [item(each) for each in _only(value, list, tuple)]
+        if isinstance(column, types.MapType):
+            key = self._nullable(column.key_field, schema and schema.keys, path)
+            item = self._item(column.value_field, schema and schema.values, path)
+            return lambda value: [(key(name), item(each)) for name, each in _only(value, dict).items()]
+        if type(column) in _KINDS:
+            return partial(_time, _KINDS[type(column)], schema, rounds)
+        if isinstance(column, _NUMBERS):
+            return self._number(field, schema, path, rounds)
+        if isinstance(column, types.StringType):
+            return partial(_string, schema)
+        if type(column) not in _FITS:
+            raise FatalError(f"this connector cannot write a column of the type {column}")
+        return _FITS[type(column)]
+
+    def _number(self, field: types.NestedField, schema: Schema | None, path: str, rounds: bool) -> Fit:
+        column = field.field_type
+        if isinstance(column, types.DecimalType):
+            fit: Fit = partial(_scaled, column, rounds)
+        elif isinstance(column, types.IntegerType | types.LongType):
+            fit = partial(_integer, column.max, rounds)
+        else:
+            is_short_already = schema is not None and schema.type == "float32"
+            fit = partial(_float, isinstance(column, types.FloatType), rounds or is_short_already)
+        if (logical := time_type(schema)) is None:
+            return (lambda value: fit(meant(schema, value))) if logical_type(schema) else fit
+        if (unit := self._unit_of(field.field_id, path, logical)) is None:
+            return fit  # which refuses: text says nothing about the unit of the numbers
+        rounds = rounds or (unit == MILLI and has_kafkas_millis(schema))
+
+        def counted(value: Any) -> Any:
+            if type(value) is int and unit == logical.unit:
+                return fit(value)
+            return fit(fitted_time(meant(schema, value), logical.kind, unit, rounds=rounds).count(unit))
+
+        return counted
+
+    def _item(self, field: types.NestedField, schema: Schema | None, path: str) -> Fit:
+        """In a list of lists, pyiceberg would write null for each field whose name it respells."""
+
+        def refuse(value: Any) -> Any:
+            raise DataError("in nested lists or maps, names may have only letters, digits and _, and no digit first")
+
+        is_nested = isinstance(field.field_type, types.ListType | types.MapType)
+        return refuse if is_nested and is_respelled(field.field_type) else self._nullable(field, schema, path)
 
 
-def _nullable(column: types.IcebergType, is_required: bool, aliases: Aliases, schema: Schema | None) -> Fit:
-    fit = _fit(column, aliases, schema)
-
-    def fit_or_null(value: Any) -> Any:
-        if value is not None:
-            return fit(value)
-        if is_required:
-            raise DataError("it is required, but the value is null")
-        return None
-
-    return fit_or_null
-
-
-def _fit(column: types.IcebergType, aliases: Aliases, schema: Schema | None) -> Fit:
-    named, keys, values = (None, None, None) if schema is None else (schema.name, schema.keys, schema.values)
-    if isinstance(column, types.StructType):
-        return row_maker(column, aliases, schema)
-    if isinstance(column, types.ListType):
-        item = _item(column.element_type, column.element_required, aliases, values)
-        return lambda value: [item(each) for each in _only(value, list, tuple)]
-    if isinstance(column, types.MapType):
-        key = _nullable(column.key_type, True, aliases, keys)
-        item = _item(column.value_type, column.value_required, aliases, values)
-        return lambda value: [(key(name), item(each)) for name, each in _only(value, dict).items()]
-    if type(column) not in _FITS:
-        raise FatalError(f"this connector cannot write a column of the type {column}")
-    fit = _FITS[type(column)]
-    return (
-        partial(_finer, fit, _PER_MILLISECOND[named])
-        if fit in (_time, _timestamp) and named in _PER_MILLISECOND
-        else fit
-    )
-
-
-def _item(column: types.IcebergType, is_required: bool, aliases: Aliases, schema: Schema | None) -> Fit:
-    """In a list of lists, pyiceberg would write null for each field whose name it respells."""
-
-    def refuse(value: Any) -> Any:
-        raise DataError("inside nested lists or maps, names may have only letters, digits and _, and no digit first")
-
-    is_nested = isinstance(column, types.ListType | types.MapType)
-    return refuse if is_nested and is_respelled(column) else _nullable(column, is_required, aliases, schema)
+class _Misfit(DataError):
+    """It names its column already."""
 
 
 def _only(value: Any, *classes: type) -> Any:
@@ -106,33 +179,57 @@ def _boolean(value: Any) -> Any:
     return _only({"true": True, "false": False}.get(value.lower(), value) if isinstance(value, str) else value, bool)
 
 
-def _integer(value: Any) -> int:
-    if type(value) is int:
+def _integer(most: int, rounds: bool, value: Any) -> int:
+    if type(value) is not int:
+        number = _decimal(value)
+        value = int(_WIDE.to_integral_value(number))
+        if value != number and not rounds:
+            raise DataError("the number is not whole")
+    if not -most - 1 <= value <= most:
+        raise DataError("the number is out of range")
+    return int(value)
+
+
+def _float(is_short: bool, rounds: bool, value: Any) -> float:
+    """A number fits if the column holds it, or gives its digits back, as for 0.1."""
+    if type(value) is float and not is_short:
         return value
+    stored = float(_only(value, float, int, Decimal, str))
+    if is_short:
+        (stored,) = struct.unpack("<f", struct.pack("<f", stored))  # Arrow would turn a large one into infinity
+    if not (rounds or stored == value or math.isnan(stored)):
+        shown = nearest_float32(stored) if is_short else stored
+        if Decimal(str(value)) not in (Decimal(stored), Decimal(repr(shown))):
+            raise DataError("the number has too many digits")
+    return stored
+
+
+def _scaled(column: types.DecimalType, rounds: bool, value: Any) -> Decimal:
     number = _decimal(value)
-    if abs(number) > 2**63 or number != int(number):
-        raise DataError("it takes only whole numbers of 64 bits")
-    return int(number)
-
-
-def _float(value: Any) -> float:
-    return float(_only(value, float, int, Decimal, str))
-
-
-def _short_float(value: Any) -> Any:
-    """Arrow would turn a number that is too large into infinity."""
-    return struct.unpack("<f", struct.pack("<f", _float(value)))[0]
+    stored = _WIDE.quantize(number, Decimal(1).scaleb(-column.scale))
+    if stored != number and not rounds:
+        raise DataError("the number has too many digits after the point")
+    if stored and stored.adjusted() >= column.precision - column.scale:
+        raise DataError("the number has too many digits before the point")
+    return stored
 
 
 def _decimal(value: Any) -> Decimal:
-    number = Decimal(str(_only(value, Decimal, int, float, str)))
+    number = Decimal(str(_only(value, Decimal, int, float, str)), Context(traps=[]))
     if not number.is_finite() or abs(number.adjusted()) > 100:
-        raise DataError("the number is out of range")
+        raise DataError("the value is no number, or out of range")
     return number
 
 
-def _string(value: Any) -> str:
-    return write_schemaless(value).decode() if isinstance(value, dict | list) else scalar_text(value)
+def _string(schema: Schema | None, value: Any) -> str:
+    if isinstance(value, str):
+        return value
+    found = meant(schema, value)
+    if isinstance(found, Temporal) and isinstance(value, datetime | time) and not (found.nanos % MILLI or found.offset):
+        return scalar_text(value)
+    if isinstance(found, Temporal | Infinity | Interval):
+        return found.text()
+    return write_schemaless(found).decode() if isinstance(found, dict | list) else scalar_text(found)
 
 
 def _binary(value: Any) -> bytes:
@@ -143,46 +240,25 @@ def _uuid(value: Any) -> bytes:
     return UUID(_only(value, str)).bytes
 
 
-def _date(value: Any) -> Any:
-    if type(value) is int:
-        return date_from_days(value)
-    return date.fromisoformat(value) if isinstance(value, str) else _only(value, date)
-
-
-def _time(value: Any) -> Any:
-    if type(value) is int:
-        return time_from_millis(value)
-    return (time.fromisoformat(value) if isinstance(value, str) else _only(value, time)).replace(tzinfo=None)
-
-
-def _timestamp(value: Any) -> Any:
-    """Arrow takes a time without a zone for UTC."""
-    if type(value) is int:
-        return timestamp_from_millis(value)
-    moment = datetime.fromisoformat(value) if isinstance(value, str) else _only(value, datetime)
-    return moment if moment.tzinfo is None else moment.astimezone(UTC)
-
-
-def _finer(fit: Fit, per_millisecond: int, value: Any) -> Any:
-    """A time or timestamp in a smaller unit. Columns hold no more than microseconds."""
-    millis, micros = divmod(_integer(value) * 1000 // per_millisecond, 1000)
-    coarse = fit(millis)
-    return coarse.replace(microsecond=coarse.microsecond + micros)
+def _time(kind: str, schema: Schema | None, rounds: bool, value: Any) -> Any:
+    """A number of no logical type counts as in Kafka's own types."""
+    found = meant(schema, value)
+    if type(found) is int and logical_type(schema) is None:
+        found = Temporal(kind, found * (DAY if kind == "date" else MILLI))
+        try:
+            found.python()
+        except ValueError as error:
+            raise DataError(f"{error}, and the number has no unit: TimestampConverter can give it one") from None
+    elif isinstance(found, str):
+        if _BELOW_A_MICROSECOND.search(found) and not rounds:
+            raise DataError("the value is finer than whole microseconds")
+        found = Temporal.of((time_from_iso if kind == "time" else datetime.fromisoformat)(found.removesuffix("Z")))
+    return fitted_time(found, kind, DAY if kind == "date" else MICRO, rounds=rounds).python()
 
 
 _FITS: Final[dict[type, Fit]] = {
     types.BooleanType: _boolean,
-    types.IntegerType: _integer,
-    types.LongType: _integer,
-    types.FloatType: _short_float,
-    types.DoubleType: _float,
-    types.DecimalType: _decimal,
-    types.StringType: _string,
     types.BinaryType: _binary,
     types.FixedType: _binary,
     types.UUIDType: _uuid,
-    types.DateType: _date,
-    types.TimeType: _time,
-    types.TimestampType: _timestamp,
-    types.TimestamptzType: _timestamp,
 }

@@ -6,15 +6,17 @@ pyiceberg has properties that import classes and open files. So no property is p
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, ClassVar, Final, Literal
+from typing import Any, Final, Literal
 from urllib.parse import urlsplit
 
 from sqlalchemy import URL, make_url
 from sqlalchemy.exc import ArgumentError
 
 from barnabas.connect.api import SettingError, Settings, setting
+from barnabas.connect.connectors import java_settings
+from barnabas.connect.connectors.exact import round_fields_setting
 from barnabas.connect.connectors.iceberg.partitions import parse_partitions
 from barnabas.connect.connectors.libpq import without_borrowing
 from barnabas.connect.transforms.patterns import TopicPattern
@@ -40,12 +42,7 @@ def _tables(name: str, doc: str, default: Any) -> Any:
 
 
 class IcebergSettings(Settings):
-    without_effect: ClassVar[Mapping[str, tuple[str, ...]]] = {
-        "iceberg.control.topic": (),
-        "iceberg.control.group-id": (),
-        "iceberg.control.group-id-prefix": (),
-        "iceberg.kafka.": (),
-    }
+    _lacks = java_settings.ICEBERG
 
     name: str = setting("The connector's name. Its offsets in each table are kept under it.")
 
@@ -78,6 +75,7 @@ class IcebergSettings(Settings):
         importance="low",
     )
     upserts: Literal["false"] = _tables(".upsert-mode-enabled", "The sink only appends.", "false")
+    round_fields: list[str] = round_fields_setting()
     buffer_memory: int = setting("A task commits sooner if it holds this many bytes.", default=64 << 20, minimum=1)
 
     catalog: str = setting("The catalog's name.", name="iceberg.catalog", default="iceberg", group="Catalog")

@@ -17,8 +17,10 @@ from pyiceberg.table import Table
 
 from barnabas.connect.api import ConnectError, Place, Sink
 from barnabas.connect.connectors.arrow_rows import Rejected
+from barnabas.connect.connectors.exact import known_schema
 from barnabas.connect.connectors.iceberg.catalogs import asking_the_catalog, open_catalog
 from barnabas.connect.connectors.iceberg.columns import Types, check_names, guessed_schema
+from barnabas.connect.connectors.iceberg.nulls import keep_nulls
 from barnabas.connect.connectors.iceberg.offsets import Position, key_of
 from barnabas.connect.connectors.iceberg.partitions import partition_spec
 from barnabas.connect.connectors.iceberg.settings import TABLE_NAME, IcebergSettings
@@ -55,6 +57,7 @@ class IcebergSink(Sink[IcebergSettings]):
         return path
 
     def start(self) -> None:
+        keep_nulls()
         self._routes = self.settings.routes()
         self._targets: dict[str, Target] = {}
         self._commit_at: float = inf
@@ -117,16 +120,18 @@ class IcebergSink(Sink[IcebergSettings]):
         """Make the table ready, and return the records that it is to get."""
         while name not in self._targets and records:
             try:
-                self._targets[name] = Target(self._table(name, records[0]), self.settings.name)
+                self._targets[name] = Target(
+                    self._table(name, records[0]), self.settings.name, self.settings.round_fields
+                )
             except DataError as error:
                 rejected.append((records.pop(0), error.with_traceback(None)))
         records = records and self._targets[name].unwritten(place, records)
-        if not self.settings.evolves:
-            return records
         ready = []
         for record in records:
             try:
-                self._targets[name].evolve(_schema_of(record), is_guess=record.value_schema is None)
+                if self.settings.evolves:
+                    self._targets[name].evolve(_schema_of(record), is_guess=record.value_schema is None)
+                self._targets[name].expect(known_schema(record))
                 ready.append(record)
             except DataError as error:
                 rejected.append((record, error.with_traceback(None)))
@@ -177,6 +182,7 @@ class IcebergSink(Sink[IcebergSettings]):
 
 
 def _schema_of(record: SinkRecord) -> Schema:
-    if record.value_schema is not None and record.value_schema.type == "struct":
-        return record.value_schema
-    return guessed_schema(record.value)
+    known = known_schema(record)
+    if known is None or known.type != "struct":
+        return guessed_schema(record.value, None)
+    return guessed_schema(record.value, known) if record.value_schema is None else known

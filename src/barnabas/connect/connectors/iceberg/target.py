@@ -10,17 +10,31 @@ import pyarrow
 from pyiceberg.io.pyarrow import schema_to_pyarrow
 from pyiceberg.table import Table
 
-from barnabas.connect.api import FatalError, Place
+from barnabas.connect.api import ConnectError, FatalError, Place
 from barnabas.connect.connectors.arrow_rows import ArrowRows, Rejected
+from barnabas.connect.connectors.exact import (
+    SAMPLE,
+    UNIT_ASSUMED,
+    UNIT_BY_NAME,
+    known_schema,
+    unit_shown,
+    values_at,
+    with_true_row,
+)
 from barnabas.connect.connectors.iceberg import offsets
 from barnabas.connect.connectors.iceberg.columns import Change, aliases_in, changes, check_names
 from barnabas.connect.connectors.iceberg.offsets import UNKNOWN, Position
-from barnabas.connect.connectors.iceberg.partitions import PartitionColumns
-from barnabas.connect.connectors.iceberg.rows import row_maker
+from barnabas.connect.connectors.iceberg.partitions import PartitionColumns, check_transforms
+from barnabas.connect.connectors.iceberg.rows import RowMaker
 from barnabas.connect.data import DataError, Schema, SinkRecord
+from barnabas.runtime.logging import FieldWarning, get_logger
+from barnabas.schemas.logical import Logical
+from barnabas.schemas.times import UNITS
 
+_log: Final = get_logger("barnabas.connect")
 _KNOWN_SCHEMAS: Final = 10_000
 _ROW_MAKERS: Final = 100
+_UNIT: Final = "barnabas.connect.unit:"
 
 
 class _Stretch:
@@ -35,22 +49,34 @@ class _Stretch:
 
 
 class Target:
-    def __init__(self, table: Table, connector: str) -> None:
+    def __init__(self, table: Table, connector: str, rounded: Sequence[str]) -> None:
+        self._rounded: Final = rounded
+        self._warn: Final = FieldWarning(
+            _log, "a field without a column is left out: see iceberg.tables.evolve-schema-enabled", connector=connector
+        )
         self._table: Final = table
         self._connector: Final = connector
         self._stretches: Final[dict[Place, _Stretch]] = {}
         self._fitting: Final[set[Schema]] = set()
+        self._units: Final[dict[str, str]] = {}
+        """Those of the waiting rows, by their properties."""
         self._read_columns()
 
     def _read_columns(self) -> None:
         """Only while no rows wait, so that all rows of a commit have the same columns."""
+        self._units.clear()
         self._columns = self._table.schema().as_struct()
         self._arrow_schema = pyarrow.schema(
             map(_plain, schema_to_pyarrow(self._table.schema(), include_field_ids=False))
         )
         self._aliases = aliases_in(list(self._table.name_mapping() or ()))
-        self._row_maker = lru_cache(_ROW_MAKERS)(partial(row_maker, self._columns, self._aliases))
+        maker = partial(RowMaker, self._columns, self._aliases, self._unit_of, self._rounded, self._warn)
+        self._row_maker = lru_cache(_ROW_MAKERS)(maker)
         self._row_maker(None)  # refuses a column that cannot be written, before any record comes
+        try:
+            check_transforms(self._table.spec(), self._table.schema())
+        except ValueError as error:
+            raise ConnectError(f"the table {'.'.join(self._table.name())} cannot be written: {error}") from None
         self._partitioning = PartitionColumns(self._table.spec(), self._columns)
 
     @property
@@ -88,6 +114,27 @@ class Target:
             self._fitting.clear()
         self._fitting.add(schema)
 
+    def expect(self, schema: Schema | None) -> None:
+        """Find the units in which values of this schema will be written. That may read the table."""
+        self._row_maker(schema)
+
+    def _unit_of(self, column: int, path: str, logical: Logical) -> int | None:
+        """A column that has times as numbers keeps its unit."""
+        key = f"{_UNIT}{column}"
+        if (name := self._units.get(key) or self._table.properties.get(key)) is None:
+            if logical.base == "string":
+                return None
+            outer = tuple(it.name for it in self._columns.fields if f"{path}.".startswith(f"{it.name}."))
+            rows = self._table.scan(selected_fields=outer, limit=SAMPLE).to_arrow()
+            older = list(values_at(rows.to_pylist(), path))
+            name = UNITS[(shown := unit_shown(older, logical)) or logical.unit]
+            if shown is None and len(rows) and logical.kind != "duration":
+                _log.warning(UNIT_ASSUMED, connector=self._connector, column=path, unit=name, kept_in=key)
+        if name not in UNIT_BY_NAME:
+            raise FatalError(f"the table's property {key} must be one of {', '.join(UNIT_BY_NAME)}")
+        self._units[key] = name
+        return UNIT_BY_NAME[name]
+
     def _changes(self, schema: Schema, is_guess: bool) -> list[Change]:
         return list(changes(self._columns, schema, self._aliases, is_guess=is_guess))
 
@@ -110,7 +157,8 @@ class Target:
         rejected = []
         for record in records:
             try:
-                row = self._row_maker(record.value_schema)(record.value)
+                value = with_true_row(record, self._rounded, takes_text=True).value
+                row = self._row_maker(known_schema(record)).make(value)
                 rows.append((record, self._partitioning.fitted(row)))
             except DataError as error:
                 rejected.append((record, error.with_traceback(None)))
@@ -126,7 +174,7 @@ class Target:
         if any(waiting.values()):
             began = {stretch.key: stretch.began for stretch in waiting}
             reached = {stretch.key: stretch.reached for stretch in waiting}
-            offsets.append(self._table, pyarrow.concat_tables(waiting.values()), began, reached)
+            offsets.append(self._table, pyarrow.concat_tables(waiting.values()), began, reached, self._units)
             for stretch in waiting:
                 stretch.began = stretch.reached
         for stretch in waiting:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import time
-from typing import Final
+from typing import Any, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 from psycopg import sql
 
+from barnabas.connect.changes.literals import array_items
 from barnabas.connect.connectors.postgres.connection import Connection
 from barnabas.connect.connectors.postgres.events.definitions import Column, Definition
 from barnabas.connect.connectors.postgres.pgoutput import Relation
@@ -31,7 +32,8 @@ _PUBLISHED: Final = """
 """
 """Through JSON, because servers before 15 lack the last two columns."""
 _COLUMNS: Final = """
-    SELECT attname, atttypid, atttypmod, attnotnull, CASE WHEN attgenerated = '' THEN pg_get_expr(adbin, adrelid) END
+    SELECT attname, atttypid, atttypmod, attnotnull, CASE WHEN attgenerated = '' THEN pg_get_expr(adbin, adrelid) END,
+        attmissingval::text, attgenerated <> ''
     FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
     WHERE attrelid = %s::oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum
 """
@@ -52,6 +54,11 @@ _UNIQUE_INDEXES: Final = """
 _GENERATED_KEY: Final = """
     SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = ANY(indkey)
     WHERE indrelid = %s::oid AND (indisprimary OR indisreplident) AND attgenerated <> ''
+"""
+_DEFERRABLE_KEY: Final = """
+    SELECT FROM pg_index WHERE indrelid = %s::oid AND NOT indimmediate AND EXISTS (
+        SELECT FROM pg_attribute WHERE attrelid = indrelid AND attnum = indkey[0] AND attname::text = ANY(%s)
+    )
 """
 _TYPE: Final = """
     SELECT typname, typtype, typbasetype, typtypmod, CASE WHEN typlen = -1 AND typdelim = ',' THEN typelem END,
@@ -103,16 +110,18 @@ class Catalog:
         return [name for name, *_ in self._query(_COLUMNS, table.oid)]
 
     def define(self, table: Listed) -> Definition:
+        described = self._query(_COLUMNS, table.oid)
         columns = tuple(
             Column(name, self._type(type_oid, modifier), is_required, default)
-            for name, type_oid, modifier, is_required, default in self._query(_COLUMNS, table.oid)
+            for name, type_oid, modifier, is_required, default, *_ in described
             if table.columns is None or name in table.columns
         )
-        return Definition(table.schema, table.name, columns, self._key(table.oid, columns))
+        return self._definition(table, columns, self._key(table.oid, columns), described)
 
     def define_relation(self, relation: Relation) -> Definition:
         """The stream knows names and types as they were. The rest comes from the catalog as it is now."""
-        current = {name: (required, default) for name, _, _, required, default in self._query(_COLUMNS, relation.oid)}
+        described = self._query(_COLUMNS, relation.oid)
+        current = {name: (required, default) for name, _, _, required, default, *_ in described}
         columns = tuple(
             Column(each.name, self._type(each.type, each.modifier), *current.get(each.name, (False, None)))
             for each in relation.attributes
@@ -125,13 +134,32 @@ class Catalog:
             # The stream may lack generated columns. The rest of such a key would give many rows the same key.
             is_whole = all(name in identity for (name,) in self._query(_GENERATED_KEY, relation.oid))
             key = identity if is_whole else key
-        return Definition(relation.schema, relation.name, columns, key)
+        return self._definition(relation, columns, key, described)
 
-    def wait_for_commit(self, xid: int) -> None:
-        """The stream may bring a transaction a moment before other sessions can see what it altered."""
+    def _definition(
+        self, table: Listed | Relation, columns: tuple[Column, ...], key: tuple[str, ...], described: list[Any]
+    ) -> Definition:
+        earlier = {  # with its type, because the name may belong to another column by now
+            (name, self._type(oid, -1).label): array_items(value)[0] if value[1] == '"' else value[1:-1]
+            for name, oid, *_, value, _ in described
+            if value
+        }
+        return Definition(
+            table.schema,
+            table.name,
+            tuple(replace(column, earlier=earlier.get((column.name, column.type.label))) for column in columns),
+            key,
+            has_deferrable_key=bool(key and self._query(_DEFERRABLE_KEY, table.oid, list(key))),
+            generated=tuple(name for name, *_, is_generated in described if is_generated),
+            present=tuple(name for name, *_ in described),
+        )
+
+    def wait_for_commit(self, xid: int) -> bool:
+        """The stream may bring a transaction a moment before other sessions can see it. Returns whether they can."""
         deadline = time.monotonic() + _LONGEST_COMMIT  # the commit may be waiting for a synchronous standby
-        while self._query(_IS_OPEN, xid) and time.monotonic() < deadline:
+        while (is_open := self._query(_IS_OPEN, xid)) and time.monotonic() < deadline:
             time.sleep(0.005)
+        return not is_open
 
     def row_order(self, oid: int) -> list[str]:
         """Columns that are unique and never null, and that every change of the table shows. There may be none.
@@ -165,4 +193,6 @@ class Catalog:
             return ColumnType("array", item=self._type(item, modifier))
         if name == "money":
             [(modifier,)] = self._query("SELECT scale(0::money::numeric)")
-        return ColumnType(name if kind == "b" or oid < _FIRST_USER_OID else "", modifier)
+        if oid < _FIRST_USER_OID:
+            return ColumnType(name, modifier)
+        return ColumnType(name, modifier, is_extension=True) if kind == "b" else ColumnType("", modifier)

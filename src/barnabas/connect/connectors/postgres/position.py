@@ -1,8 +1,8 @@
 """How far the connector has come, and the source offset that says so.
 
 The offset has Debezium's fields, so each of the two connectors goes on where the other stopped. Three more fields let a
-snapshot resume, and the task adds the server's `timeline`. Debezium ignores them, and begins an unfinished snapshot
-anew.
+snapshot resume, and the task adds the server's `timeline` and the `truncations`. Debezium ignores them, and begins an
+unfinished snapshot anew.
 """
 
 from __future__ import annotations

@@ -49,6 +49,11 @@ def publish(connection: Connection, settings: PostgresSettings) -> None:
     connection.run(sql.SQL("COMMIT"))
     published = {table.oid: str(table) for table in catalog.published(name)}
     added = published.keys() - before
+    if existing and added and settings.snapshot_mode in ("initial", "when_needed"):
+        _log.warning(
+            "tables have joined the publication; if the snapshot is over, their older rows come only when updated",
+            tables=sorted(published[oid] for oid in added),
+        )
     if broken := [published[oid] for (oid,) in connection.query(_WITHOUT_IDENTITY) if oid in added]:
         _log.warning(
             "PostgreSQL now refuses updates and deletes in these tables, because they have no replica identity",
@@ -62,11 +67,6 @@ def publish(connection: Connection, settings: PostgresSettings) -> None:
         names = [f"{table.schema}.{table.name}" for table in named]
         if idle := [each for each in settings.table_include_list if not any(matches([each], one) for one in names)]:
             _log.warning("table.include.list has patterns that match no SCHEMA.TABLE", patterns=idle)
-    if hiding := settings.hiding_patterns():
-        tables = [table for table in catalog.tables() if settings.includes_table(table.schema, table.name)]
-        columns = [f"{table}.{column}" for table in tables for column in catalog.column_names(table)]
-        if idle := [each for each in hiding if not any(matches([each], column) for column in columns)]:
-            _log.warning("patterns hide nothing, because they match no SCHEMA.TABLE.COLUMN", patterns=idle)
 
 
 def wanted_tables(catalog: Catalog, settings: PostgresSettings) -> list[Listed]:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final, Literal
 
 from barnabas.connect.api import SettingError, Settings, setting
+from barnabas.connect.connectors import java_settings
 from barnabas.java import regexes
 
 _SERVER, _SLOT, _SELECTION, _SNAPSHOT, _EVENTS, _TYPES, _FLOW = (
@@ -21,13 +22,14 @@ _SERVER, _SLOT, _SELECTION, _SNAPSHOT, _EVENTS, _TYPES, _FLOW = (
     "Flow",
 )
 _FILTERS: Final = ("schema", "table", "column", "message.prefix")
-_OF_OTHER_DATABASES: Final = ("schema.history.", "database.history", "database.include.list", "database.server.id")
 _LENGTH: Final = re.compile(r"(\d{1,6})\.chars")
 _HASH: Final = re.compile(r"v2\.([^.]+)\.with\.salt\.(.+)")
 _TOPIC: Final = (r"[A-Za-z0-9._-]+", "use only letters, digits, dots, hyphens and underscores")
 
 
 class PostgresSettings(Settings):
+    _lacks = java_settings.POSTGRES
+
     database_hostname: str = setting("The server's name or address.", group=_SERVER)
     database_port: int = setting("The server's port.", default=5432, minimum=1, maximum=65535, group=_SERVER)
     database_user: str = setting("A role that has REPLICATION, and may read the tables.", group=_SERVER)
@@ -111,7 +113,14 @@ class PostgresSettings(Settings):
     include_schema_changes: Literal["false"] = setting(
         "PostgreSQL does not report changes of schemas.", default="false", group=_EVENTS
     )
-    extended_headers_enabled: bool = setting("Whether headers name the connector.", default=True, group=_EVENTS)
+    extended_headers_enabled: bool = setting(
+        "Whether headers name the connector, and tell what the envelope cannot hold.", default=True, group=_EVENTS
+    )
+    reselect_enabled: bool = setting(
+        "Whether to read a row from its table when a change of keys would leave a copy wrong.",
+        default=True,
+        group=_EVENTS,
+    )
     schema_name_adjustment_mode: Literal["none", "avro", "avro_unicode"] = setting(
         "How to make the names of schemas fit for Avro.", default="none", group=_EVENTS
     )
@@ -198,12 +207,6 @@ class PostgresSettings(Settings):
                 except ValueError as error:
                     raise SettingError(name, str(error)) from None
 
-    @classmethod
-    def _unknown(cls, name: str) -> SettingError:
-        if name.startswith(_OF_OTHER_DATABASES):
-            return SettingError(name, "remove it; Debezium uses it only for other databases than PostgreSQL")
-        return super()._unknown(name)
-
     @property
     def placeholder(self) -> bytes:
         text = self.unavailable_value_placeholder
@@ -232,6 +235,9 @@ class PostgresSettings(Settings):
         """The algorithm, as hashlib names it, and the salt."""
         found = _rule_for(self.column_mask_hash, _HASH, column)
         return found and (_hashlib_name(found[1]), found[2].encode())
+
+    def is_masked(self, column: str) -> bool:
+        return any(matches(_split(patterns), column) for _, _, patterns in self._masks())
 
     def hiding_patterns(self) -> list[str]:
         """Those of the columns to leave out, mask or cut."""

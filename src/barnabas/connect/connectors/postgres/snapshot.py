@@ -20,6 +20,7 @@ from typing import Final
 from msgspec import Struct
 from psycopg import errors, sql
 
+from barnabas.connect.changes.literals import copied_row
 from barnabas.connect.connectors.postgres.catalog import Catalog, Listed
 from barnabas.connect.connectors.postgres.connection import Connection, listed
 from barnabas.connect.connectors.postgres.events.definitions import Definition
@@ -30,7 +31,6 @@ from barnabas.connect.connectors.postgres.position import Progress
 from barnabas.connect.connectors.postgres.publication import wanted_tables
 from barnabas.connect.connectors.postgres.settings import matches
 from barnabas.connect.connectors.postgres.slot import Exported
-from barnabas.connect.connectors.postgres.types.literals import copied_row
 from barnabas.connect.data import SourceRecord
 from barnabas.runtime.logging import get_logger
 
@@ -123,9 +123,12 @@ class Snapshot:
         """A table that is rewritten or truncated looks empty to an older view. The lock lets all other work go on."""
         if not self._unread:
             return
-        tables = listed([table.in_sql for table in self._unread.values()])
-        locking = sql.SQL("SET LOCAL lock_timeout = {}; LOCK {} IN ACCESS SHARE MODE")
-        self._connection.run(locking.format(self._settings.snapshot_lock_timeout_ms, tables))
+        # LOCK needs a right to the whole table. A query takes the same lock, and needs a right to one column.
+        reads = sql.SQL("; ").join(
+            sql.SQL("SELECT FROM {} LIMIT 0").format(each.in_sql) for each in self._unread.values()
+        )
+        locking = sql.SQL("SET LOCAL lock_timeout = {}; {}")
+        self._connection.run(locking.format(self._settings.snapshot_lock_timeout_ms, reads))
         if self._connection.query(_REWRITTEN):
             raise errors.SerializationFailure("a table was rewritten just as the snapshot began")
 
@@ -147,7 +150,7 @@ class Snapshot:
         for entry in self._unread.values():
             _log.info("the snapshot reads a table", table=str(entry))
             definition = self._catalog.define(entry)
-            table, order = Table(definition, self._settings), self._catalog.row_order(entry.oid)
+            table, order = self._envelopes.table(definition), self._catalog.row_order(entry.oid)
             self._connection.run(self._copy(entry, table, order))
             while self._connection.is_copying:
                 lines = self._connection.receive(self._settings.snapshot_fetch_size, _PATIENCE)

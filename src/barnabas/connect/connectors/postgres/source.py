@@ -13,9 +13,10 @@ from msgspec.structs import replace
 from psycopg import sql
 
 from barnabas.connect.api import ConnectError, FatalError, Json, Offsets, RetriableError, SettingError, Source
-from barnabas.connect.connectors.postgres.catalog import Catalog
+from barnabas.connect.connectors.postgres.cautions import warn_of_gaps, warn_of_idle_masks
 from barnabas.connect.connectors.postgres.connection import Connection, Stopping
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
+from barnabas.connect.connectors.postgres.events.history import Truncations
 from barnabas.connect.connectors.postgres.position import Position, Progress
 from barnabas.connect.connectors.postgres.publication import has_publication, publish
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
@@ -60,6 +61,8 @@ class PostgresSource(Source[PostgresSettings]):
         self._envelopes: Final = Envelopes(settings, run_id=str(uuid.uuid4()))
         self._position: Position | None = None
         """After the last poll. A new connection goes on from here."""
+        self._truncations = self._new_era()
+        """Those up to the position."""
         self._offered: Position | None = None
         """The last position that the worker was asked to store."""
         self._stored = 0
@@ -86,10 +89,13 @@ class PostgresSource(Source[PostgresSettings]):
                 if partition != self._partition:
                     raise ValueError(f"the only source partition is {self._partition}")
                 Position.from_offset(offset)
+                Truncations.from_offset(offset)
 
     def start(self, offsets: Offsets) -> None:
+        self._envelopes.history.stored.update(offsets)
         if (offset := offsets.get(self._partition)) is None:
             return
+        self._truncations = self._truncations and (Truncations.from_offset(offset) or self._truncations)
         position = self._offered = Position.from_offset(offset)
         self._stored, self._timeline = position.lsn, offset.get("timeline")
         if self.settings.snapshot_mode == "always" and position.snapshot is None:
@@ -98,6 +104,7 @@ class PostgresSource(Source[PostgresSettings]):
 
     def poll(self) -> list[SourceRecord]:
         self._batches = self._batches or (self._capture() if self._streams else self._copy_once())
+        self._envelopes.truncations = self._truncations
         try:
             records, self._position = next(self._batches)
         except Stopping:
@@ -108,6 +115,9 @@ class PostgresSource(Source[PostgresSettings]):
         except psycopg.Error as error:
             self._batches = None
             raise self._explained(error) from None
+        self._truncations = self._envelopes.truncations
+        for partition, names in self._envelopes.history.take_news():
+            self.context.advance(partition, names)
         self._offer(self._position, is_urgent=bool(records))
         return records
 
@@ -135,6 +145,9 @@ class PostgresSource(Source[PostgresSettings]):
     def _takes_snapshots(self) -> bool:
         return self.settings.snapshot_mode not in ("no_data", "never")
 
+    def _new_era(self) -> Truncations | None:
+        return None if "t" in self.settings.skipped_operations else Truncations(time.time_ns() // 1_000_000)
+
     def _capture(self) -> Batches:
         with contextlib.ExitStack() as connections:
             position, snapshot = self._set_up(connections)
@@ -151,6 +164,7 @@ class PostgresSource(Source[PostgresSettings]):
         progress = Progress() if self._position is None else self._position.snapshot
         if progress is not None:
             with self._connect() as connection:
+                warn_of_idle_masks(connection, self.settings)
                 yield from self._read(Snapshot(connection, self._envelopes, progress, None))
         while self._position is not None:
             self.context.sleep(1)
@@ -173,10 +187,13 @@ class PostgresSource(Source[PostgresSettings]):
             if reason:
                 self._accept_gap(reason)
                 position = None
+                self._truncations = self._envelopes.truncations = self._new_era()
             if slot is not None and slot.is_lost:
                 drop_slot(replication, name)
                 slot = None
             publish(connection, self.settings)
+            warn_of_idle_masks(connection, self.settings)
+            warn_of_gaps(connection, self.settings)
             if slot is None:
                 view = create_slot(replication, name, failover=self.settings.slot_failover)
             elif not was_published:  # the slot's older changes cannot be read, so the stream begins after them
@@ -221,7 +238,7 @@ class PostgresSource(Source[PostgresSettings]):
     @contextlib.contextmanager
     def _streaming(self, position: Position) -> Iterator[tuple[Stream, Connection]]:
         with self._connect() as connection, self._connect(for_replication=True) as replication:
-            stream = Stream(replication, Catalog(connection), self._envelopes, position)
+            stream = Stream(replication, connection, self._envelopes, position)
             # Now that the slot is ours, nobody can move it. A long snapshot has given others the time.
             slot = find_slot(connection, self.settings.slot_name)
             if reason := gap(slot, position, self.settings):
@@ -247,7 +264,8 @@ class PostgresSource(Source[PostgresSettings]):
         has_new_phase = self._offered is None or self._offered.snapshot != position.snapshot
         if position != self._offered and (is_urgent or has_new_phase or time.monotonic() >= self._next_offer):
             timeline = {} if self._timeline is None else {"timeline": self._timeline}
-            self.context.advance(self._partition, {**position.to_offset(), **timeline})
+            truncations = {} if self._truncations is None else self._truncations.to_offset()
+            self.context.advance(self._partition, {**position.to_offset(), **timeline, **truncations})
             self._offered = position
             self._next_offer = time.monotonic() + self.settings.status_update_interval_ms / 1000
 

@@ -26,6 +26,7 @@ from barnabas.connect.connectors.postgres.pgoutput import (
     status_update,
 )
 from barnabas.connect.connectors.postgres.position import Position
+from barnabas.connect.connectors.postgres.reselect import Reselection
 from barnabas.connect.connectors.postgres.snapshot import Snapshot
 from barnabas.connect.data import SourceRecord
 from barnabas.runtime.logging import get_logger
@@ -44,12 +45,13 @@ class Unpublished(Exception):
 
 
 class Stream:
-    def __init__(self, replication: Connection, catalog: Catalog, envelopes: Envelopes, start: Position) -> None:
+    def __init__(self, replication: Connection, connection: Connection, envelopes: Envelopes, start: Position) -> None:
         self._connection: Final = replication
-        self._catalog: Final = catalog
+        self._catalog: Final = Catalog(connection)
         self._envelopes: Final = envelopes
         self._settings: Final = envelopes.settings
-        self._changes: Final = Changes(envelopes, start)
+        reselection = Reselection(connection, self._settings.publication_name)
+        self._changes: Final = Changes(envelopes, start, reselection if self._settings.reselect_enabled else None)
         self._received = self._confirmed = 0
         self._next_report = 0.0
         command = sql.SQL("START_REPLICATION SLOT {} LOGICAL {} (proto_version '1', publication_names {}{})").format(
@@ -130,7 +132,7 @@ class Stream:
         if not self._settings.includes_table(relation.schema, relation.name):
             return None
         self._catalog.wait_for_commit(self._changes.xid)
-        table = Table(self._catalog.define_relation(relation), self._settings)
+        table = self._envelopes.table(self._catalog.define_relation(relation))
         if not table.old_rows_have_key:
             _log.warning("deletes have no key, because the replica identity lacks it", table=str(table.definition))
         return table

@@ -38,9 +38,8 @@ class Batch:
         self._files: Final[dict[tuple[object, ...], _Open]] = {}
         self._touched: Final[list[_Open]] = []
 
-    def add(self, record: SinkRecord, time_ms: int) -> None:
+    def add(self, record: SinkRecord, folder: str) -> None:
         """Choose the record's file, or raise DataError. The record waits there for `encode`."""
-        folder = self._layout.folder_of(record, time_ms)
         key: tuple[object, ...] = (record.topic, folder, None if self._format.mixes_schemas else record.value_schema)
         if self._companions:
             key += tuple(each.view(record).value_schema for each in self._companions if not each.format.mixes_schemas)

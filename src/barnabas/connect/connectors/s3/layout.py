@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import re
-from datetime import date, datetime, timedelta, tzinfo
+from contextlib import suppress
+from datetime import date, datetime, time, timedelta, tzinfo
 from functools import lru_cache
 from typing import Any, Final
 
+from barnabas.connect.connectors.exact import ON_THE_CALENDAR, inner_schema, known_schema, meant
 from barnabas.connect.connectors.s3.settings import S3Settings
-from barnabas.connect.data import DataError, SinkRecord
+from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.data.dates import DatePattern
-from barnabas.connect.data.logical import timestamp_from_millis, to_millis
+from barnabas.connect.data.logical import logical_type, timestamp_from_millis
 from barnabas.connect.data.text import scalar_text
+from barnabas.schemas.times import MILLI, Infinity, Interval, Temporal
 
 _UNSAFE: Final = re.compile(r"^\.|[^\w.-]")
 _UNSAFE_IN_A_PATTERN: Final = re.compile(r"^\.|[^\w .:=+-]")
+_DAY: Final = re.compile(r"\d{4}-\d\d-\d\dZ?")
 _NULL: Final = "__HIVE_DEFAULT_PARTITION__"
 _LONGEST_NAME: Final = 255
 _LONGEST_PATH: Final = 1024
@@ -52,24 +56,35 @@ class Layout:
     def time_of(self, record: SinkRecord, now_ms: int) -> int:
         if self._settings.timestamp_extractor == "Wallclock" or not self._needs_time:
             return now_ms
-        is_own = self._settings.timestamp_extractor == "Record"
-        found: Any = record.timestamp if is_own else _field(record, self._settings.timestamp_field)
-        if type(found) is int:
-            return found
-        try:
-            return to_millis(found if isinstance(found, date) else datetime.fromisoformat(found))
-        except (TypeError, ValueError):
-            where = "the record's timestamp" if is_own else f"the field {self._settings.timestamp_field}"
-            raise DataError(f"{where} is not a time: it needs milliseconds since 1970, or ISO 8601") from None
+        is_own, name = self._settings.timestamp_extractor == "Record", self._settings.timestamp_field
+        schema, value = (None, record.timestamp) if is_own else _field(record.value, known_schema(record), name)
+        if type(value) is int and logical_type(schema) is None:
+            return value
+        with suppress(ValueError):
+            found = meant(schema, value)
+            if isinstance(found, str):
+                found = Temporal.of(
+                    date.fromisoformat(found[:10]) if _DAY.fullmatch(found) else datetime.fromisoformat(found)
+                )
+            if isinstance(found, Temporal) and found.kind in ON_THE_CALENDAR:
+                if found.kind == "date":  # it is the same day in every zone
+                    found = Temporal.of(datetime(*found.calendar(), tzinfo=self._zone))
+                timestamp_from_millis(millis := found.nanos // MILLI)
+                return millis
+        where = "the record's timestamp" if is_own else f"the field {name}"
+        raise DataError(
+            f"{where} is not a time in the years 1 to 9999: it needs a type for dates or timestamps, "
+            "milliseconds since 1970, or ISO 8601"
+        )
 
-    def folder_of(self, record: SinkRecord, millis: int) -> str:
+    def folder_of(self, record: SinkRecord, millis: int, types: Schema | None) -> str:
         """The part of the path between the topic and the file's name."""
         if self._is_by_time:
             return self._folder_at(period_start(millis, self._period_ms, self._zone))
         if self._partitioner == "Default":
             return f"partition={record.original_partition}"
-        values = ((name, _field(record, name)) for name in self._settings.partition_field_name)
-        return "/".join(f"{escaped(name)}={_NULL if of is None else escaped(scalar_text(of))}" for name, of in values)
+        names = self._settings.partition_field_name
+        return "/".join(f"{escaped(name)}={_name_of(*_field(record.value, types, name))}" for name in names)
 
     def _format(self, start: datetime) -> str:
         return "/".join(escaped(name, _UNSAFE_IN_A_PATTERN) or "_" for name in self._pattern.format(start).split("/"))
@@ -82,20 +97,29 @@ class Layout:
         lengths = [len(each) for each in path.encode().split(b"/")]
         if max(lengths) > _LONGEST_NAME or len(f"{self._settings.topics_dir}/{path}".encode()) > _LONGEST_PATH:
             raise DataError(f"the path {path[:100]}... is too long for an object store")
-        if not first.topic:
-            raise DataError("the record's topic is empty")
         return path
 
 
-def _field(record: SinkRecord, name: str) -> Any:
+def check_topic(topic: str) -> None:
+    if not 0 < len(escaped(topic).encode()) <= _LONGEST_NAME:
+        raise DataError("the record's topic is empty, or too long for an object store")
+
+
+def _name_of(schema: Schema | None, value: Any) -> str:
+    if value is None:
+        return _NULL
+    found = value if isinstance(value, date | time) else meant(schema, value)
+    return escaped(found.text() if isinstance(found, Temporal | Infinity | Interval) else scalar_text(found))
+
+
+def _field(value: Any, schema: Schema | None, name: str) -> tuple[Schema | None, Any]:
     """`a.b` is the field of that name, or else `b` inside `a`."""
-    value = record.value
     if not isinstance(value, dict):
         raise DataError(f"a {type(value).__name__} has no field {name}")
     if name in value:
-        return value[name]
+        return inner_schema(schema, name), value[name]
     for step in name.split("."):
         if value is not None and not (isinstance(value, dict) and step in value):
             raise DataError(f"the record has no field {name}")
-        value = value and value[step]
-    return value
+        schema, value = inner_schema(schema, step), value and value[step]
+    return schema, value

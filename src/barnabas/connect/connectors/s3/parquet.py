@@ -10,14 +10,18 @@ import pyarrow
 import pyarrow.parquet
 
 from barnabas.connect.connectors.arrow_rows import ArrowRows
+from barnabas.connect.connectors.exact import time_type
 from barnabas.connect.connectors.s3.formats import CACHED_SCHEMAS, File, Rejected
+from barnabas.connect.connectors.s3.forms import ANNOTATED
 from barnabas.connect.connectors.s3.settings import S3Settings
-from barnabas.connect.data import DATE, DECIMAL, TIME, TIMESTAMP, DataError, Schema, SinkRecord
+from barnabas.connect.data import DECIMAL, DataError, Schema, SinkRecord
 from barnabas.connect.data.checks import checker, may_be_null
 from barnabas.connect.data.logical import PRECISION
+from barnabas.schemas.times import MICRO, MILLI, NANO
 
-_LOGICAL: Final = {DATE: pyarrow.date32(), TIME: pyarrow.time32("ms"), TIMESTAMP: pyarrow.timestamp("ms", "UTC")}
+_UNITS: Final = {MILLI: "ms", MICRO: "us", NANO: "ns"}
 _ALIASES: Final = {"bytes": "binary", "boolean": "bool"}
+_MOST_PRECISION: Final = 76
 _USUAL_PRECISION: Final = 38
 """The most that Spark, Trino and Athena read."""
 
@@ -84,10 +88,16 @@ def _field(name: str, schema: Schema) -> pyarrow.Field:
 
 def _type(schema: Schema) -> pyarrow.DataType:
     if schema.logical == DECIMAL:
-        precision = int(schema.parameters.get(PRECISION, _USUAL_PRECISION))
-        return (pyarrow.decimal128 if precision <= _USUAL_PRECISION else pyarrow.decimal256)(precision, schema.scale)
-    if schema.logical is not None:
-        return _LOGICAL[schema.logical]
+        scale = max(schema.scale, 0)
+        stated = int(schema.parameters.get(PRECISION, _USUAL_PRECISION)) + scale - schema.scale
+        precision = min(max(stated, scale), _MOST_PRECISION)
+        return (pyarrow.decimal128 if precision <= _USUAL_PRECISION else pyarrow.decimal256)(precision, scale)
+    if (logical := time_type(schema)) and (schema.logical or ANNOTATED in schema.parameters):
+        if logical.kind == "date":
+            return pyarrow.date32()
+        if logical.kind == "time":
+            return (pyarrow.time32 if logical.unit == MILLI else pyarrow.time64)(_UNITS[logical.unit])
+        return pyarrow.timestamp(_UNITS[logical.unit], "UTC" if logical.kind == "instant" else None)
     if schema.type == "struct":
         return pyarrow.struct([_field(name, field) for name, field in schema.fields.items()])
     if schema.values is None:

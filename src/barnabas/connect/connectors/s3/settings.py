@@ -7,9 +7,12 @@ from collections.abc import Iterator
 from datetime import UTC, tzinfo
 from pathlib import Path
 from typing import Final, Literal
+from urllib.parse import quote
 from zoneinfo import ZoneInfo
 
 from barnabas.connect.api import SettingError, Settings, setting
+from barnabas.connect.connectors import java_settings
+from barnabas.connect.connectors.exact import round_fields_setting
 from barnabas.connect.data.dates import DatePattern
 from barnabas.storage.bucket.location import BucketLocation, LocationError
 
@@ -32,6 +35,7 @@ _Provider = Literal[
 ]
 _AVRO: Final = "io.confluent.connect.s3.format.avro.AvroFormat"
 _GENERATOR: Final = "io.confluent.connect.storage.hive.schema.DefaultSchemaGenerator"
+_PROXY: Final = re.compile(r"https?://([\w.-]+|\[[\da-fA-F:]+\])(:\d{1,5})?/?")
 _HOUR_MS: Final = 3_600_000
 _FIXED_PERIODS: Final = {
     "Daily": ("'year'=YYYY/'month'=MM/'day'=dd", 24 * _HOUR_MS),
@@ -56,6 +60,8 @@ _STORE, _FILES, _FOLDERS = "Store", "Files", "Folders"
 
 
 class S3Settings(Settings):
+    _lacks = java_settings.S3
+
     name: str = setting("The connector's name. Its checkpoints in the bucket are kept under it.")
 
     s3_bucket_name: str = setting("The bucket.", group=_STORE)
@@ -78,6 +84,9 @@ class S3Settings(Settings):
     s3_path_style_access_enabled: bool = setting(
         "Whether the bucket is named in the path, not in the host.", default=True, importance="low", group=_STORE
     )
+    s3_proxy_url: str = setting("A proxy, such as http://proxy:3128.", default="", importance="low", group=_STORE)
+    s3_proxy_user: str = setting("Its user.", default="", importance="low", group=_STORE)
+    s3_proxy_password: str = setting("That user's password.", default="", secret=True, importance="low", group=_STORE)
     s3_part_size: int = setting(
         "A larger file is uploaded in parts.", default=26_214_400, minimum=5_242_880, importance="low", group=_STORE
     )
@@ -100,6 +109,7 @@ class S3Settings(Settings):
         default=None,
         group=_FILES,
     )
+    round_fields: list[str] = round_fields_setting()
     buffer_memory: int = setting(
         "The bytes that a task may hold for all its partitions.", default=64 << 20, minimum=1, group=_FILES
     )
@@ -205,6 +215,11 @@ class S3Settings(Settings):
         config["virtual_hosted_style_request"] = "" if self.s3_path_style_access_enabled else "true"
         return {f"aws_{name}": value for name, value in config.items() if value}
 
+    def proxy(self) -> str:
+        """Its URL, with the login."""
+        login = f"{quote(self.s3_proxy_user, safe='')}:{quote(self.s3_proxy_password, safe='')}@"
+        return self.s3_proxy_url.replace("://", f"://{login}") if self.s3_proxy_user else self.s3_proxy_url
+
     def borrowed_logins(self) -> Iterator[str]:
         if not self.aws_access_key_id and not self.is_local:
             yield "aws.access.key.id"
@@ -226,6 +241,10 @@ class S3Settings(Settings):
                 raise SettingError(name, "store.url names a folder, which has no keys and no encryption")
         if not re.fullmatch(r"[\w-]*", self.s3_region):  # it becomes part of a host's name
             raise SettingError("s3.region", "give a region such as eu-west-1")
+        if (self.s3_proxy_url or self.s3_proxy_user) and not _PROXY.fullmatch(self.s3_proxy_url):
+            raise SettingError("s3.proxy.url", "give an address such as http://proxy:3128, without a login")
+        if self.s3_proxy_url and not self.aws_access_key_id:
+            raise SettingError("s3.proxy.url", "it needs aws.access.key.id, or the proxy could see the worker's login")
         if self.s3_sse_kms_key_id and self.s3_ssea_name != "aws:kms":
             raise SettingError("s3.sse.kms.key.id", "it needs s3.ssea.name=aws:kms")
         if self.store_url and not self.s3_path_style_access_enabled:

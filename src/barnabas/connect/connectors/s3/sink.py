@@ -9,12 +9,14 @@ from contextlib import contextmanager, suppress
 from typing import Final
 
 from barnabas.connect.api import ConnectError, FatalError, Place, RetriableError, SettingError, Sink
+from barnabas.connect.connectors.exact import with_true_row
 from barnabas.connect.connectors.s3.batch import Batch
 from barnabas.connect.connectors.s3.checkpoints import Checkpoints
 from barnabas.connect.connectors.s3.companions import companions_of
 from barnabas.connect.connectors.s3.folder import ClosedFolder
 from barnabas.connect.connectors.s3.formats import Format, Lines
-from barnabas.connect.connectors.s3.layout import Layout, period_start
+from barnabas.connect.connectors.s3.forms import Forms
+from barnabas.connect.connectors.s3.layout import Layout, check_topic, period_start
 from barnabas.connect.connectors.s3.projection import NewestSchemas
 from barnabas.connect.connectors.s3.settings import S3Settings
 from barnabas.connect.data import DataError, SinkRecord
@@ -44,7 +46,7 @@ class S3Sink(Sink[S3Settings]):
         location = self.settings.location()
         if location.scheme == "file":
             return ClosedFolder(location.path)
-        return CloudBucket(location, self.settings.store_config())
+        return CloudBucket(location, self.settings.store_config(), self.settings.proxy())
 
     def now_ms(self) -> int:
         return time.time_ns() // 1_000_000
@@ -73,6 +75,7 @@ class S3Sink(Sink[S3Settings]):
             _format_of(settings, settings.keys_format_class) if settings.store_kafka_keys else None,
             _format_of(settings, settings.headers_format_class) if settings.store_kafka_headers else None,
         )
+        self._forms: dict[str, Forms] = {}
         self._layout = Layout(self.settings)
         self._partitions: dict[Place, _Partition] = {}
 
@@ -102,6 +105,10 @@ class S3Sink(Sink[S3Settings]):
                 f"up to {partition.next_offset}. If the topic was created anew, choose another topics.dir"
             )
         self._commit_ended()
+        with _asking_the_store():  # before any record is kept, because after a failure they all come again
+            for record in records:
+                with suppress(DataError):  # `_add` meets it too
+                    self._forms_of(record.topic).expect(record)
         self._end_if_due(partition, now_ms)
         for record in records:
             try:
@@ -115,19 +122,34 @@ class S3Sink(Sink[S3Settings]):
         while sum(each.size for each in self._partitions.values()) > self.settings.buffer_memory:
             self._end(max(self._partitions.values(), key=lambda each: each.size))
 
+    def _forms_of(self, topic: str) -> Forms:
+        if topic not in self._forms:
+            check_topic(topic)
+            settings, is_parquet = self.settings, self._format.extension.endswith(".parquet")
+            self._forms[topic] = Forms(
+                self._bucket, topic, settings.round_fields, is_parquet=is_parquet, has_keys=settings.store_kafka_keys
+            )
+        return self._forms[topic]
+
     def _add(self, partition: _Partition, record: SinkRecord, now_ms: int) -> None:
         if record.value is None:
             if self.settings.behavior_on_null_values == "ignore":
                 return
             raise DataError("the record is a tombstone; set behavior.on.null.values=ignore to skip those")
+        # With its headers beside it, a record loses nothing.
+        rounded = ("*",) if self.settings.store_kafka_headers else self.settings.round_fields
+        forms = self._forms_of(record.topic)
+        record = with_true_row(record, rounded, keeps_millis=not forms.is_typed)
         if self.settings.schema_compatibility != "NONE":
             record = partition.schemas.projected(record)
         time_ms, longest = self._layout.time_of(record, now_ms), self.settings.rotate_interval_ms
+        record, types = forms.conformed(record)
+        folder = self._layout.folder_of(record, time_ms, types if forms.is_typed else None)
         if partition.growing is not None and 0 < longest <= time_ms - partition.growing.first_time_ms:
             self._end(partition)
         if partition.growing is None:
             partition.growing = Batch(self._format, self._companions, self._layout, now_ms, time_ms)
-        partition.growing.add(record, time_ms)
+        partition.growing.add(record, folder)
 
     def tick(self) -> None:
         now_ms = self.now_ms()

@@ -1,36 +1,38 @@
-"""Turns records into the lines of a bulk request, and schemas into mappings. This is pure."""
+"""Turns records into the lines of a bulk request. This is pure."""
 
 from __future__ import annotations
 
 import re
-from datetime import date, time
-from decimal import Decimal
 from typing import Any, Final
 
 import msgspec
 
-from barnabas.connect.connectors.placeholders import check_complete, forms_of
+from barnabas.connect.changes.events import is_change_event
+from barnabas.connect.changes.headers import COLUMNS, EPOCH, ROW, RowNotes
+from barnabas.connect.connectors.exact import (
+    OR_ROUND,
+    UNAVAILABLE,
+    inner_schema,
+    known_schema,
+    may_round,
+    with_true_row,
+)
+from barnabas.connect.connectors.placeholders import check_complete
+from barnabas.connect.connectors.search.fields import Field, Shaper
 from barnabas.connect.connectors.search.settings import SearchSettings
-from barnabas.connect.data import DATE, DECIMAL, TIME, TIMESTAMP, DataError, Schema, SinkRecord
-from barnabas.connect.data.logical import to_millis
+from barnabas.connect.data import DataError, Schema, SinkRecord
 
 _INDEX: Final = re.compile(r'[^-_+.\\/*?"<>|\s,#:][^\\/*?"<>|\s,#:]*')
 """Names with a leading dot are the server's own, and the other characters would address several indexes."""
+_MERGE: Final = (
+    "void merge(Map old, Map row, Map whole) { for (def name : row.keySet()) {"
+    " def inner = whole.getOrDefault(name, [:]);"
+    " if (inner instanceof Map && old[name] instanceof Map && row[name] instanceof Map)"
+    " { merge(old[name], row[name], inner); } else { old[name] = row[name]; } } }"
+    " merge(ctx._source, params.row, params.whole);"
+)
+"""A plain update merges objects, so a map would keep the keys that its row has lost."""
 _LONGEST_ID: Final = 512
-_UNAVAILABLE: Final = forms_of("__debezium_unavailable_value")
-_FIELD_TYPES: Final = {
-    "int8": "byte",
-    "int16": "short",
-    "int32": "integer",
-    "int64": "long",
-    "float32": "float",
-    "float64": "double",
-    "boolean": "boolean",
-    "bytes": "binary",
-    DECIMAL: "double",
-    **dict.fromkeys((DATE, TIME, TIMESTAMP), "date"),
-}
-_TEXT: Final = {"type": "text", "fields": {"keyword": {"type": "keyword", "ignore_above": 256}}}
 _encode: Final = msgspec.json.Encoder(decimal_format="number").encode
 
 
@@ -42,13 +44,17 @@ def index_of(topic: str, settings: SearchSettings) -> str:
     return name
 
 
-def bulk_lines(record: SinkRecord, settings: SearchSettings) -> bytes | None:
-    """None for a tombstone that is ignored. Raises DataError."""
+def bulk_lines(record: SinkRecord, settings: SearchSettings, index: Field | None = None) -> bytes | None:
+    """None for a record that changes nothing. Raises DataError."""
     ignores_key = settings.key_ignore or record.topic in settings.topic_key_ignore
     if record.value is None and settings.behavior_on_null_values == "fail":
         raise DataError("the record is a tombstone: set behavior.on.null.values to delete or ignore")
     if record.value is None and (settings.behavior_on_null_values == "ignore" or record.key is None or ignores_key):
         return None
+    if not ignores_key:
+        _check_not_truncated(record, settings)
+        if (notes := ROW.read(record)) and notes.superseded:
+            return None
     place = f"{record.original_topic}+{record.original_partition}+{record.offset}"
     target: dict[str, Any] = {
         "_index": index_of(record.topic, settings),
@@ -62,32 +68,59 @@ def bulk_lines(record: SinkRecord, settings: SearchSettings) -> bytes | None:
             return _encode({"delete": target}) + b"\n"
         if not isinstance(record.value, dict):
             raise DataError(f"the value must be a struct or a JSON object, not a {type(record.value).__name__}")
-        document = _shaped(record.value, record.value_schema, settings.compact_map_entries)
+        document = _document(record, settings, index, merges=merges and not ignores_key)
         if not merges:
             return _encode({"index": target}) + b"\n" + _encode(document) + b"\n"
-        if isinstance(document, dict):
-            known = {name: value for name, value in document.items() if record.value.get(name) not in _UNAVAILABLE}
-            if len(known) < len(document) and not ignores_key:
-                check_complete(record, document.keys() - known.keys())
-            document = known
         update = {"update": target | {"retry_on_conflict": 5}}
-        return _encode(update) + b"\n" + _encode({"doc": document, "doc_as_upsert": True}) + b"\n"
+        body = {"doc": document, "doc_as_upsert": True}
+        if not ignores_key and (whole := whole_objects(record, settings)):
+            body = {"script": {"source": _MERGE, "params": {"row": document, "whole": whole}}, "upsert": document}
+        return _encode(update) + b"\n" + _encode(body) + b"\n"
     except (TypeError, UnicodeError, RecursionError) as error:
         raise DataError(f"the record cannot be written as JSON: {error}") from None
 
 
-def mapping_of(schema: Schema, compact: bool) -> dict[str, Any]:
-    if (kind := _FIELD_TYPES.get(schema.logical or schema.type)) is not None:
-        return {"type": kind}
-    if schema.type == "struct":
-        return {"properties": {name: mapping_of(field, compact) for name, field in schema.fields.items()}}
-    if schema.values is None:
-        return _TEXT
-    if schema.keys is None:
-        return mapping_of(schema.values, compact)
-    if compact and schema.keys.type == "string":
-        return {"type": "object"}
-    return {"properties": {"key": mapping_of(schema.keys, compact), "value": mapping_of(schema.values, compact)}}
+def whole_objects(record: SinkRecord, settings: SearchSettings) -> dict[str, Any]:
+    """The objects that an upsert replaces, as a tree of names. Without a schema, an object may be meant as a patch."""
+    if settings.upsert_objects == "replace":
+        return {name: True for name, each in record.value.items() if isinstance(each, dict)}
+    return {} if settings.upsert_objects == "merge" else _maps(record.value, known_schema(record))
+
+
+def _maps(value: dict[str, Any], schema: Schema | None) -> dict[str, Any]:
+    found = {
+        name: inner.type == "map" or _maps(each, inner)
+        for name, each in value.items()
+        if isinstance(each, dict) and (inner := inner_schema(schema, name))
+    }
+    return {name: each for name, each in found.items() if each}
+
+
+def _check_not_truncated(record: SinkRecord, settings: SearchSettings) -> None:
+    if settings.behavior_on_truncate == "fail" and (epoch := EPOCH.read(record)) and any(epoch.truncation):
+        raise DataError(
+            f"the table {epoch.table} was truncated, and this sink cannot remove its documents: "
+            "delete them, and set behavior.on.truncate=ignore"
+        )
+
+
+def _document(record: SinkRecord, settings: SearchSettings, index: Field | None, *, merges: bool) -> Any:
+    is_row = not is_change_event(record.value_schema, record.value)
+    row = with_true_row(record, settings.round_fields, takes_text=True, merges=is_row).value
+    columns, noted = COLUMNS.read(record) or {}, (ROW.read(record) or RowNotes()).missing if is_row else ()
+    missing = [name for name, value in row.items() if name in noted or (name not in columns and value in UNAVAILABLE)]
+    if merges:
+        check_complete(record, missing)
+    elif lost := [name for name in missing if not may_round(name, settings.round_fields)]:
+        raise DataError(
+            f"column {lost[0]}: the event lacks its large value; set write.method=upsert without key.ignore, {OR_ROUND}"
+        )
+    shaper = Shaper(index, settings, is_plain=record.value_schema is None)
+    document = shaper.document(row | dict.fromkeys(missing), known_schema(record))
+    if not isinstance(document, dict):
+        return document
+    unsent = {name: None for name, column in columns.items() if column.role and merges and is_row}
+    return unsent | {name: value for name, value in document.items() if name not in missing}
 
 
 def _id(key: Any) -> str:
@@ -110,18 +143,3 @@ def _version(record: SinkRecord, header_name: str) -> int:
     if not re.fullmatch(r"[0-9]{1,19}", str(value)) or int(str(value)) >= 1 << 63:
         raise DataError(f"the header {header_name} must hold the document's version, as a whole number")
     return int(str(value))
-
-
-def _shaped(value: Any, schema: Schema | None, compact: bool) -> Any:
-    if isinstance(value, dict):
-        if schema is not None and schema.type == "struct":
-            return {name: _shaped(value.get(name), field, compact) for name, field in schema.fields.items()}
-        keys, values = (schema.keys, schema.values) if schema is not None else (None, None)
-        if keys is None or (compact and keys.type == "string"):
-            return {key: _shaped(item, values, compact) for key, item in value.items()}
-        return [{"key": _shaped(k, keys, compact), "value": _shaped(v, values, compact)} for k, v in value.items()]
-    if isinstance(value, list):
-        return [_shaped(item, schema and schema.values, compact) for item in value]
-    if isinstance(value, Decimal) and not value.is_finite():
-        return None
-    return to_millis(value) if isinstance(value, date | time) else value

@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from functools import cached_property
 from pathlib import Path
-from typing import ClassVar, Final, Literal
+from typing import Final, Literal
 
 import httpx2
 
 from barnabas.client.tls.properties import NAMES
 from barnabas.connect.api import SettingError, Settings, setting
+from barnabas.connect.connectors import java_settings
+from barnabas.connect.connectors.exact import round_fields_setting
 
 TLS_PREFIX: Final = "elastic.https."
 
 
 class SearchSettings(Settings):
-    without_effect: ClassVar[Mapping[str, tuple[str, ...]]] = {"type.name": ()}
+    _lacks = java_settings.SEARCH
 
     connection_url: list[str] = setting("The servers, such as http://search:9200.", group="Server")
     connection_username: str | None = setting("The user.", default=None, group="Server")
@@ -45,8 +47,15 @@ class SearchSettings(Settings):
     write_method: Literal["insert", "upsert"] = setting(
         "Whether a record replaces its document, or only the fields that it has.", default="insert", group="Documents"
     )
+    upsert_objects: Literal["merge", "replace"] | None = setting(
+        "What an upsert does to inner objects. By default it replaces only maps.", default=None, group="Documents"
+    )
     external_version_header: str = setting(
         "The header with a document's version. By default the offset is the version.", default="", group="Documents"
+    )
+    round_fields: list[str] = round_fields_setting()
+    behavior_on_truncate: Literal["fail", "ignore"] = setting(
+        "For the rows of a captured table that was truncated. With ignore, its older documents stay.", default="fail"
     )
     behavior_on_null_values: Literal["fail", "ignore", "delete"] = setting(
         "What a tombstone does.", default="fail", group="Documents"

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import gzip
 import re
-from collections.abc import Iterator, Sequence
-from contextlib import aclosing
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import aclosing, suppress
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
@@ -19,11 +19,14 @@ import trio
 
 from barnabas.client.tls.properties import context_of_properties
 from barnabas.client.tls.settings import TlsMistake
-from barnabas.connect.api import ConnectError, RetriableError, SettingError, Sink
-from barnabas.connect.connectors.search.documents import bulk_lines, index_of, mapping_of
+from barnabas.connect.api import ConnectError, FatalError, Place, RetriableError, SettingError, Sink
+from barnabas.connect.changes.headers import COLUMNS
+from barnabas.connect.connectors.exact import SAMPLE, UNIT_ASSUMED, known_schema, unit_shown, values_at
+from barnabas.connect.connectors.search.documents import bulk_lines, index_of, whole_objects
+from barnabas.connect.connectors.search.fields import Field, additions, units_of, without_units
 from barnabas.connect.connectors.search.settings import TLS_PREFIX, SearchSettings
-from barnabas.connect.data import DataError, SinkRecord
-from barnabas.runtime.logging import get_logger
+from barnabas.connect.data import DataError, Schema, SinkRecord
+from barnabas.runtime.logging import FieldWarning, get_logger
 from barnabas.service.backoff import pause_after
 
 log = get_logger("barnabas.connect.search")
@@ -34,6 +37,11 @@ _ABOUT_THE_INDEX: Final = re.compile(
     r"Validation Failed: .*shards|no write index|only write ops with an op_type|pipeline with id .* does not exist"
 )
 """These come with the status of a bad document, but the server would refuse every document."""
+_SKIPPED: Final = (
+    "records are skipped, because their documents have later versions. That is right after a crash or a rebalance; "
+    "if the topic was created anew or got more partitions, fill a new index"
+)
+_KNOWN_MAPPINGS: Final = 1000
 _SPARE_BYTES: Final = 16 << 20
 """An answer may be this much longer than ten times its request."""
 
@@ -55,6 +63,10 @@ class _Item(msgspec.Struct):
 
 class _Answer(msgspec.Struct):
     items: list[dict[str, _Item]]
+
+
+class _Index(msgspec.Struct):
+    mappings: dict[str, Any] = {}
 
 
 class SearchSink(Sink[SearchSettings]):
@@ -79,11 +91,24 @@ class SearchSink(Sink[SearchSettings]):
     async def start(self) -> None:
         self._client = self._new_client()
         self._servers = [url.rstrip("/") for url in self.settings.connection_url]
-        self._mapped: set[str] = set()
+        self._mappings: dict[tuple[str, Schema | None], Field | None] = {}
+        """By topic and schema, the mapping of the index."""
+        self._units: dict[str, dict[str, str]] = {}
+        """By index, those in which this task writes."""
         self._failures = 0
         self._offered: SinkRecord | None = None
         """The first record of a `put` that has not ended well yet."""
         self._left: list[_Action] = []
+        name = self.context.connector
+        self._warn_of_version = FieldWarning(log, _SKIPPED, connector=name)
+        self._warn_of_default = FieldWarning(
+            log, "older documents lack the default of an added column; update their rows in the source", connector=name
+        )
+        self._warn_of_map = FieldWarning(
+            log,
+            "an object keeps the keys that its record lacks; set upsert.objects to merge or replace",
+            connector=name,
+        )
 
     async def stop(self) -> None:
         if self._client is not None:
@@ -91,18 +116,54 @@ class SearchSink(Sink[SearchSettings]):
 
     async def put(self, records: Sequence[SinkRecord]) -> None:
         if self._offered is not records[0]:
+            if len(self._mappings) > _KNOWN_MAPPINGS:
+                self._mappings.clear()
+            for record in records:
+                with suppress(DataError):  # `_actions` meets it too
+                    await self._map(record)
             self._left, self._offered = list(self._actions(records)), records[0]
         while self._left:
             await self._send(self._next_bulk())
         self._offered, self._failures = None, 0
 
+    async def flush(self, offsets: Mapping[Place, int]) -> None:
+        """A mapping has no conditional write, so two tasks can each believe that their unit was the first."""
+        for path, own in list(self._units.items()):
+            response = await self._request("GET", f"{path}/_mapping", b"")
+            stored = units_of(_newest_index(response)[1]) if response.is_success else {}
+            if other := [name for name, unit in own.items() if stored.get(name, unit) != unit]:
+                raise FatalError(
+                    f"this task wrote {other[0]} of {path} in {own[other[0]]}, but the index now says "
+                    f"{stored[other[0]]}: fill a new index, in which it is not a number"
+                )
+            if own.keys() - stored.keys():
+                del self._units[path]
+                self._mappings.clear()
+
     def _actions(self, records: Sequence[SinkRecord]) -> Iterator[_Action]:
         for record in records:
             try:
-                if (lines := bulk_lines(record, self.settings)) is not None:
+                index = self._mappings.get((record.topic, known_schema(record)))
+                if (lines := bulk_lines(record, self.settings, index)) is not None:
+                    self._name_stale_fields(record)
                     yield _Action(record, lines)
             except DataError as error:
                 self._give_up(record, error, "warn" if self.settings.drop_invalid_message else "fail")
+
+    def _name_stale_fields(self, record: SinkRecord) -> None:
+        """The sink fills in no defaults: that would raise the documents' versions, and hide their next changes."""
+        settings, columns = self.settings, COLUMNS.read(record) or {}
+        if settings.key_ignore or record.topic in settings.topic_key_ignore:
+            return
+        for name, column in columns.items():
+            if column.earlier is not None:
+                self._warn_of_default(name, topic=record.topic)
+        is_unknown = settings.upsert_objects is None and record.value_schema is None and record.value
+        if settings.write_method == "upsert" and is_unknown:
+            whole = whole_objects(record, settings)
+            for name, value in record.value.items():
+                if isinstance(value, dict) and name not in whole:
+                    self._warn_of_map(name, topic=record.topic)
 
     def _next_bulk(self) -> list[_Action]:
         settings, size = self.settings, 0
@@ -115,8 +176,6 @@ class SearchSink(Sink[SearchSettings]):
 
     async def _send(self, bulk: Sequence[_Action]) -> None:
         """`bulk` is the beginning of what is left. Each action that is settled is taken from there."""
-        for action in bulk:
-            await self._map(action.record)
         response = await self._request("POST", "_bulk", b"".join(action.lines for action in bulk))
         if response.status_code == 413 and len(bulk) > 1:
             return await self._send(bulk[: len(bulk) // 2])
@@ -124,6 +183,8 @@ class SearchSink(Sink[SearchSettings]):
         for settled, (action, item) in enumerate(zip(bulk, items, strict=True)):
             problem = item.error and f"{item.error.type}: {item.error.reason or item.status}"
             is_stale = item.status == 409 and self.settings.write_method == "insert"
+            if is_stale:
+                self._warn_of_version("_version", topic=action.record.topic)
             if item.error is None or is_stale or (item.status == 404 and action.record.value is None):
                 continue
             if item.status in (*_BUSY, 409) or item.error.type in ("cluster_block_exception", "index_closed_exception"):
@@ -149,18 +210,48 @@ class SearchSink(Sink[SearchSettings]):
             say("record skipped", connector=self.context.connector, record=place, reason=str(error))
 
     async def _map(self, record: SinkRecord) -> None:
-        """Create a missing index with the mapping of the record's schema. One that exists is left alone."""
-        settings, schema = self.settings, record.value_schema
-        if record.topic in self._mapped or schema is None or schema.type != "struct":
+        """A missing index is created bare, so that templates decide first. Then it gets the fields that it lacks."""
+        settings, schema = self.settings, known_schema(record)
+        if (record.topic, schema) in self._mappings or schema is None or schema.type != "struct":
             return
-        if not settings.schema_ignore and record.topic not in settings.topic_schema_ignore:
-            path = quote(index_of(record.topic, settings), safe="")
-            if (await self._request("HEAD", path, b"")).status_code == 404:
-                mappings = msgspec.json.encode({"mappings": mapping_of(schema, settings.compact_map_entries)})
-                response = await self._request("PUT", path, mappings)
-                if not response.is_success and "resource_already_exists_exception" not in response.text:
-                    raise ConnectError(f"cannot create the index {path}: {response.text[:1000]}")
-        self._mapped.add(record.topic)
+        path = quote(index_of(record.topic, settings), safe="")
+        adds_fields = not settings.schema_ignore and record.topic not in settings.topic_schema_ignore
+        response = await self._request("GET", f"{path}/_mapping", b"")
+        if response.status_code == 404:
+            created = await self._request("PUT", path, b"{}")
+            response = await self._request("GET", f"{path}/_mapping", b"")
+            if response.status_code == 404 and adds_fields:
+                raise ConnectError(f"cannot create the index {path}: {created.text[:1000]}")
+        if response.status_code in (403, 404):
+            log.warning("the index's mapping cannot be read, so times stay in their records' units", index=path)
+            self._mappings[record.topic, schema] = None
+            return
+        path, index = _newest_index(response)
+        is_plain = record.value_schema is None
+        compact = settings.compact_map_entries or is_plain
+        shown = await self._older_units(path, index, schema)
+        if added := additions(index, schema, shown, adds_fields=adds_fields, compact=compact, is_plain=is_plain):
+            answer = await self._request("PUT", f"{path}/_mapping", msgspec.json.encode(added))
+            _, index = _newest_index(await self._request("GET", f"{path}/_mapping", b""))
+            if without_units(index, schema):
+                raise ConnectError(f"cannot store the units of times in the mapping of {path}: {answer.text[:1000]}")
+            if not answer.is_success:
+                log.warning("the server chooses the types of new fields", index=path, reason=answer.text[:300])
+        self._mappings[record.topic, schema] = index
+        if units := units_of(index):
+            self._units[path] = units | self._units.get(path, {})
+
+    async def _older_units(self, path: str, index: Field, schema: Schema) -> dict[str, int]:
+        shown = {}
+        for name, logical in without_units(index, schema).items():
+            query = {"size": SAMPLE, "_source": [name], "query": {"exists": {"field": name}}}
+            answer = await self._request("POST", f"{path}/_search", msgspec.json.encode(query))
+            older = list(values_at(answer.json(), f"hits.hits._source.{name}")) if answer.is_success else None
+            if unit := unit_shown(older or (), logical):
+                shown[name] = unit
+            elif older != [] and logical.kind != "duration":
+                log.warning(UNIT_ASSUMED, index=path, column=name, type=logical.name, kept_in="_meta")
+        return shown
 
     async def _request(self, method: str, path: str, body: bytes) -> httpx2.Response:
         assert self._client is not None
@@ -216,6 +307,17 @@ class SearchSink(Sink[SearchSettings]):
             timeout=httpx2.Timeout(settings.read_timeout_ms / 1000, connect=settings.connection_timeout_ms / 1000),
             trust_env=False,  # the worker's .netrc and proxies are not the connector's
         )
+
+
+def _newest_index(response: httpx2.Response) -> tuple[str, Field]:
+    """Its path and its mapping. The indexes behind an alias are numbered or dated."""
+    try:
+        indexes = msgspec.json.decode(response.content, type=dict[str, _Index]) if response.is_success else {}
+    except msgspec.DecodeError:
+        indexes = {}
+    if not indexes:
+        raise ConnectError(f"the server gives no mapping, but {response.status_code}: {response.text[:1000]}")
+    return quote(max(indexes), safe=""), indexes[max(indexes)].mappings
 
 
 def _items(response: httpx2.Response, count: int) -> list[_Item]:

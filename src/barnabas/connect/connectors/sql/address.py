@@ -28,6 +28,7 @@ _BOOLEAN: Final = ("true", "false")
 _MARIADB_MODES: Final = {
     "disable": "off",
     "disabled": "off",
+    "preferred": "if offered",
     "trust": "encrypt",
     "required": "encrypt",
     "verify-ca": "authority",
@@ -57,6 +58,18 @@ _OPTIONS: Final[Mapping[Dialect, Mapping[str, tuple[str, ...]]]] = {
 }
 """The options of each kind of URL, with their values. Those with one value ask for what the driver always does."""
 _CONNECT_SECONDS: Final = 10
+
+
+def _implied_mode(kind: str, options: Mapping[str, str]) -> str:
+    """Without options, MySQL's driver for Java takes TLS if it is offered, and MariaDB's does not."""
+    uses, requires, verifies = (
+        options.get(name, "").lower() for name in ("useSSL", "requireSSL", "verifyServerCertificate")
+    )
+    if uses == "false":
+        return "disabled"
+    if "true" in (uses, requires, verifies):
+        return "required" if verifies == "false" else "verify_identity"
+    return "preferred" if kind == "mysql" else "disabled"
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,6 +102,8 @@ class Address:
                 raise ValueError(f"the option {name} is not supported; these are: {', '.join(_OPTIONS[dialect])}")
             if choices and value.lower() not in choices:
                 raise ValueError(f"the option {name} must be {' or '.join(choices)}")
+        if dialect == "mariadb":
+            options.setdefault("sslMode", _implied_mode(found["kind"], options))
         port = int(found["port"] or (5432 if dialect == "postgresql" else 3306))
         of_user = user or options.get("user") if dialect == "postgresql" else None
         if not (database := unquote(found["database"]) or of_user):
@@ -159,13 +174,9 @@ class Address:
         import pymysql  # noqa: PLC0415 - an extra
         from pymysql.constants import CLIENT  # noqa: PLC0415
 
-        said = {name: value.lower() for name, value in self.options.items()}
-        implied = "trust" if said.get("verifyServerCertificate") == "false" else "verify-full"
-        if said.get("useSSL", said.get("requireSSL", said.get("verifyServerCertificate"))) != "true":
-            implied = "disable"
-        mode = _MARIADB_MODES[self.options.get("sslMode", implied).lower()]
+        mode = _MARIADB_MODES[self.options["sslMode"].lower()]
         context = None
-        if mode != "off":
+        if mode not in ("off", "if offered"):
             context = ssl.create_default_context(cafile=self.options.get("serverSslCert"))
             context.check_hostname = mode == "host"
             context.verify_mode = ssl.CERT_NONE if mode == "encrypt" else ssl.CERT_REQUIRED
@@ -177,7 +188,7 @@ class Address:
             password=password.encode(),
             charset="utf8mb4",
             ssl=context,
-            ssl_disabled=context is None,
+            ssl_disabled=mode == "off",
             client_flag=CLIENT.FOUND_ROWS,
             connect_timeout=_CONNECT_SECONDS,
             read_timeout=_CONNECT_SECONDS,

@@ -5,16 +5,22 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, Literal, NamedTuple
 
+from barnabas.connect.changes.events import is_change_event, typed_fields
+from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes, SourceColumn
 from barnabas.connect.connectors.placeholders import check_complete, forms_of
-from barnabas.connect.connectors.sql.columns import column_value
 from barnabas.connect.connectors.sql.sink_settings import COORDINATES, SinkSettings
+from barnabas.connect.connectors.sql.values.fields import Field
+from barnabas.connect.connectors.sql.values.older import coarse
 from barnabas.connect.data import DataError, Schema, SinkRecord
+from barnabas.schemas.tree import PROTOBUF_TAG
 
 Action = Literal["insert", "upsert", "update", "patch", "delete", "truncate"]
 """A patch is an upsert that lacks some columns."""
 
+_Columns = Mapping[str, SourceColumn]
+
 _COORDINATE_SCHEMAS: Final = (Schema("string"), Schema("int32"), Schema("int64"))
-_ENVELOPE: Final = frozenset(("op", "source", "before", "after"))
+_NO_NOTES: Final = RowNotes()
 
 
 class TableName(NamedTuple):
@@ -25,23 +31,15 @@ class TableName(NamedTuple):
         return self.name if self.schema is None else f"{self.schema}.{self.name}"
 
 
-class Field(NamedTuple):
-    schema: Schema | None
-    value: Any
-
-
 class Change(NamedTuple):
-    """`fields` has the key's columns too, and its values are ready for their columns."""
+    """`fields` begins with those of the key."""
 
     table: TableName
     action: Action
     key: tuple[str, ...]
     fields: dict[str, Field]
-
-    @property
-    def shape(self) -> tuple[object, ...]:
-        """Changes of one shape can share a statement."""
-        return self.table, self.action, self.key, tuple(self.fields)
+    generated: tuple[str, ...] = ()
+    """The fields that the source computes."""
 
 
 class Changes:
@@ -49,25 +47,31 @@ class Changes:
 
     def __init__(self, settings: SinkSettings) -> None:
         self._settings = settings
-        self._dialect: Final = settings.address.dialect
         self._placeholders = forms_of(settings.unavailable_value_placeholder)
 
     def of(self, record: SinkRecord) -> Change | None:
         """None for a record that changes nothing. Raises DataError."""
         settings, table = self._settings, self.table(record.topic)
         schema, row = record.value_schema, record.value
-        if isinstance(row, dict) and row.keys() >= _ENVELOPE:
+        columns, notes = COLUMNS.read(record) or {}, ROW.read(record) or _NO_NOTES
+        if notes.superseded and settings.delete_enabled:
+            return None
+        if is_change_event(schema, row):
             if row["op"] == "t":
-                return Change(table, "truncate", (), {}) if settings.truncate_enabled else None
-            schema, row = schema and schema.fields["after"], row["after"]
+                return Change(table, "truncate", (), {})
+            schema, row = schema and schema.fields.get("after"), row.get("after")
         if row is None:
             if not settings.delete_enabled:
                 raise DataError("the record deletes a row, which needs delete.enabled=true and pk.mode=record_key")
-            key = self._key(record, {})
-            return Change(table, "delete", tuple(key), self._ready(key))
+            key = self._key(record, {}, columns, notes)
+            return Change(table, "delete", tuple(key), key)
         if not isinstance(row, dict):
             raise DataError(f"the value must be a struct or a JSON object, not a {type(row).__name__}")
-        return self._write(table, record, _fields(schema, row))
+        fields = _fields(schema, row, columns, notes)
+        for name, column in columns.items():
+            if column.form is None:
+                fields.setdefault(name, Field(None, None, column, notes.texts.get(name)))
+        return self._write(table, record, fields, columns, notes)
 
     def table(self, topic: str) -> TableName:
         """Only the setting can name a schema, so a dot in a topic's name becomes an underscore."""
@@ -75,22 +79,37 @@ class Changes:
         parts = [self._settings.folded(part.replace("${topic}", topic.replace(".", "_"))) for part in pattern]
         return TableName(parts[-2] if len(parts) > 1 else None, parts[-1])
 
-    def _write(self, table: TableName, record: SinkRecord, row: dict[str, Field]) -> Change:
+    def _write(
+        self, table: TableName, record: SinkRecord, row: dict[str, Field], columns: _Columns, notes: RowNotes
+    ) -> Change:
         settings = self._settings
         if settings.replace_null_with_default:
-            row = {name: Field(of, of.or_default(value) if of else value) for name, (of, value) in row.items()}
-        key = self._key(record, row)
+            row = {name: _or_default(field) for name, field in row.items()}
+        key = self._key(record, row, columns, notes)
         if settings.fields_whitelist:
             row = {name: field for name, field in row.items() if name in settings.fields_whitelist}
-        known = {name: field for name, field in row.items() if field.value not in self._placeholders}
+        known = {
+            name: field
+            for name, field in row.items()
+            if name not in notes.missing and (field.source or field.value not in self._placeholders)
+        }
         if len(known) < len(row) and settings.pk_mode == "record_key":
             check_complete(record, row.keys() - known.keys())
         action: Action = "patch" if len(known) < len(row) and settings.insert_mode == "upsert" else settings.insert_mode
         if not key and not known:
             raise DataError("the record has no field to write")
-        return Change(table, action, tuple(key), self._ready({**key, **known, **key}))
+        generated = tuple(name for name, column in columns.items() if column.role == "generated")
+        return Change(table, action, tuple(key), {**key, **known, **key}, generated)
 
-    def _key(self, record: SinkRecord, row: Mapping[str, Field]) -> dict[str, Field]:
+    def _key(
+        self, record: SinkRecord, row: Mapping[str, Field], columns: _Columns, notes: RowNotes
+    ) -> dict[str, Field]:
+        key = self._exact_key(record, row, columns, notes)
+        return {name: coarse(each) if name in self._settings.round_fields else each for name, each in key.items()}
+
+    def _exact_key(
+        self, record: SinkRecord, row: Mapping[str, Field], columns: _Columns, notes: RowNotes
+    ) -> dict[str, Field]:
         mode, names = self._settings.pk_mode, self._settings.pk_fields
         if mode == "none":
             return {}
@@ -103,21 +122,33 @@ class Changes:
             if not isinstance(record.key, dict):
                 if len(names) != 1:
                     raise DataError("the key is a single value, so pk.fields must name one column for it")
+                if record.key_schema is None:
+                    return _fields(None, {names[0]: record.key}, columns, notes)
                 return {names[0]: Field(record.key_schema, record.key)}
-            row = _fields(record.key_schema, record.key)
+            row = _fields(record.key_schema, record.key, columns, notes)
         for name in names or row:
-            if name not in row or row[name].value is None:
+            if name not in row or (row[name].value is None and row[name].text is None):
                 raise DataError(f"the record has no value for the primary key's field {name}")
         if not row:
             raise DataError("the record has no field for the primary key")
         return {name: row[name] for name in names or row}
 
-    def _ready(self, fields: Mapping[str, Field]) -> dict[str, Field]:
-        dialect = self._dialect
-        return {name: Field(schema, column_value(schema, value, dialect)) for name, (schema, value) in fields.items()}
+
+def _fields(schema: Schema | None, row: Mapping[Any, Any], columns: _Columns, notes: RowNotes) -> dict[str, Field]:
+    fields = {
+        name: Field(of, value, columns.get(name), None, schema is None, _is_bare(schema, name, of))
+        for name, (of, value) in typed_fields(schema, row, columns).items()
+    }
+    for name, text in notes.texts.items():
+        if name in fields:
+            fields[name] = fields[name]._replace(value=None) if text is None else fields[name]._replace(text=text)
+    return fields
 
 
-def _fields(schema: Schema | None, row: Mapping[Any, Any]) -> dict[str, Field]:
-    if schema is not None and schema.type == "struct":
-        return {name: Field(each, row.get(name)) for name, each in schema.fields.items()}
-    return {str(name): Field(None, value) for name, value in row.items()}
+def _is_bare(row: Schema | None, name: str, typed: Schema | None) -> bool:
+    own = row and row.fields.get(name)
+    return own is None or own is not typed or PROTOBUF_TAG in (own.values or own).parameters
+
+
+def _or_default(field: Field) -> Field:
+    return field if field.schema is None else field._replace(value=field.schema.or_default(field.value))

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from datetime import UTC, date, datetime, time, tzinfo
-from decimal import Decimal
+from datetime import UTC, tzinfo
 from pathlib import Path
 from typing import Any, Final, Literal
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
@@ -25,8 +24,8 @@ _DIALECT_NAMES: Final = {
 _PASSING_STATES: Final = ("08", "40", "53", "55P03", "57", "25006", "25P03")
 _PASSING_CODES: Final = {0, 1021, 1040, 1053, 1114, 1205, 1213, 1290, 1927, 2002, 2003, 2006, 2013}
 _PASSING_IN_SQLITE: Final = ("SQLITE_BUSY", "SQLITE_LOCKED", "SQLITE_FULL", "SQLITE_IOERR")
-_ROW_STATES: Final = ("22", "23", "42804", "42846", "42883", "54000", "P0001")
-_ROW_CODES: Final = {1292, 1364, 1644, 3140, 3819, 4025}
+_ROW_STATES: Final = ("22", "23", "42804", "42846", "42883", "428C9", "54000", "P0001")
+_ROW_CODES: Final = {1292, 1364, 1644, 1906, 3140, 3819, 4025}
 """MariaDB's errors about a row that the driver does not class as such."""
 
 
@@ -131,7 +130,9 @@ class Database:
                 connection.execute(sql.select(sql.func.set_config(name, value, False)))
             connection.commit()
         elif self.dialect == "mariadb" and self._writes:  # or else it may cut a value, and replace the key 0
-            connection.exec_driver_sql("SET sql_mode = CONCAT(@@sql_mode, ',STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO')")
+            connection.exec_driver_sql(
+                "SET sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION'"
+            )
             connection.commit()
         return connection
 
@@ -169,14 +170,6 @@ class Database:
     def column_name(self, reflected: str) -> str:
         """SQLAlchemy leaves MariaDB's quotes doubled in the names that it reads."""
         return reflected.replace("``", "`") if self.dialect == "mariadb" else reflected
-
-    def adapted(self, value: Any) -> Any:
-        """A value as the driver takes it."""
-        if isinstance(value, datetime) and value.tzinfo is not None and self.dialect != "postgresql":
-            value = value.astimezone(self.zone).replace(tzinfo=None)
-        if self.dialect == "sqlite" and isinstance(value, date | time | Decimal):
-            return str(value)
-        return value
 
 
 def reason(error: Exception) -> str:

@@ -6,11 +6,14 @@ from dataclasses import replace
 from typing import Literal
 
 from barnabas.connect.api import SettingError, setting
+from barnabas.connect.connectors import java_settings
 from barnabas.connect.connectors.sql.sink import SqlSink
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 
 
 class DebeziumSinkSettings(SinkSettings):
+    _lacks = java_settings.DEBEZIUM_SINK
+
     connection_user: str | None = setting(
         "The database's user.",
         default=None,

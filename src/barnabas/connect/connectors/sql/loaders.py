@@ -2,22 +2,15 @@
 
 from __future__ import annotations
 
-from datetime import date
 from typing import Any, Final
 
 import psycopg
 from psycopg.abc import AdaptContext, Buffer
 from psycopg.adapt import Loader
 
-from barnabas.connect.connectors.sql.ends import FIRST_TIMESTAMP, LAST_TIMESTAMP
-
-_DATE: Final = psycopg.adapters.types["date"].oid
-_INFINITE_DATES: Final = {"infinity": date.max, "-infinity": date.min}
-_INFINITE_TIMESTAMPS: Final = {"infinity": LAST_TIMESTAMP, "-infinity": FIRST_TIMESTAMP}
-
 
 class _Lenient(Loader):
-    """An infinity becomes an end of Python's range. Any other such value stays text, and is an error of its row."""
+    """Such a value stays text."""
 
     def __init__(self, oid: int, context: AdaptContext | None = None) -> None:
         super().__init__(oid, context)
@@ -29,8 +22,7 @@ class _Lenient(Loader):
         try:
             return self._usual.load(data)
         except psycopg.DataError:
-            text = bytes(data).decode()
-            return (_INFINITE_DATES if self.oid == _DATE else _INFINITE_TIMESTAMPS).get(text, text)
+            return bytes(data).decode()
 
 
 def read_all_times(connection: psycopg.Connection[Any]) -> None:

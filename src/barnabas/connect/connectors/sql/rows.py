@@ -1,10 +1,9 @@
-"""The schema of a table's or a query's rows, and their values in Connect's form."""
+"""The schema of a table's or a query's rows, and the instants of their times."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from datetime import UTC, date, datetime, time, timedelta, tzinfo
-from decimal import Decimal
+from datetime import UTC, datetime, timedelta, tzinfo
 from functools import partial
 from typing import Any, Final, NamedTuple
 
@@ -13,11 +12,16 @@ from sqlalchemy.dialects import mysql
 
 from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database
-from barnabas.connect.data import DATE, DECIMAL, TIME, TIMESTAMP, DataError, Schema, Type
+from barnabas.connect.data import Schema, Type
+from barnabas.connect.data.logical import PRECISION
 
 SqlType = sql.types.TypeEngine[Any]
 
-_POSTGRESQL: Final[Mapping[int, type[SqlType]]] = {
+FIRST_TIMESTAMP: Final = datetime(1, 1, 1, tzinfo=UTC)
+"""Stands for PostgreSQL's -infinity in offsets."""
+_USUAL_PRECISION: Final = 64
+"""What converters declare for a decimal whose schema does not say."""
+_POSTGRESQL: Final[Mapping[int, Callable[[], SqlType]]] = {
     16: sql.Boolean,
     17: sql.LargeBinary,
     20: sql.BigInteger,
@@ -28,16 +32,18 @@ _POSTGRESQL: Final[Mapping[int, type[SqlType]]] = {
     1082: sql.Date,
     1083: sql.Time,
     1114: sql.DateTime,
-    1184: sql.DateTime,
+    1184: partial(sql.DateTime, timezone=True),
     1700: sql.Numeric,
 }
-_MARIADB: Final[Mapping[int, type[SqlType]]] = {
+_MARIADB: Final[Mapping[int, Callable[[], SqlType]]] = {
     **dict.fromkeys((1, 2, 9, 13), sql.Integer),
     **dict.fromkeys((3, 8), sql.BigInteger),  # a result does not say whether an INT is unsigned
-    **dict.fromkeys((4, 5), sql.Double),
-    **dict.fromkeys((7, 12), sql.DateTime),
+    4: mysql.FLOAT,
+    5: sql.Double,
+    7: mysql.TIMESTAMP,
     10: sql.Date,
     11: sql.Time,
+    12: sql.DateTime,
     246: sql.Numeric,
 }
 """The types of a result's columns, by the numbers of each protocol. All others are text."""
@@ -84,7 +90,7 @@ def columns_of_query(database: Database, query: sql.FromClause) -> list[Column]:
         column: sql.ColumnClause[Any] = sql.column(sql.quoted_name(name, True))
         if database.dialect == "sqlite":  # its results have no types, but each value has one
             sample = sql.select(sql.func.typeof(column)).select_from(query).where(column.is_not(None)).limit(1)
-            kind = _SQLITE.get(connection.scalar(sample), sql.Text)
+            kind: Callable[[], SqlType] = _SQLITE.get(connection.scalar(sample), sql.Text)
         else:
             kind = (_POSTGRESQL if database.dialect == "postgresql" else _MARIADB).get(code, sql.Text)
         if kind is sql.Text and database.dialect == "mariadb":
@@ -132,27 +138,26 @@ def _numeric(precision: int | None, scale: int | None, mapping: str, dialect: st
         return Schema("float64")
     if precision is None:  # each value has a scale of its own
         return Schema("float64" if dialect == "sqlite" else "string")
-    return Schema.decimal(scale or 0)
+    return Schema.decimal(scale or 0, parameters={PRECISION: str(precision)} if precision > _USUAL_PRECISION else None)
 
 
-def row_reader(schema: Schema, zone: tzinfo) -> Callable[[Sequence[Any]], dict[str, Any]]:
-    """A function that turns a driver's row into a struct. It raises DataError."""
-    readers = [(name, _reader(field, zone)) for name, field in schema.fields.items()]
-
-    def read(row: Sequence[Any]) -> dict[str, Any]:
-        struct = {}
-        for (name, reader), value in zip(readers, row, strict=False):
-            try:
-                struct[name] = None if value is None else reader(value)
-            except (ValueError, TypeError, ArithmeticError) as error:
-                raise DataError(f"the column {name} has a value that does not fit its type: {error}") from None
-        return struct
-
-    return read
+def selected(column: Column, schema: Schema, dialect: str) -> sql.ColumnElement[Any]:
+    """What to ask for, so that the whole value comes."""
+    plain: sql.ColumnClause[Any] = sql.column(sql.quoted_name(column.name, True))
+    if isinstance(column.type, mysql.FLOAT):  # the server prints only six digits
+        return plain.op("*")(sql.literal_column("1e0"))
+    if isinstance(column.type, mysql.TIMESTAMP):  # the server prints it in its own zone
+        seconds = sql.func.coalesce(sql.func.unix_timestamp(plain), 0)
+        return sql.case((plain.is_not(None), sql.cast(seconds, sql.DECIMAL(20, 6))))
+    if dialect == "postgresql" and schema.type == "string" and not isinstance(column.type, sql.DateTime):
+        return sql.cast(plain, sql.Text)  # the driver would make objects of JSON, arrays and the like
+    return plain
 
 
 def instant(value: Any, zone: tzinfo) -> datetime:
     """SQLite has text, or ms since 1970. Where clocks change, the later reading counts, as in PostgreSQL and Java."""
+    if value == "-infinity":
+        return FIRST_TIMESTAMP
     if isinstance(value, int):
         return datetime(1970, 1, 1, tzinfo=UTC) + timedelta(milliseconds=value)
     moment = value if isinstance(value, datetime) else datetime.fromisoformat(str(value))
@@ -161,44 +166,17 @@ def instant(value: Any, zone: tzinfo) -> datetime:
     return max(moment.replace(tzinfo=zone, fold=fold).astimezone(UTC) for fold in (0, 1))
 
 
+def skipped_time(value: Any, zone: tzinfo) -> datetime | None:
+    """The value, if it has no zone and the clocks of `zone` never show it."""
+    if zone is UTC or isinstance(value, int) or value == "-infinity":
+        return None
+    shown = value if isinstance(value, datetime) else datetime.fromisoformat(str(value))
+    return None if shown.tzinfo or instant(shown, zone).astimezone(zone).replace(tzinfo=None) == shown else shown
+
+
 def before_repeated_hour(moment: datetime, zone: tzinfo) -> datetime:
     """`moment`, unless clocks show its time twice: then the last second before they first show such a time."""
     local = moment.astimezone(zone)
     if local.replace(fold=0).utcoffset() == local.replace(fold=1).utcoffset():
         return moment
     return before_repeated_hour((local.replace(minute=0, second=0) - timedelta(seconds=1)).astimezone(UTC), zone)
-
-
-def _reader(schema: Schema, zone: tzinfo) -> Callable[[Any], Any]:
-    logical: Mapping[str | None, Callable[[Any], Any]] = {
-        DECIMAL: lambda value: value if isinstance(value, Decimal) else round(Decimal(str(value)), schema.scale),
-        TIMESTAMP: partial(instant, zone=zone),
-        DATE: lambda value: value if isinstance(value, date) else instant(value, UTC).date(),
-        TIME: _time,
-    }
-    plain: Mapping[str, Callable[[Any], Any]] = {
-        "boolean": bool,
-        "string": _text,
-        "bytes": lambda value: value.encode() if isinstance(value, str) else bytes(memoryview(value)),
-        "float32": float,
-        "float64": float,
-    }
-    return logical.get(schema.logical) or plain.get(schema.type, _integer)
-
-
-def _integer(value: Any) -> int:
-    if int(value) != value:
-        raise ValueError("it is not a whole number")
-    return int(value)
-
-
-def _text(value: Any) -> str:
-    return value.decode() if isinstance(value, bytes) else str(value)
-
-
-def _time(value: Any) -> time:
-    if isinstance(value, timedelta):  # MariaDB's TIME is a duration
-        if value.days:
-            raise ValueError("it is not a time of day")
-        return (datetime.min + value).time()
-    return value if isinstance(value, time) else time.fromisoformat(value)

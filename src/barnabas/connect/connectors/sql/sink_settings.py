@@ -5,17 +5,20 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from barnabas.connect.api import SettingError, setting
+from barnabas.connect.connectors import java_settings
 from barnabas.connect.connectors.sql.database import ConnectionSettings
 
 COORDINATES: Final = ("__connect_topic", "__connect_partition", "__connect_offset")
 
 
 class SinkSettings(ConnectionSettings):
+    _lacks = java_settings.SQL_SINK
+
     table_name_format: str = setting(
         "The table of a record, perhaps after its schema and a dot.", default="${topic}", group="Tables"
     )
     auto_create: bool = setting("Whether to create a missing table.", default=False, group="Tables")
-    auto_evolve: bool = setting("Whether to add missing columns.", default=False, group="Tables")
+    auto_evolve: bool = setting("Whether to add missing columns, and widen narrow ones.", default=False, group="Tables")
     insert_mode: Literal["insert", "upsert", "update"] = setting(
         "How a row is written.", default="insert", importance="high", group="Writes"
     )
@@ -23,12 +26,27 @@ class SinkSettings(ConnectionSettings):
         "Where the primary key comes from.", default="none", importance="high", group="Writes"
     )
     pk_fields: list[str] = setting("The columns of the primary key.", default=[], group="Writes")
+    pk_check_forms: bool = setting(
+        "Whether to refuse a key that the table has in a coarser form or another spelling.",
+        default=True,
+        importance="low",
+        group="Writes",
+    )
     fields_whitelist: list[str] = setting("The fields to write. By default all.", default=[], group="Writes")
     replace_null_with_default: bool = setting(
         "Whether a null field takes its schema's default.", default=False, importance="low", group="Writes"
     )
     delete_enabled: bool = setting("Whether tombstones and delete events delete rows.", default=False, group="Writes")
     truncate_enabled: bool = setting("Whether truncate events empty the table.", default=False, group="Writes")
+    truncations_table: str = setting(
+        "The table in which the sink notes each table's last truncation.",
+        default="barnabas_truncations",
+        importance="low",
+        group="Writes",
+    )
+    round_fields: list[str] = setting(
+        "The fields whose numbers and times may lose digits in their columns, or * for all.", default=[], group="Writes"
+    )
     unavailable_value_placeholder: str = setting(
         "A column with this value in a change event is left as it is.",
         default="__debezium_unavailable_value",

@@ -13,7 +13,7 @@ from typing import Any, Final
 import sqlalchemy as sql
 from sqlalchemy import exc
 
-from barnabas.connect.api import ConnectError, Offsets, RetriableError, Source
+from barnabas.connect.api import PRIVATE, ConnectError, Offsets, RetriableError, Source
 from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database
 from barnabas.connect.connectors.sql.feed import Feed, Position
@@ -43,8 +43,9 @@ class SqlSource(Source[SourceSettings]):
         return [[number, count] for number in range(count)]
 
     def check_offsets(self, offsets: Offsets) -> None:
-        for _, offset in offsets:
-            Position.of(offset or {})
+        for partition, offset in offsets:
+            if PRIVATE not in partition:
+                Position.of(offset or {})
 
     def start(self, offsets: Offsets) -> None:
         self._database = Database(self.settings, writes=False)
@@ -82,10 +83,11 @@ class SqlSource(Source[SourceSettings]):
             self._list_at = time.monotonic() + self.settings.table_poll_interval_ms / 1000
             database.connection.rollback()
         for feed in sorted((each for each in self._present if each.due <= time.monotonic()), key=lambda each: each.due):
-            if feed.begin_at_initial_time():
-                self.context.advance(feed.partition, feed.position.offset())
             try:
-                if feed.ready() and (first := next(rows := feed.rows(self.context.report), None)) is not None:
+                if feed.begin_at_initial_time():
+                    self.context.advance(feed.partition, feed.position.offset())
+                rows = feed.rows(self.context.report, self.context.advance)
+                if feed.ready() and (first := next(rows, None)) is not None:
                     yield first
                     yield from rows
                     return

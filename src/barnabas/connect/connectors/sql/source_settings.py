@@ -32,6 +32,9 @@ class SourceSettings(ConnectionSettings):
     wait_for_transactions: bool = setting(
         "Whether to stay behind open transactions, so that no late commit is missed.", default=True, group="Mode"
     )
+    behavior_on_late_rows: Literal["fail", "warn", "ignore"] = setting(
+        "For rows that appear behind the offset. With ignore, the source does not look.", default="fail", group="Mode"
+    )
     validate_non_null: bool = setting("Whether to refuse a mode's column that allows null.", default=True, group="Mode")
     table_whitelist: list[str] = setting("The tables to read. By default all.", default=[], group="Tables")
     table_blacklist: list[str] = setting("The tables to leave out.", default=[], group="Tables")
@@ -54,6 +57,15 @@ class SourceSettings(ConnectionSettings):
     numeric_precision_mapping: bool = setting(
         "The old way to say numeric.mapping=precision_only.", default=False, importance="low", group="Records"
     )
+    timestamp_granularity: Literal[
+        "connect_logical",
+        "micros_long",
+        "micros_string",
+        "micros_iso_datetime_string",
+        "nanos_long",
+        "nanos_string",
+        "nanos_iso_datetime_string",
+    ] = setting("The form of timestamps. Kafka's own has milliseconds.", default="connect_logical", group="Records")
     poll_interval_ms: int = setting("The wait between two reads of a table.", default=5000, minimum=0, group="Records")
     batch_max_rows: int = setting("The most rows in memory.", default=1000, minimum=1, group="Records")
     query_retry_attempts: int = setting(

@@ -1,198 +1,358 @@
-"""Creates and widens the sink's tables, and writes the statements for them."""
+"""Fits each change to its table: makes its values ready for their columns, and creates or widens what is needed."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any, Final
+from itertools import islice, product
+from typing import Any, Final, NamedTuple
 
-import sqlalchemy as sql
 from sqlalchemy import exc
-from sqlalchemy.dialects import mysql, postgresql, sqlite
-from sqlalchemy.schema import CreateColumn, CreateTable
 
-from barnabas.connect.connectors.sql.changes import Action, Change, Field, TableName
-from barnabas.connect.connectors.sql.columns import column_type, is_rounded, scale_of
-from barnabas.connect.connectors.sql.database import Database, passes
+from barnabas.connect.api import RetriableError
+from barnabas.connect.changes.events import from_plain
+from barnabas.connect.changes.headers import schema_of
+from barnabas.connect.connectors.exact import SAMPLE, time_type, unit_shown
+from barnabas.connect.connectors.sql.changes import Change, TableName
+from barnabas.connect.connectors.sql.database import Database, passes, reason
+from barnabas.connect.connectors.sql.layout import Column, Layout, ask, quoted, read_layout
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
+from barnabas.connect.connectors.sql.statements import Shape, Values
+from barnabas.connect.connectors.sql.values.clocks import Rounded
+from barnabas.connect.connectors.sql.values.fields import Field
+from barnabas.connect.connectors.sql.values.older import TIMES, loses_text, other_forms
+from barnabas.connect.connectors.sql.values.types import ColumnType, column_type, created_type, wider_type
+from barnabas.connect.connectors.sql.values.writers import Writer
 from barnabas.connect.data import DataError
+from barnabas.runtime.logging import FieldWarning, get_logger
+from barnabas.schemas.logical import Logical
+from barnabas.schemas.times import UNITS
 
 _LONGEST_NAME: Final = 63
 """In bytes. PostgreSQL would cut a longer name, so two fields could meet in one column."""
 _MOST_COLUMNS: Final = 1000
+_MOST_PLANS: Final = 1000
+_MOST_TWINS: Final = 64
+_KEY_TYPES: Final = {"longtext": "varchar(255)", "mediumtext": "varchar(254)", "longblob": "varbinary(255)"}
+"""MariaDB cannot index all of a long value."""
+_LOCK: Final = "barnabas alters a column"
+
+_log: Final = get_logger("barnabas.connect.sql")
+
+
+class Row(NamedTuple):
+    shape: Shape
+    values: Values
+    twins: tuple[Values, ...] = ()
+    """The other forms in which an older row may have its key."""
+
+
+class _Plan(NamedTuple):
+    shape: Shape
+    writers: list[tuple[str, Column, Writer]]
+    waiting: list[str]
+    """The fields that have no column, and so far needed none."""
+
+
+class _Misfit(Exception):
+    def __init__(self, name: str, column: Column, error: Exception) -> None:
+        self.name, self.column, self.error = name, column, error
 
 
 class Tables:
-    """Remembers the columns of each table that the task has written to."""
+    """Each change of a table has a transaction of its own, because MariaDB commits at it."""
 
     def __init__(self, database: Database, settings: SinkSettings) -> None:
-        self._database = database
-        self._settings = settings
-        self._columns: dict[TableName, set[str]] = {}
-        self._scales: dict[TableName, dict[str, int]] = {}
-        self._unique: dict[TableName, set[frozenset[str]]] = {}
-        """The columns of each unique index. They are only read in MariaDB."""
-        self._ignores_case = database.dialect != "postgresql" or settings.quote_sql_identifiers == "never"
+        self._database: Final = database
+        self._settings: Final = settings
+        self._layouts: Final[dict[TableName, Layout]] = {}
+        self._plans: Final[dict[object, _Plan]] = {}
+        self._units: Final[dict[tuple[TableName, str], int]] = {}
+        """Of the columns that have times as counts."""
+        self._had_float32: Final[set[tuple[TableName, str]]] = set()
+        self._warn_of_form: Final = FieldWarning(
+            _log, "a column has counts or bytes, which lack a part of the value; give it the source's type"
+        )
+        self._ignores_case: Final = database.dialect != "postgresql" or settings.quote_sql_identifiers == "never"
 
     def forget(self) -> None:
-        self._columns.clear()
+        self._layouts.clear()
+        self._plans.clear()
 
-    def fitted(self, change: Change) -> Change | None:
-        """Make the table fit the change, in a transaction of its own: MariaDB commits at each change of a table.
-
-        A null without a schema says nothing of its type, so it gets no column yet. Returns None if there is no table to
-        delete from. Raises DataError.
-        """
-        fitted = self._with_columns(change)
-        if fitted is not None and self._rounded(fitted):
-            self._read(fitted.table)  # somebody may have altered the column
-            if name := self._rounded(fitted):
-                raise DataError(f"the column {name} of {change.table} would round the value: give it a wider type")
-        return fitted
-
-    def _rounded(self, change: Change) -> str | None:
-        scales = self._scales.get(change.table, {})
-        for name, field in change.fields.items():
-            if (scale := scales.get(self._known_as(name))) is not None and is_rounded(field.value, scale):
-                return name
+    def fitted(self, change: Change) -> Row | None:
+        """None if there is no table to delete from. Raises DataError."""
+        while (plan := self._plan(change)) is not None:
+            try:
+                values = tuple(self._value(change, *each) for each in plan.writers)
+                return Row(plan.shape, values, self._twins(change, plan, values))
+            except _Misfit as misfit:
+                if self._layouts[change.table] == self._read(change.table):  # or else somebody has altered it
+                    self._widen(change, misfit)
         return None
 
-    def _with_columns(self, change: Change) -> Change | None:
-        columns = self._columns.get(change.table, ())
+    def _twins(self, change: Change, plan: _Plan, values: Values) -> tuple[Values, ...]:
+        if change.action == "insert" or not self._settings.pk_check_forms:
+            return ()
+        forms = (
+            dict.fromkeys((value, *other_forms(change.fields[name], column.type, writer)))
+            for (name, column, writer), value in zip(plan.writers, values[: plan.shape.keys], strict=False)
+        )
+        return tuple(islice(product(*forms), 1, _MOST_TWINS))
+
+    def _value(self, change: Change, name: str, column: Column, writer: Writer) -> Any:
+        field = change.fields[name]
+        try:
+            value = writer(field)
+        except DataError as error:
+            raise DataError(f"the field {name} is not valid: {error}") from None
+        except ValueError as error:
+            raise _Misfit(name, column, error) from None
+        if value is None and column.is_required and (field.source or column.type.family == "instant"):
+            raise _Misfit(name, column, ValueError("is NOT NULL"))  # MariaDB would put the time into a TIMESTAMP
+        if (column.type.item or column.type).family == "float32":
+            if (field.item() if column.type.item else field).is_float32:
+                self._had_float32.add((change.table, column.name))
+        elif column.type.family not in TIMES and field.schema is not None and field.schema.name:
+            self._check_form(change, name, column, writer, value)
+        return value
+
+    def _check_form(self, change: Change, name: str, column: Column, writer: Writer, value: Any) -> None:
+        field = change.fields[name]
+        if loses_text(field, writer, value):
+            if name in change.key:
+                raise DataError(
+                    f"the column {column.name} ({column.type.declared}) of {change.table} would keep only a part of "
+                    f"the key: let the sink create a new table, or add {name} to round.fields"
+                )
+            self._warn_of_form(column.name, table=str(change.table))
+        if (logical := time_type(field.schema)) and str(value).lstrip("-").isdecimal():
+            self._check_unit(change.table, column, logical)
+
+    def _check_unit(self, table: TableName, column: Column, logical: Logical) -> None:
+        if (unit := self._units.get((table, column.name))) == logical.unit:
+            return
+        database, own = self._database, quoted(self._database, column.name)
+        with database.connection.begin():
+            rows = ask(database, f"SELECT {own} FROM {quoted(database, *table)} WHERE {own} IS NOT NULL LIMIT {SAMPLE}")
+        unit = self._units[table, column.name] = unit_shown((each for (each,) in rows), logical) or unit or logical.unit
+        if unit != logical.unit:
+            raise DataError(
+                f"the column {column.name} of {table} counts {UNITS[unit]}, but the field counts "
+                f"{UNITS[logical.unit]}: convert the column to that unit, or to a type for times"
+            )
+
+    def _plan(self, change: Change) -> _Plan | None:
+        key = change.table, change.action, change.key, tuple(change.fields), change.generated
+        plan = self._plans.get(key)
+        if plan is not None and not any(self._needs_column(change.fields[name]) for name in plan.waiting):
+            return plan
         if self._ignores_case and len({name.lower() for name in change.fields}) < len(change.fields):
             raise DataError("two fields differ only in case, so they would share a column")
-        if columns and all(self._known_as(name) in columns for name in change.fields):
-            return change
-        typed = {name: field for name, field in change.fields.items() if field != Field(None, None)}
-        if not columns or any(self._known_as(name) not in columns for name in typed):
-            columns = self._make_room(change._replace(fields=typed))
-        if not columns:
+        layout = self._layouts.get(change.table)
+        if layout is None or not layout.columns or self._lacking(change, layout):
+            layout = self._make_room(change)
+        if not layout.columns:
             return None
-        if unusable := [name for name in typed if self._known_as(name) not in columns]:
+        if unusable := self._lacking(change, layout):
             raise DataError(f"the database has not made a column named {unusable[0]!r}")
-        return change._replace(fields={n: field for n, field in change.fields.items() if self._known_as(n) in columns})
+        found = {name: layout.columns.get(self._known_as(name)) for name in change.fields}
+        writers = [
+            (name, column, self._writer(change, name, column.type))
+            for name, column in found.items()
+            if column is not None and not (column.is_generated and name in change.generated and name not in change.key)
+        ]
+        if not writers and change.action != "truncate":
+            raise DataError("the record has no field to write")
+        columns, keys = tuple(column for _, column, _ in writers), len(change.key)
+        has_upsert = layout.has_upsert(frozenset(column.name for column in columns[:keys]))
+        shape = Shape(change.table, change.action, columns, keys, has_upsert)
+        if len(self._plans) >= _MOST_PLANS:
+            self._plans.clear()
+        plan = self._plans[key] = _Plan(shape, writers, [name for name, column in found.items() if column is None])
+        return plan
 
-    def _make_room(self, change: Change) -> set[str]:
-        for name in (*filter(None, change.table), *change.fields):
+    def _writer(self, change: Change, name: str, kind: ColumnType) -> Writer:
+        may_round = name not in change.key and not {name, "*"}.isdisjoint(self._settings.round_fields)
+        return Writer(
+            kind,
+            self._database.dialect,
+            self._database.zone,
+            may_round=may_round,
+            is_key=name in change.key,
+            may_widen=self._settings.auto_evolve,
+        )
+
+    def _needs_column(self, field: Field, *, is_new: bool = False) -> bool:
+        """A null without a schema says nothing of its type. A value from the headers alone makes no record bad."""
+        if field.source is not None and field.source.form is None:
+            return not field.source.role and (is_new or self._settings.auto_evolve)
+        return field.schema is not None or field.value is not None
+
+    def _lacking(self, change: Change, layout: Layout) -> list[str]:
+        return [
+            name
+            for name, field in change.fields.items()
+            if self._known_as(name) not in layout.columns and self._needs_column(field, is_new=not layout.columns)
+        ]
+
+    def _read(self, table: TableName) -> Layout:
+        with self._database.connection.begin():
+            layout = read_layout(self._database, table)
+        if layout != self._layouts.get(table):
+            self._layouts[table] = layout
+            self._plans.clear()
+        return layout
+
+    def _known_as(self, name: str) -> str:
+        return name.lower() if self._ignores_case else name
+
+    # New tables and columns
+
+    def _make_room(self, change: Change) -> Layout:
+        needed = (name for name, field in change.fields.items() if self._needs_column(field, is_new=True))
+        for name in (*filter(None, change.table), *needed):
             if not 0 < len(name.encode(errors="replace")) <= _LONGEST_NAME or not name.isprintable() or name[-1] == " ":
                 raise DataError(f"{name[:100]!r} cannot be the name of a table or a column")
         connection = self._database.connection
         before = self._read(change.table)
         try:
             with connection.begin():
-                for statement in self._alterations(change, before):
+                for statement in (statements := self._additions(change, before)):
                     connection.exec_driver_sql(statement, ())
         except exc.DBAPIError as error:
             if passes(error) or self._read(change.table) == before:
                 raise
             return self._make_room(change)  # another task was quicker
-        return self._read(change.table)
+        return self._read(change.table) if statements else before
 
-    def _alterations(self, change: Change, columns: set[str]) -> list[str]:
-        dialect = self._database.connection.dialect
-        lacking = [name for name in change.fields if self._known_as(name) not in columns]
-        table = self._table(change.table, *(self._column(change, name, is_new=not columns) for name in lacking))
-        if len(columns) + len(lacking) > _MOST_COLUMNS and lacking:
+    def _additions(self, change: Change, layout: Layout) -> list[str]:
+        lacking, table = self._lacking(change, layout), quoted(self._database, *change.table)
+        if len(layout.columns) + len(lacking) > _MOST_COLUMNS and lacking:
             raise DataError(f"the table {change.table} would have more than {_MOST_COLUMNS} columns")
-        if not columns:
+        if not layout.columns:
             if not self._settings.auto_create:
                 raise DataError(f"the table {change.table} does not exist: create it, or set auto.create=true")
             if change.action in ("delete", "truncate"):
                 return []
             if not lacking:
                 raise DataError(f"the record has only nulls and no schema, so it cannot define {change.table}")
-            return [str(CreateTable(table).compile(dialect=dialect))]
+            key = f", PRIMARY KEY ({', '.join(map(self._quoted, change.key))})" if change.key else ""
+            return [f"CREATE TABLE {table} ({', '.join(self._definition(change, name) for name in lacking)}{key})"]
         if keys := [name for name in lacking if name in change.key]:
             raise DataError(f"the table {change.table} has no column for the primary key's field {keys[0]}")
         if lacking and not self._settings.auto_evolve:
             raise DataError(f"the table {change.table} has no column {lacking[0]}: add it, or set auto.evolve=true")
-        quoted = dialect.identifier_preparer.format_table(table)
-        return [f"ALTER TABLE {quoted} ADD {CreateColumn(each).compile(dialect=dialect)}" for each in table.columns]
+        return [f"ALTER TABLE {table} ADD {self._definition(change, name)}" for name in lacking]
 
-    def _column(self, change: Change, name: str, *, is_new: bool) -> sql.Column[Any]:
+    def _definition(self, change: Change, name: str) -> str:
         """Only keys are NOT NULL: a source may later drop any other column."""
-        is_key = is_new and name in change.key
-        collation = self._database.exact_collation if is_key else None
-        kind = column_type(*change.fields[name], self._database.dialect, key_collation=collation)
-        return sql.Column(self._settings.folded(name), kind, primary_key=is_key, autoincrement=False, quote=True)
-
-    def _read(self, table: TableName) -> set[str]:
-        connection = self._database.connection
-        with connection.begin():
-            inspector = sql.inspect(connection)
-            exists = inspector.has_table(table.name, table.schema)
-            described = inspector.get_columns(table.name, table.schema) if exists else []
-            if exists and self._database.dialect == "mariadb":
-                self._unique[table] = self._unique_indexes(inspector, table)
-        names = {self._database.column_name(each["name"]) for each in described}
-        columns = names if self._database.dialect == "postgresql" else set(map(str.lower, names))
-        self._columns[table] = columns
-        if self._database.dialect != "sqlite":  # which stores any number in any column
-            self._scales[table] = {
-                self._known_as(self._database.column_name(each["name"])): scale
-                for each in described
-                if (scale := scale_of(each["type"])) is not None
-            }
-        return columns
-
-    def _unique_indexes(self, inspector: sql.Inspector, table: TableName) -> set[frozenset[str]]:
-        indexes = [each["column_names"] for each in inspector.get_unique_constraints(table.name, table.schema)]
-        indexes.append(inspector.get_pk_constraint(table.name, table.schema)["constrained_columns"])
-        return {frozenset(self._database.column_name(name).lower() for name in each) for each in indexes if each}
-
-    def _has_upsert(self, change: Change) -> bool:
-        """MariaDB's upsert cannot name a key. It overwrites whichever row has the same value in any unique index."""
-        key = frozenset(map(str.lower, change.key))
-        return self._database.dialect != "mariadb" or self._unique[change.table] == {key}
-
-    def _known_as(self, name: str) -> str:
-        return name.lower() if self._ignores_case else name
-
-    def _table(self, name: TableName, *columns: sql.Column[Any]) -> sql.Table:
-        return sql.Table(name.name, sql.MetaData(), *columns, schema=name.schema, quote=True, quote_schema=True)
-
-    # Rows
-
-    def write(self, changes: Sequence[Change]) -> None:
-        """Write changes of one shape, in the open transaction."""
-        first, connection, adapted = changes[0], self._database.connection, self._database.adapted
-        rows = [{f"v{i}": adapted(each.value) for i, each in enumerate(change.fields.values())} for change in changes]
-        has_upsert = self._has_upsert(first)
-        if first.action != "patch" and (first.action != "upsert" or has_upsert):
-            statement = self._statement(first, first.action)
-            for parameters in ([row] for row in rows) if _has_percent(first) else [rows]:
-                connection.execute(statement, parameters)
-            return
-        update, add = self._statement(first, "update"), self._statement(first, "upsert" if has_upsert else "insert")
-        for row in rows:  # an insert that lacks a NOT NULL column fails before it meets the row that has it
-            if not connection.execute(update, row).rowcount:
-                connection.execute(add, row)
-
-    def _statement(self, change: Change, action: Action) -> sql.Executable:
-        columns: list[sql.Column[Any]] = [
-            sql.Column(self._settings.folded(name), key=f"c{number}", quote=True)
-            for number, name in enumerate(change.fields)
-        ]
-        table = self._table(change.table, *columns)
-        values: dict[sql.Column[Any], Any] = {column: sql.bindparam(f"v{i}") for i, column in enumerate(columns)}
-        keys = columns[: len(change.key)]
-        others = columns[len(change.key) :] or keys  # a row that is all key still needs something to set
-        same_key = [column == values[column] for column in keys]
-        if action in ("delete", "truncate"):
-            return table.delete().where(*same_key)
-        if action == "insert":
-            return table.insert().values(values)
-        if action == "update":
-            return table.update().where(*same_key).values({column: values[column] for column in others})
+        declared, is_key = created_type(change.fields[name], self._database.dialect), name in change.key
+        rest = " NOT NULL" if is_key else self._default(change, name, declared)
         if self._database.dialect == "mariadb":
-            merge = mysql.insert(table).values(values)
-            new = {each.key: values[each] if _has_percent(change) else merge.inserted[each.key] for each in others}
-            return merge.on_duplicate_key_update(new)
-        insert = (postgresql.insert if self._database.dialect == "postgresql" else sqlite.insert)(table).values(values)
-        return insert.on_conflict_do_update(
-            index_elements=keys, set_={column: insert.excluded[column.key] for column in others}
-        )
+            if declared.startswith(("longtext", "mediumtext", "varchar")):
+                rest = (f" COLLATE {self._database.exact_collation}" if is_key else " CHARACTER SET utf8mb4") + rest
+            declared = _KEY_TYPES.get(declared, declared) if is_key else declared
+        return f"{self._quoted(name)} {declared}{rest}"
 
+    def _default(self, change: Change, name: str, declared: str) -> str:
+        """It gives older rows the value that they got in the source, also those that are still on their way."""
+        source, dialect = change.fields[name].source, self._database.dialect
+        if source is None or source.earlier is None:
+            return ""
+        schema, (plain, text) = schema_of(source.form) if source.form else None, source.earlier
+        field = Field(schema, schema and from_plain(name, schema, plain), source, text)
+        try:
+            value = self._writer(change, name, column_type(declared, dialect))(field)
+        except ValueError as error:
+            raise DataError(f"a new column {name} of {change.table} {error}, for older rows: add it yourself") from None
+        if dialect == "sqlite":
+            return f" DEFAULT {ask(self._database, 'SELECT quote(?)', value)[0][0]}"
+        if dialect == "postgresql":
+            [(literal,)] = ask(self._database, "SELECT quote_nullable(%s::text)", value)
+        else:
+            literal = (
+                f"x'{value.hex()}'" if isinstance(value, bytes) else self._database.connection.connection.escape(value)
+            )
+        return f" DEFAULT ({literal.replace('%', '%%')})"
 
-def _has_percent(change: Change) -> bool:
-    """The libraries garble such names in MariaDB's upsert of several rows, so these rows go one by one."""
-    return "%" in "".join((str(change.table), *change.fields))
+    def _quoted(self, field: str) -> str:
+        return quoted(self._database, self._settings.folded(field))
+
+    # Wider columns
+
+    def _widen(self, change: Change, misfit: _Misfit) -> None:
+        """Give the column a wider type, or let it take nulls. Raises DataError unless it has changed."""
+        column, field, before = misfit.column, change.fields[misfit.name], self._layouts[change.table]
+        problem = f"the column {column.name} ({column.type.declared}) of {change.table} {misfit.error}"
+        if field.value is None and field.text is None:
+            wider, cure = None, "let it take nulls"
+            can_alter = field.source is not None and self._database.dialect != "sqlite"
+        else:
+            wider = self._wider(change, misfit)
+            cure = "change its type, or the field" if wider is None else f"give it the type {wider}"
+            can_alter = wider is not None
+            if wider is not None and self._would_show_noise(change.table, column, wider):
+                can_alter = False
+                cure += " (by way of text, to keep the older rows' digits, unless the source's column was widened too)"
+        if isinstance(misfit.error, Rounded) and misfit.name not in change.key:
+            cure += f", or add {misfit.name} to round.fields"
+        if can_alter and self._settings.auto_evolve:
+            try:
+                self._alter(change.table, column, wider)
+            except exc.DBAPIError as error:
+                if passes(error):
+                    raise
+                cure += f" (the sink could not: {reason(error)})"
+            if self._read(change.table) != before:
+                return
+        raise DataError(f"{problem}: {cure}") from None
+
+    def _would_show_noise(self, table: TableName, column: Column, wider: str) -> bool:
+        """0.1 becomes 0.10000000149. The source shows that too, but only if its own column was as narrow."""
+        if (column.type.item or column.type).family != "float32" or (table, column.name) in self._had_float32:
+            return False
+        database, own = self._database, quoted(self._database, column.name)
+        text = "CHAR" if database.dialect == "mariadb" else "text"
+        differs = f"CAST(CAST({own} AS {text}) AS {wider}) <> CAST({own} AS {wider})"
+        with database.connection.begin():
+            return bool(ask(database, f"SELECT 1 FROM {quoted(database, *table)} WHERE {differs} LIMIT 1"))
+
+    def _wider(self, change: Change, misfit: _Misfit) -> str | None:
+        field, dialect = change.fields[misfit.name], self._database.dialect
+        if (wider := wider_type(misfit.column.type, field, dialect)) is None:
+            return None
+        if misfit.name in change.key:
+            wider = column_type(_KEY_TYPES.get(wider.declared, wider.declared), dialect)
+        try:
+            self._writer(change, misfit.name, wider)(field)
+        except ValueError:
+            return None
+        return wider.declared
+
+    def _alter(self, name: TableName, column: Column, wider: str | None) -> None:
+        """Under a lock, because a task that is behind would narrow what another has just widened."""
+        database, connection = self._database, self._database.connection
+        table, own = quoted(database, *name), quoted(database, column.name)
+        try:
+            with connection.begin():
+                if database.dialect == "postgresql":
+                    connection.exec_driver_sql(f"LOCK {table}", ())
+                    action = f"ALTER {own} {'DROP NOT NULL' if wider is None else f'TYPE {wider}'}"
+                elif ask(database, "SELECT GET_LOCK(%s, 60)", _LOCK)[0][0]:
+                    action = f"MODIFY {own} {self._redefined(table, column, wider)}"
+                else:
+                    raise RetriableError("another task is altering a table")
+                if column in read_layout(database, name).columns.values():
+                    connection.exec_driver_sql(f"ALTER TABLE {table} {action}", ())
+                    _log.info("a column is widened", table=str(name), column=column.name, to=wider or "take nulls")
+        finally:
+            if database.dialect == "mariadb":
+                with connection.begin():
+                    ask(database, "SELECT RELEASE_LOCK(%s)", _LOCK)
+
+    def _redefined(self, table: str, column: Column, wider: str | None) -> str:
+        """MariaDB forgets all that a new definition does not repeat."""
+        text = ask(self._database, f"SHOW CREATE TABLE {table}")[0][1]
+        start = f"\n  {quoted(self._database, column.name) % ()} {column.type.declared}"
+        rest: str = text.partition(start)[2].partition("\n")[0].removesuffix(",")
+        if wider is None:
+            rest = rest.replace(" NOT NULL", " NULL", 1)
+        return ((wider or column.type.declared) + rest).replace("%", "%%")

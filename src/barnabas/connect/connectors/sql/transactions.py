@@ -36,11 +36,11 @@ _WAY_OUT: Final = "or set wait.for.transactions=false and rely on timestamp.dela
 
 
 def now(database: Database) -> datetime:
-    """By the clock that stamps the rows."""
+    """By the server's clock."""
     if database.dialect == "sqlite":
         return datetime.now(UTC)
-    function = "clock_timestamp()" if database.dialect == "postgresql" else "NOW(6)"
-    return instant(database.connection.scalar(sql.text(f"SELECT {function}")), database.zone)
+    function = "clock_timestamp()" if database.dialect == "postgresql" else "UTC_TIMESTAMP(6)"
+    return instant(database.connection.scalar(sql.text(f"SELECT {function}")), UTC)
 
 
 def open_transactions(database: Database) -> frozenset[str]:

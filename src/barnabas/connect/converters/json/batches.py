@@ -16,7 +16,7 @@ import msgspec
 
 from barnabas.connect.converters.json.writing import Style, dump_all
 from barnabas.connect.data import DataError, Schema
-from barnabas.connect.data.checks import NEVER_TEXT, may_be_null, value_hint
+from barnabas.connect.data.checks import NEVER_TEXT, for_missing, may_be_null, value_hint
 
 BatchWriter = Callable[[Sequence[Any]], list[bytes]]
 """Raises DataError if one of the values does not fit."""
@@ -28,7 +28,7 @@ def batch_writer(schema: Schema, style: Style) -> BatchWriter | None:
     """None if the values of this schema must be written one by one."""
     if not _is_copied(schema):
         return None
-    hint, shape = GenericAlias(list, _hint(schema)), _struct_step(schema, style)
+    hint, shape = GenericAlias(list, _hint(schema, style)), _struct_step(schema, style)
 
     def write(values: Sequence[Any]) -> list[bytes]:
         try:
@@ -46,16 +46,23 @@ def _is_copied(schema: Schema) -> bool:
     return schema.type == "struct" and schema.default is None and not _NEEDS_ESCAPE.search("".join(schema.fields))
 
 
-def _hint(schema: Schema) -> Any:
+def _hint(schema: Schema, style: Style) -> Any:
     if not _is_copied(schema):
         # msgspec would drop the unknown fields of a struct in here, and make a decimal of a float.
         return Any if schema.logical or _has_parts(schema) else value_hint(schema)
+    missing = for_missing(schema, style.replaces_nulls)
     fields = [
-        (f"f{at}", _hint(field), msgspec.field(name=name, default=None if may_be_null(field) else msgspec.NODEFAULT))
+        (f"f{at}", _hint(field, style), _declared(name, field, missing[name]))
         for at, (name, field) in enumerate(schema.fields.items())
     ]
     copy = msgspec.defstruct("Copy", fields, kw_only=True, forbid_unknown_fields=True, gc=False)
     return copy | None if schema.optional else copy
+
+
+def _declared(name: str, schema: Schema, missing: Any) -> Any:
+    if missing is not None:
+        return msgspec.field(name=name, default_factory=lambda: missing)
+    return msgspec.field(name=name, default=None if may_be_null(schema) else msgspec.NODEFAULT)
 
 
 def _has_parts(schema: Schema) -> bool:

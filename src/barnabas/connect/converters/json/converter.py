@@ -27,7 +27,10 @@ class JsonSettings(ConverterSettings):
     schema_content: str = setting("The schema, as JSON, with which to read records that hold none.", default="")
     schemas_cache_size: int = setting("How many compiled schemas to keep.", default=1000, minimum=1)
     decimal_format: Literal["BASE64", "NUMERIC"] = setting("How to write decimals.", default="BASE64")
-    replace_null_with_default: bool = setting("Whether a null field takes its schema's default.", default=True)
+    replace_null_with_default: bool | None = setting(
+        "Whether a null field takes its schema's default. By default only a missing or a required one does.",
+        default=None,
+    )
 
     def check(self) -> None:
         try:

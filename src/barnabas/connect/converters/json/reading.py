@@ -12,7 +12,7 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from barnabas.connect.data import DECIMAL, DataError, Schema
-from barnabas.connect.data.checks import PRIMITIVES, may_be_null, struct_hint
+from barnabas.connect.data.checks import PRIMITIVES, for_missing, may_be_null, replaces_null, struct_hint
 from barnabas.connect.data.logical import decimal_from_bytes, from_base
 
 Finisher: TypeAlias = Callable[[Any], Any]
@@ -42,7 +42,7 @@ def load(decoder: msgspec.json.Decoder[Any], data: bytes | msgspec.Raw) -> Any:
 read_schemaless: Final = partial(load, _ANYTHING)
 
 
-def reader(schema: Schema, *, replaces_nulls: bool) -> Callable[[bytes | msgspec.Raw], Any]:
+def reader(schema: Schema, *, replaces_nulls: bool | None) -> Callable[[bytes | msgspec.Raw], Any]:
     """A function that reads the JSON of one value. Structs have all their fields, and no others."""
     # Not strict, because Java writes NaN as a string, and reads 1.0 as an integer.
     decoder = msgspec.json.Decoder(_hint(schema), strict=False, float_hook=Decimal)
@@ -67,9 +67,9 @@ def _hint(schema: Schema) -> Any:
     return hint | None if may_be_null(schema) else hint
 
 
-def _finisher(schema: Schema, replaces_nulls: bool) -> Finisher | None:
+def _finisher(schema: Schema, replaces_nulls: bool | None) -> Finisher | None:
     finish = _finisher_of_present(schema, replaces_nulls)
-    default = schema.default if replaces_nulls else None
+    default = schema.default if replaces_null(schema, replaces_nulls) else None
     if default is not None or schema.optional:
         if finish is None:
             return None if default is None else schema.or_default
@@ -77,7 +77,7 @@ def _finisher(schema: Schema, replaces_nulls: bool) -> Finisher | None:
     return finish if schema.default is None else partial(_required, finish)
 
 
-def _finisher_of_present(schema: Schema, replaces_nulls: bool) -> Finisher | None:
+def _finisher_of_present(schema: Schema, replaces_nulls: bool | None) -> Finisher | None:
     if schema.logical == DECIMAL:
         return partial(_decimal, schema.scale)
     if schema.type == "struct":
@@ -95,16 +95,17 @@ def _finisher_of_present(schema: Schema, replaces_nulls: bool) -> Finisher | Non
     return lambda pairs: {key(first) if key else first: item(second) if item else second for first, second in pairs}
 
 
-def _struct_finisher(schema: Schema, replaces_nulls: bool) -> Finisher:
-    names = tuple(schema.fields)
+def _struct_finisher(schema: Schema, replaces_nulls: bool | None) -> Finisher:
+    missing = for_missing(schema, replaces_nulls)
     finishers = [(name, each) for name, field in schema.fields.items() if (each := _finisher(field, replaces_nulls))]
 
     def finish_struct(value: dict[str, Any]) -> dict[str, Any]:
-        if len(value) != len(names):
-            value = {name: value.get(name) for name in names}
         for name, finish in finishers:
-            value[name] = finish(value[name])
-        return value
+            if name in value:
+                value[name] = finish(value[name])
+            elif missing[name] is None:
+                finish(None)  # it refuses a required field
+        return value if len(value) == len(missing) else missing | value
 
     return finish_struct
 

@@ -16,7 +16,7 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from barnabas.connect.data import DECIMAL, DataError, Schema
-from barnabas.connect.data.checks import checker
+from barnabas.connect.data.checks import checker, for_missing, replaces_null
 from barnabas.connect.data.logical import to_base, unscaled
 from barnabas.connect.data.text import nearest_float32
 from barnabas.java.numbers import double_text
@@ -84,8 +84,8 @@ class Style:
 
     numeric_decimals: bool = False
     """Write decimals as numbers instead of base64."""
-    replaces_nulls: bool = True
-    """Write a field's default in place of null."""
+    replaces_nulls: bool | None = None
+    """Write a field's default in place of null. None: only if the field is missing or required."""
 
     def writer(self, schema: Schema) -> Callable[[Any], bytes]:
         """A function that checks a value against the schema and writes it."""
@@ -109,7 +109,7 @@ class Style:
     def shaper(self, schema: Schema) -> Shaper | None:
         """None if values of this schema need no change."""
         shape = self.shaper_of_present(schema)
-        if schema.default is not None and self.replaces_nulls:
+        if schema.default is not None and replaces_null(schema, self.replaces_nulls):
             return schema.or_default if shape is None else lambda value: shape(schema.or_default(value))
         if schema.optional:
             return shape and (lambda value: None if value is None else shape(value))
@@ -135,7 +135,7 @@ class Style:
         return lambda value: [(shape_key(key), shape_item(each)) for key, each in value.items()]
 
     def _struct_shaper(self, schema: Schema) -> Shaper:
-        names = tuple(schema.fields)
+        names, missing = tuple(schema.fields), for_missing(schema, self.replaces_nulls)
         shapers = [(name, shape) for name, field in schema.fields.items() if (shape := self.shaper(field))]
 
         def shape_struct(value: dict[str, Any]) -> dict[str, Any]:
@@ -144,9 +144,12 @@ class Style:
             elif unknown := value.keys() - names:
                 raise DataError(f"the value has the field {min(unknown)!r}, which its schema lacks")
             else:
-                shaped = {name: value.get(name) for name in names}
+                shaped = missing | value
             for name, shape in shapers:
-                shaped[name] = shape(shaped[name])
+                try:
+                    shaped[name] = shape(shaped[name])
+                except DataError as error:
+                    raise DataError(f"{name}: {error}") from None
             return shaped
 
         return shape_struct

@@ -6,7 +6,7 @@ import re
 from typing import Any, Final, NamedTuple
 
 from barnabas.connect.data import DATE, DECIMAL, TIME, TIMESTAMP, DataError, Schema
-from barnabas.connect.data.logical import PRECISION, to_base
+from barnabas.connect.data.logical import PRECISION, logical_type, to_base
 
 NAMESPACE: Final = "io.confluent.connect.avro"
 UNNAMED: Final = f"{NAMESPACE}.ConnectDefault"
@@ -93,6 +93,8 @@ class _Describer:
         described |= self._properties(schema)
         if schema.logical is not None and (schema.logical != DECIMAL or "scale" in described):
             described["logicalType"] = LOGICAL_TYPES[schema.logical]
+        elif (own := logical_type(schema)) and own.family == "Avro" and own.is_title:
+            described["logicalType"] = own.name
         return described if len(described) > 1 else described["type"]
 
     def _collection(self, keys: Schema | None, values: Schema) -> dict[str, Any]:

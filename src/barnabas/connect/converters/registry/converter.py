@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import lru_cache
+from http import HTTPStatus
 from pathlib import Path
 from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol, TypeVar
 
@@ -19,6 +20,9 @@ from barnabas.client.schemas.serializers import check_rules
 from barnabas.connect.api import ConnectError, Converter, RetriableError, SettingError, setting
 from barnabas.connect.converters.settings import ConverterSettings
 from barnabas.connect.data import DataError, Schema
+from barnabas.runtime.logging import get_logger
+
+_log: Final = get_logger("barnabas.connect")
 
 _Strategy = Literal[
     "io.confluent.kafka.serializers.subject.TopicNameStrategy",
@@ -108,6 +112,7 @@ class RegistryConverter(Converter[RegistrySettingsT]):
     """The first record with a schema asks the registry. Later ones need no network."""
 
     format: ClassVar[str]
+    older_effect: ClassVar[str] = ""
 
     def __init__(self, settings: RegistrySettingsT, *, is_key: bool = False) -> None:
         super().__init__(settings, is_key=is_key)
@@ -119,6 +124,14 @@ class RegistryConverter(Converter[RegistrySettingsT]):
     def describe(self, schema: Schema) -> str:
         """The schema in the format's language."""
         raise NotImplementedError
+
+    def older_form(self, schema: Schema) -> str | None:
+        """What earlier releases registered. A subject that has it keeps it, since a new id would move its keys."""
+        return None
+
+    def successor(self, schema: Schema, latest: WithReferences) -> str:
+        """The form to try if the registry finds that of `describe` incompatible."""
+        return self.describe(schema)
 
     def codec(self, written: WithReferences) -> Codec:
         raise NotImplementedError
@@ -139,21 +152,42 @@ class RegistryConverter(Converter[RegistrySettingsT]):
         return self._codec(id, f"{topic}-{self._part}").decode(content)
 
     def _make_writer(self, topic: str, schema: Schema | None) -> _Writer:
-        subject, normalize = self._subject(topic, schema), self.settings.normalize_schemas
+        subject = self._subject(topic, schema)
         with _asking():
             if self.settings.use_latest_version:
                 id = self._registry.version(subject).id
             elif schema is None:
                 raise DataError(f"the {self._part} has no schema, and {type(self).__name__} needs one")
-            elif self.settings.auto_register_schemas:
-                id = self._registry.register(subject, self._described(schema), normalize=normalize)
             else:
-                id = self._registry.look_up(subject, self._described(schema), normalize=normalize).id
+                id = self._id_of(subject, schema)
             check_rules(subject, self._registry.schema(id, subject=subject))
         return _Writer(prefix(id), self._codec(id, subject))
 
-    def _described(self, schema: Schema) -> schemas.Schema:
-        return schemas.Schema(self.describe(schema), self.format)
+    def _id_of(self, subject: str, schema: Schema) -> int:
+        text, older = self.describe(schema), self.older_form(schema)
+        if older is not None and older != text:
+            try:
+                id = self._ask(subject, older, registers=False)
+            except SchemaRegistryError as error:
+                if error.status != HTTPStatus.NOT_FOUND:
+                    raise
+            else:
+                _log.warning("the subject keeps an older form of its schema", subject=subject, effect=self.older_effect)
+                return id
+        try:
+            return self._ask(subject, text, registers=self.settings.auto_register_schemas)
+        except SchemaRegistryError as error:
+            if error.status != HTTPStatus.CONFLICT:
+                raise
+        latest = blocking(written_with)(self._registry, self._registry.version(subject).id, subject)
+        text = self.successor(schema, latest) if latest.schema.type == self.format else text
+        return self._ask(subject, text, registers=True)
+
+    def _ask(self, subject: str, text: str, *, registers: bool) -> int:
+        schema, normalize = schemas.Schema(text, self.format), self.settings.normalize_schemas
+        if registers:
+            return self._registry.register(subject, schema, normalize=normalize)
+        return self._registry.look_up(subject, schema, normalize=normalize).id
 
     def _subject(self, topic: str, schema: Schema | None) -> str:
         strategy = self.settings.key_subject_name_strategy if self.is_key else self.settings.value_subject_name_strategy
@@ -185,5 +219,6 @@ def _asking() -> Iterator[None]:
         if error.retriable:
             raise RetriableError(str(error)) from None
         if isinstance(error, SchemaRegistryError) and error.status in _ABOUT_THE_SCHEMA:
-            raise DataError(str(error)) from None
+            cure = ". To go on, set the subject's compatibility to NONE until this version is registered"
+            raise DataError(f"{error}{cure if error.status == HTTPStatus.CONFLICT else ''}") from None
         raise ConnectError(str(error)) from None

@@ -3,31 +3,28 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Any, Final, Literal
+
+import msgspec
 
 from barnabas.client.schemas.json_schema import JsonFormat
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.connect.api import setting
-from barnabas.connect.converters.json.reading import read_schemaless, reader
-from barnabas.connect.converters.json.writing import Style
+from barnabas.connect.converters.json.reading import load, read_schemaless, reader
+from barnabas.connect.converters.json.writing import Shaper, Style, dump
+from barnabas.connect.converters.registry.bridges import annotations_of, simple_schema
 from barnabas.connect.converters.registry.converter import Codec, RegistryConverter, RegistrySettings
-from barnabas.connect.data import DECIMAL, DataError, Schema, Type
+from barnabas.connect.data import DECIMAL, DataError, Schema
+from barnabas.runtime.logging import FieldWarning, get_logger
+from barnabas.schemas.json.resolving import DROPPED, KINDS, MERGED, is_nullable, is_partial, resolve
+from barnabas.schemas.tree import Node
 
-_KINDS: Final[Mapping[Type, str]] = {
-    "int64": "integer",
-    "int32": "integer",
-    "int16": "integer",
-    "int8": "integer",
-    "float64": "number",
-    "float32": "number",
-    "string": "string",
-    "bytes": "string",
-    "boolean": "boolean",
-}
-"""JSON's type for each of Connect's. In the other direction the first one counts."""
+_Nulls = Literal["refuse", "omit", "keep"]
 _NULL: Final = {"type": "null"}
-_MORE_PROPERTIES: Final = ("$ref", "allOf", "anyOf", "oneOf", "then", "else", "patternProperties", "dependentSchemas")
+_SHAPE: Final = msgspec.json.Decoder(float_hook=str)
+_log: Final = get_logger("barnabas.connect")
 
 
 def describe(schema: Schema, style: Style) -> dict[str, Any]:
@@ -48,7 +45,7 @@ def _structure(schema: Schema, style: Style) -> dict[str, Any]:
         properties = {name: describe(field, style) | {"connect.index": index} for index, (name, field) in numbered}
         return {"type": "object", "properties": properties}
     if schema.values is None:
-        kind = "number" if schema.logical == DECIMAL and style.numeric_decimals else _KINDS[schema.type]
+        kind = "number" if schema.logical == DECIMAL and style.numeric_decimals else KINDS[schema.type]
         return {"type": kind} if kind == schema.type else {"type": kind, "connect.type": schema.type}
     if schema.keys is None:
         return {"type": "array", "items": describe(schema.values, style)}
@@ -57,85 +54,46 @@ def _structure(schema: Schema, style: Style) -> dict[str, Any]:
     raise DataError("JsonSchemaConverter writes only maps whose keys are strings")
 
 
-class _NoConnectSchema(Exception):
-    """The JSON Schema allows values that no one Connect schema describes."""
+def _closed(described: dict[str, Any], before: Any) -> None:
+    """A registry lets only a closed object gain a property, and lets it lose none. So those of `before` stay."""
+    described, before = _present(described), _present(before)
+    for key in ("items", "additionalProperties"):
+        if key in described:
+            _closed(described[key], before.get(key))
+    if (properties := described.get("properties")) is not None:
+        earlier = before.get("properties", {})
+        for name, each in properties.items():
+            _closed(each, earlier.get(name))
+        for name, each in earlier.items():
+            kept = {key: value for key, value in _present(each).items() if key != "connect.index"}
+            properties.setdefault(name, {"oneOf": [_NULL, kept], "connect.index": len(properties), DROPPED: True})
+        described["additionalProperties"] = False
 
 
-class _Reader:
-    def __init__(self, written: WithReferences) -> None:
-        self._documents = {name: json.loads(each.text) for name, each in written.references.items()}
-        self._documents[""] = json.loads(written.schema.text)
-
-    def schema(self) -> Schema:
-        return self._of(self._documents[""], "", ())
-
-    def _of(self, node: Any, document: str, entered: tuple[str, ...]) -> Schema:
-        """`entered`: the references that led here."""
-        if _has_properties_elsewhere(node):
-            raise _NoConnectSchema
-        match node:
-            case {"$ref": str(reference)}:
-                return self._follow(reference, document, entered)
-            case {"oneOf": list(branches)} | {"anyOf": list(branches)}:
-                others = [each for each in branches if not (isinstance(each, dict) and each.get("type") == "null")]
-                if len(others) != 1:
-                    raise _NoConnectSchema
-                schema = self._of(others[0], document, entered)
-                return _with_default(schema.replace(optional=len(branches) > 1), node)
-            case {"type": list(kinds)}:
-                return self._of({"oneOf": [node | {"type": kind} for kind in kinds]}, document, entered)
-            case {"type": "object", "properties": dict(properties)} if properties:
-                schema = Schema.struct(self._fields(properties, node.get("required", ()), document, entered))
-            case {"type": "object", "additionalProperties": dict(values)}:
-                schema = Schema.map(Schema("string"), self._of(values, document, entered))
-            case {"type": "array", "items": dict(items)}:
-                schema = Schema.array(self._of(items, document, entered))
-            case {"type": str(kind)} if kind in _KINDS.values():
-                schema = Schema(_type_of(kind, node.get("connect.type")))
-            case {"enum": list(symbols)} if all(isinstance(symbol, str) for symbol in symbols):
-                schema = Schema("string")
-            case _:
-                raise _NoConnectSchema
-        named = schema.replace(
-            name=node.get("title"),
-            doc=node.get("description"),
-            version=node.get("connect.version"),
-            parameters=node.get("connect.parameters", {}),
-        )
-        return _with_default(named, node)
-
-    def _fields(
-        self, properties: dict[str, Any], required: list[str], document: str, entered: tuple[str, ...]
-    ) -> dict[str, Schema]:
-        """A schema from Connect numbers its fields, and marks the optional ones. Others list the required ones."""
-        fields = {name: self._of(node, document, entered) for name, node in properties.items()}
-        if all("connect.index" in node for node in properties.values()):
-            return {name: fields[name] for name in sorted(fields, key=lambda name: properties[name]["connect.index"])}
-        return {name: field if name in required else field.replace(optional=True) for name, field in fields.items()}
-
-    def _follow(self, reference: str, document: str, entered: tuple[str, ...]) -> Schema:
-        name, _, pointer = reference.partition("#")
-        document = name or document
-        node = self._documents.get(document)
-        for step in pointer.split("/")[1:]:
-            node = node.get(step) if isinstance(node, dict) else None
-        if f"{document}#{pointer}" in entered or pointer[:1] not in ("", "/"):
-            raise _NoConnectSchema
-        return self._of(node, document, (*entered, f"{document}#{pointer}"))
+def _present(described: Any) -> dict[str, Any]:
+    match described:
+        case {"oneOf": [{"type": "null"}, dict() as found]} | (dict() as found):
+            return found
+    return {}
 
 
-def _has_properties_elsewhere(node: Any) -> bool:
-    """Whether a struct of the node's own properties, or of those to which it refers, would lack declared ones."""
-    if not isinstance(node, dict) or "properties" not in node:
-        return isinstance(node, dict) and node.get("type") == "object" and "patternProperties" in node
-    return any(word in node for word in _MORE_PROPERTIES)
-
-
-def _type_of(kind: str, stated: Any) -> Type:
-    for type in _KINDS:
-        if type == stated:
-            return type
-    return next(type for type in _KINDS if _KINDS[type] == kind)
+def _schema_of(node: Node) -> Schema:
+    """Raises ValueError if the node allows values that no one Connect schema describes."""
+    if node.type in ("any", "cycle") or is_partial(node):
+        raise ValueError
+    if node.fields:
+        # A schema from Connect numbers its fields, and marks the optional ones. Others list the required ones.
+        is_numbered = all("connect.index" in each.source for each in node.fields.values())
+        for name, each in node.fields.items():
+            each.optional |= not is_numbered and name not in node.source["required"]
+        schema = Schema.struct({name: _schema_of(each) for name, each in node.fields.items()})
+    elif node.values is None:
+        schema = simple_schema(node)
+    elif node.keys is None or node.entry:
+        schema = Schema.array(_schema_of(node.entry or node.values))
+    else:
+        schema = Schema.map(Schema("string"), _schema_of(node.values))
+    return _with_default(schema.replace(optional=node.optional, **annotations_of(node)), node.source)
 
 
 def _with_default(schema: Schema, node: dict[str, Any]) -> Schema:
@@ -147,17 +105,87 @@ def _with_default(schema: Schema, node: dict[str, Any]) -> Schema:
         return schema
 
 
+def _undeclared_finder(node: Node, path: str = "") -> Callable[[Any], Iterator[str]] | None:
+    """What names the properties that a value has beyond those of its structs. None if there are no structs."""
+    of_item = node.values and _undeclared_finder(node.entry or node.values, path)
+    inner = [(name, it) for name, each in node.fields.items() if (it := _undeclared_finder(each, f"{path}{name}."))]
+
+    def find(value: Any) -> Iterator[str]:
+        if value and of_item:
+            for item in value.values() if isinstance(value, dict) else value:
+                yield from of_item(item)
+        elif value:
+            for name in value.keys() - node.fields.keys():
+                yield path + name
+            for name, of_field in inner:
+                yield from of_field(value.get(name))
+
+    return find if node.fields or of_item else None
+
+
+def _null_remover(node: Node, refuses: bool, path: str = "") -> Shaper | None:
+    """What leaves out the properties that may be absent but not null. Connect has null for both."""
+    if node.values is not None:
+        if (of_item := _null_remover(node.entry or node.values, refuses, path)) is None:
+            return None
+        if node.keys is None or node.entry:
+            return lambda items: items and list(map(of_item, items))
+        return lambda entries: entries and {key: of_item(each) for key, each in entries.items()}
+    inner = [(name, it) for name, each in node.fields.items() if (it := _null_remover(each, refuses, f"{path}{name}."))]
+    absent = [name for name, each in node.fields.items() if each.optional and not is_nullable(each.source)]
+    warn = FieldWarning(_log, "the JSON Schema allows no null here, so readers get the default")
+
+    def remove(value: Any) -> Any:
+        if value is None:
+            return None
+        value = value | {name: of_field(value[name]) for name, of_field in inner}
+        for name in absent:
+            if value[name] is None:
+                if refuses:
+                    raise DataError(
+                        f"{path}{name}: the key's JSON Schema allows no null here, and each spelling is another key; "
+                        "set key.nulls=keep if Connect up to 83a94840 has written the topic, or else key.nulls=omit"
+                    )
+                del value[name]
+                if node.fields[name].source.get("default") is not None:
+                    warn(path + name)
+        return value
+
+    return remove if inner or absent else None
+
+
+def _has_all_of(node: Node) -> bool:
+    return MERGED in node.source or any(_has_all_of(each) for each in (*node.fields.values(), node.values) if each)
+
+
 class _TypedCodec:
-    def __init__(self, schema: Schema, style: Style) -> None:
+    def __init__(self, written: WithReferences, node: Node, schema: Schema, style: Style, nulls: _Nulls) -> None:
         self._schema = schema
+        self._undeclared, self._keeps_all = _undeclared_finder(node), _has_all_of(node)
+        self._warn = FieldWarning(_log, "a property is left out; declare it in the JSON Schema")
         self._read = reader(schema, replaces_nulls=style.replaces_nulls)
-        self._write = style.writer(schema)
+        self._shape = style.checking_shaper(schema)
+        nulls = "omit" if self._keeps_all else nulls
+        self._without_nulls = None if nulls == "keep" else _null_remover(node, refuses=nulls == "refuse")
+        self._plain = _UntypedCodec(written) if self._keeps_all else None
 
     def encode(self, value: Any) -> bytes:
-        return self._write(value)
+        if self._plain:
+            with suppress(DataError):  # decimals, times and bytes need the typed writer
+                return self._plain.encode(value)
+        shaped = self._shape(value)
+        data = dump(self._without_nulls(shaped) if self._without_nulls else shaped)
+        if self._plain:
+            self._plain.encode(json.loads(data))  # only this checks constraints such as `minimum`
+        return data
 
-    def decode(self, data: bytes) -> tuple[Schema, Any]:
-        return self._schema, self._read(data)
+    def decode(self, data: bytes) -> tuple[Schema | None, Any]:
+        value = self._read(data)
+        for name in self._undeclared(load(_SHAPE, data)) if self._undeclared else ():
+            if self._keeps_all:
+                return None, read_schemaless(data)
+            self._warn(name)
+        return self._schema, value
 
 
 class _UntypedCodec:
@@ -178,22 +206,43 @@ class _UntypedCodec:
 
 class JsonSchemaSettings(RegistrySettings):
     decimal_format: Literal["BASE64", "NUMERIC"] = setting("How to write decimals.", default="BASE64")
-    ignore_default_for_nullables: bool = setting("Whether a null field stays null if it has a default.", default=False)
+    ignore_default_for_nullables: bool = setting("Whether a null field stays null if it has a default.", default=True)
+    object_additional_properties: bool | None = setting(
+        "Whether objects are open, so that no field can be added. By default only if the subject's are.", default=None
+    )
+    key_nulls: _Nulls = setting("What becomes of a key's property that may be absent, but not null.", default="refuse")
 
     def style(self) -> Style:
-        return Style(self.decimal_format == "NUMERIC", not self.ignore_default_for_nullables)
+        return Style(self.decimal_format == "NUMERIC", None if self.ignore_default_for_nullables else True)
 
 
 class JsonSchemaConverter(RegistryConverter[JsonSchemaSettings]):
     """Writes and reads JSON, with JSON Schemas in a registry."""
 
     format = "JSON"
+    older_effect = "its objects are open, so the registry may refuse a new field"
 
     def describe(self, schema: Schema) -> str:
-        return json.dumps(describe(schema, self.settings.style()), separators=(",", ":"))
+        return self._text(schema, is_open=bool(self.settings.object_additional_properties))
+
+    def older_form(self, schema: Schema) -> str | None:
+        return self._text(schema, is_open=True) if self.settings.object_additional_properties is None else None
+
+    def successor(self, schema: Schema, latest: WithReferences) -> str:
+        before = json.loads(latest.schema.text)
+        return self._text(schema, before, is_open=_present(before).get("additionalProperties") is not False)
+
+    def _text(self, schema: Schema, before: Any = None, *, is_open: bool) -> str:
+        described = describe(schema, self.settings.style())
+        if not is_open:
+            _closed(described, before)
+        return json.dumps(described, separators=(",", ":"))
 
     def codec(self, written: WithReferences) -> Codec:
         try:
-            return _TypedCodec(_Reader(written).schema(), self.settings.style())
-        except _NoConnectSchema:
+            schema = _schema_of(node := resolve(*written.texts))
+        except ValueError:
             return _UntypedCodec(written)
+        return _TypedCodec(
+            written, node, schema, self.settings.style(), self.settings.key_nulls if self.is_key else "omit"
+        )

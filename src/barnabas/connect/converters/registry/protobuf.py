@@ -5,33 +5,40 @@ A bridge here writes the keyword arguments of a message's class, and reads a mes
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
 from datetime import UTC, date, datetime, time, timedelta
+from decimal import Decimal
 from functools import cache, partial
-from typing import Any, Final
-
-from google.protobuf.descriptor import FieldDescriptor
-from google.protobuf.message_factory import GetMessageClass
+from typing import Any, Final, Literal, NamedTuple
 
 from barnabas.client.schemas.protobuf import ProtobufFormat
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.connect.api import setting
-from barnabas.connect.converters.registry.bridges import Bridge, array, map_of, optional, single, struct
+from barnabas.connect.converters.registry.bridges import (
+    Bridge,
+    annotations_of,
+    array,
+    entries,
+    map_of,
+    optional,
+    simple_schema,
+    single,
+    struct,
+)
 from barnabas.connect.converters.registry.converter import RegistryConverter, RegistrySettings
 from barnabas.connect.converters.registry.protobuf_schemas import UNNAMED, Nulls, describe
-from barnabas.connect.data import DataError, Schema, Type
+from barnabas.connect.data import DataError, Schema
 from barnabas.connect.data.checks import checker
-from barnabas.connect.data.logical import EPOCH, PRECISION, decimal_from_bytes, decimal_to_bytes
+from barnabas.connect.data.logical import EPOCH, decimal_from_bytes, decimal_to_bytes
+from barnabas.runtime.logging import FieldWarning, get_logger
+from barnabas.schemas.protobuf.resolving import getter, is_wrapper, null_fields, resolve, without_nulls, without_parts
+from barnabas.schemas.tree import PRECISION, Node
 
-_TYPES: Final[Mapping[int, Type]] = {
-    FieldDescriptor.CPPTYPE_INT32: "int32",
-    FieldDescriptor.CPPTYPE_INT64: "int64",
-    FieldDescriptor.CPPTYPE_UINT32: "int64",
-    FieldDescriptor.CPPTYPE_FLOAT: "float32",
-    FieldDescriptor.CPPTYPE_DOUBLE: "float64",
-    FieldDescriptor.CPPTYPE_BOOL: "boolean",
-    FieldDescriptor.CPPTYPE_STRING: "string",
-}
+_log: Final = get_logger("barnabas.connect")
+_Precision = Literal["exact", "microseconds", "milliseconds"]
+_Unsigned = Literal["int64", "decimal", "negative"]
+_MARK_NULLS: Final = (
+    "use Avro, or connect.meta.data=true if only Barnabas' Connect and SQL after 83a94840 read the topic"
+)
 
 
 def _timestamp_fields(value: datetime) -> dict[str, int]:
@@ -39,49 +46,27 @@ def _timestamp_fields(value: datetime) -> dict[str, int]:
     return {"seconds": since.days * 86_400 + since.seconds, "nanos": since.microseconds * 1000}
 
 
-_WELL_KNOWN: Final = {
-    "google.protobuf.Timestamp": Bridge(
-        Schema.timestamp(),
-        _timestamp_fields,
-        lambda found: EPOCH + timedelta(seconds=found.seconds, microseconds=found.nanos // 1000),
-    ),
-    "google.type.Date": Bridge(
-        Schema.date(),
-        lambda value: {"year": value.year, "month": value.month, "day": value.day},
-        lambda found: date(found.year, found.month, found.day),
-    ),
-    "google.type.TimeOfDay": Bridge(
-        Schema.time(),
-        lambda value: {
-            "hours": value.hour,
-            "minutes": value.minute,
-            "seconds": value.second,
-            "nanos": value.microsecond * 1000,
-        },
-        lambda found: time(found.hours, found.minutes, found.seconds, found.nanos // 1000),
-    ),
-}
-_WRAPPERS: Final = {
-    f"google.protobuf.{name}Value"
-    for name in ("Double", "Float", "Int64", "UInt64", "Int32", "UInt32", "Bool", "String", "Bytes")
-}
-_UNSIGNED_64: Final = Bridge(  # Connect has no larger integer, so the upper half is negative, as in Java
-    Schema("int64"), lambda value: value % 2**64, lambda found: (found + 2**63) % 2**64 - 2**63
-)
+def _time_fields(value: time) -> dict[str, int]:
+    return {"hours": value.hour, "minutes": value.minute, "seconds": value.second, "nanos": value.microsecond * 1000}
 
 
 class ProtobufCodec:
     """Writes the file's first message type, and reads any."""
 
-    def __init__(self, written: WithReferences, *, unwraps: bool) -> None:
+    def __init__(self, written: WithReferences, *, unwraps: bool, precision: _Precision, unsigned: _Unsigned) -> None:
         self._format = ProtobufFormat(written)
-        self._bridges = _Bridges(unwraps)
+        self._bridge = cache(_Bridges(unwraps, precision, unsigned).whole)
         self._class = type(self._format.decode(b"\0"))
         self._checker = cache(checker)
 
     def encode(self, value: Any) -> bytes:
-        bridge = self._bridges.whole(self._class.DESCRIPTOR)
-        self._checker(bridge.schema)(value)
+        bridge = self._bridge(self._class.DESCRIPTOR)
+        try:
+            self._checker(bridge.schema)(value)
+        except DataError as error:
+            if "null" in str(error):  # every field is optional, so it is an item
+                raise DataError(f"{error}; for nulls in arrays and maps, {_MARK_NULLS}") from None
+            raise
         try:
             return self._format.encode(self._class(**bridge.write(value)))
         except (TypeError, ValueError) as error:
@@ -90,143 +75,132 @@ class ProtobufCodec:
     def decode(self, data: bytes) -> tuple[Schema, Any]:
         try:
             message = self._format.decode(data)
-            bridge = self._bridges.whole(message.DESCRIPTOR)
+            bridge = self._bridge(message.DESCRIPTOR)
             return bridge.schema, bridge.read(message)
         except (ValueError, OverflowError) as error:
             raise DataError(f"the data does not fit its Protobuf schema: {error}") from None
 
 
-class _Bridges:
-    def __init__(self, unwraps: bool) -> None:
-        self._unwraps = unwraps
-        self._messages: dict[str, Bridge] = {}
+class _Bridges(NamedTuple):
+    unwraps: bool
+    precision: _Precision
+    unsigned: _Unsigned
 
     def whole(self, type: Any) -> Bridge:
         """A key or a value that is only a wrapper, such as StringValue, is its content."""
-        return _wrapper(type, {}) if type.full_name in _WRAPPERS else self.message(type)
+        if is_wrapper(type):
+            return _unwrapped(_scalar(simple_schema(without_parts(type.fields[0], {})), type.fields[0], self.unsigned))
+        return self._message(resolve(type), type)
 
-    def message(self, type: Any, outer: tuple[str, ...] = ()) -> Bridge:
-        if type.full_name in outer:
-            raise DataError(f"{type.full_name} contains itself, and a Connect schema cannot")
-        if type.full_name not in self._messages:
-            self._messages[type.full_name] = self._message(type, (*outer, type.full_name))
-        return self._messages[type.full_name]
-
-    def _message(self, type: Any, outer: tuple[str, ...]) -> Bridge:
-        """A `oneof` becomes a struct of its own, with its index after its name."""
-        groups = {f"{each.name}_{each.index}": each for each in type.oneofs if not _is_synthetic(each)}
-        grouped = {field.name for group in groups.values() for field in group.fields}
-        plain = [field for field in type.fields if field.name not in grouped]
-        bridges = {field.name: self._field(field, outer) for field in plain}
-        getters: dict[str, Callable[[Any], Any]] = {field.name: _getter(field) for field in plain}
-        for name, group in groups.items():
-            bridges[name] = optional(struct({field.name: self._field(field, outer) for field in group.fields}))
-            getters[name] = partial(_chosen, group)
-        whole = struct(bridges)
+    def _message(self, node: Node, type: Any) -> Bridge:
+        """A `oneof` becomes a struct of its own, after the other fields."""
+        nulls = {name: mark for name, mark in null_fields(type).items() if name in node.fields}
+        groups = {name: each.source for name, each in node.fields.items() if each.type == "union"}
+        getters = {name: getter(it.source, nulls.get(name)) for name, it in node.fields.items() if name not in groups}
+        getters |= {name: partial(_chosen, group) for name, group in groups.items()}
+        whole = struct({name: self._of(node.fields[name]) for name in getters})
+        unmarked = [name for name, each in node.fields.items() if each.values and name not in nulls]
+        warn = FieldWarning(_log, f"in Protobuf, a null array or map is empty; {_MARK_NULLS}")
 
         def write(value: dict[str, Any]) -> dict[str, Any]:
             fields: dict[str, Any] = whole.write(value)
+            for name in unmarked:
+                if value.get(name, ()) is None:
+                    warn(name)
             for name in groups:
                 fields |= fields.pop(name) or {}
+            for name, mark in nulls.items():
+                fields[name], fields[mark] = without_nulls(fields[name], type.fields_by_name[name])
             return fields
 
         return Bridge(
-            whole.schema.replace(name=None if type.name.startswith(UNNAMED) else type.full_name),
+            whole.schema if type.name.startswith(UNNAMED) else whole.schema.replace(**annotations_of(node)),
             write,
             lambda found: whole.read({name: get(found) for name, get in getters.items()}),
         )
 
-    def _field(self, field: Any, outer: tuple[str, ...]) -> Bridge:
-        """Any field may be left out, so all are optional."""
-        entry, parameters = field.message_type, _parameters(field)
-        if entry is not None and entry.GetOptions().map_entry:
-            key, value = entry.fields
-            return optional(map_of(self._type(key, {}, outer), self._type(value, parameters, outer)))
-        if entry is not None and _is_repeated(field) and _is_entry(entry):
-            keys, values = (self._type(each, _parameters(each), (*outer, entry.full_name)) for each in entry.fields)
-            return optional(_entries(map_of(keys, optional(values)), _getter(entry.fields[1])))
-        bridge = self._type(field, parameters, outer)
-        return optional(array(bridge) if _is_repeated(field) else bridge)
+    def _of(self, node: Node) -> Bridge:
+        bridge = self._present(node)
+        return optional(bridge) if node.optional else bridge
 
-    def _type(self, field: Any, parameters: Mapping[str, str], outer: tuple[str, ...]) -> Bridge:
-        if field.enum_type is not None:
-            names = {each.number: each.name for each in reversed(field.enum_type.values)}
-            schema = Schema("string", name=field.enum_type.full_name)
-            return Bridge(schema, read=lambda number: names.get(number, str(number)))
-        if field.message_type is None:
-            return _scalar(field, parameters)
-        type = field.message_type
-        if type.full_name == "confluent.type.Decimal":
-            return _decimal(parameters)
-        if self._unwraps and type.full_name in _WRAPPERS:
-            return _wrapper(type, parameters)
-        return _WELL_KNOWN.get(type.full_name) or self.message(type, outer)
+    def _present(self, node: Node) -> Bridge:
+        if node.type == "union":
+            return struct({name: self._of(each) for name, each in node.fields.items()})
+        if node.type == "struct":
+            return self._message(node, node.source.message_type)
+        if node.values is None:
+            return self._simple(node)
+        if node.keys is None:
+            return array(self._of(node.values))
+        if node.entry and node.keys.source.message_type:  # a struct cannot be a key
+            node.keys.optional = True
+            return array(self._of(node.entry))
+        pairs, value_of = map_of(self._of(node.keys), self._of(node.values)), getter(node.values.source)
+        return entries(pairs, lambda entry: (entry.key, value_of(entry))) if node.entry else pairs
+
+    def _simple(self, node: Node) -> Bridge:
+        schema, type = simple_schema(node), node.source.message_type
+        if type is None:
+            return _scalar(schema, node.source, self.unsigned)
+        if is_wrapper(type):
+            return (
+                _unwrapped(_scalar(schema, type.fields[0], self.unsigned))
+                if self.unwraps
+                else self._message(resolve(type), type)
+            )
+        match node.logical and node.logical.kind:
+            case "instant":
+                return Bridge(schema, _timestamp_fields, lambda it: EPOCH + timedelta(0, it.seconds, self._micros(it)))
+            case "time":
+                return Bridge(schema, _time_fields, lambda it: time(it.hours, it.minutes, it.seconds, self._micros(it)))
+            case "date":
+                return Bridge(
+                    schema,
+                    lambda value: {"year": value.year, "month": value.month, "day": value.day},
+                    lambda found: date(found.year, found.month, found.day),
+                )
+        return Bridge(
+            schema,
+            lambda value: {"value": decimal_to_bytes(value, schema.scale), "scale": schema.scale},
+            lambda found: decimal_from_bytes(found.value or b"\0", found.scale),
+        )
+
+    def _micros(self, found: Any) -> int:
+        micros, rest = divmod(int(found.nanos), 1000)
+        if rest and self.precision == "exact":
+            raise DataError("a time has nanoseconds; to cut them off, give the converter time.precision=microseconds")
+        return micros - micros % 1000 if self.precision == "milliseconds" else micros
 
 
-def _wrapper(type: Any, parameters: Mapping[str, str]) -> Bridge:
-    if [field.name for field in type.fields if field.cpp_type in (*_TYPES, field.CPPTYPE_UINT64)] != ["value"]:
-        raise DataError(f"{type.full_name} is not the type that Protobuf defines")
-    inner = _scalar(type.fields_by_name["value"], parameters)
+def _unwrapped(inner: Bridge) -> Bridge:
     return Bridge(inner.schema, lambda value: {"value": inner.write(value)}, lambda found: inner.read(found.value))
 
 
-def _is_entry(type: Any) -> bool:
-    """Confluent's converter writes a map as repeated messages of this form."""
-    is_pair = [field.name for field in type.fields] == ["key", "value"] and not any(map(_is_repeated, type.fields))
-    return bool(is_pair and type.name.endswith("Entry") and type.fields[0].message_type is None)
+def _scalar(schema: Schema, field: Any, unsigned: _Unsigned) -> Bridge:
+    if field.enum_type is not None:
+        names = {each.number: each.name for each in reversed(field.enum_type.values)}
+        return Bridge(schema, read=lambda number: names.get(number, str(number)))
+    if field.cpp_type == field.CPPTYPE_UINT64:
+        return _unsigned(schema, unsigned)
+    return single(schema)
 
 
-def _entries(pairs: Bridge, value_of: Callable[[Any], Any]) -> Bridge:
-    return Bridge(
-        pairs.schema,
-        lambda value: [{"key": key, "value": item} for key, item in pairs.write(value).items()],
-        lambda found: pairs.read({entry.key: value_of(entry) for entry in found}),
-    )
+def _unsigned(schema: Schema, mode: _Unsigned) -> Bridge:
+    if mode == "decimal":
+        return Bridge(Schema.decimal(0, parameters={PRECISION: "20"}), _whole, Decimal)
+    if mode == "negative":
+        return Bridge(schema, lambda number: number % 2**64, lambda number: (number + 2**63) % 2**64 - 2**63)
+    return Bridge(schema, _in_both_ranges, _in_both_ranges)
 
 
-def _scalar(field: Any, parameters: Mapping[str, str]) -> Bridge:
-    if field.cpp_type == FieldDescriptor.CPPTYPE_UINT64:
-        return _UNSIGNED_64
-    narrow: Mapping[str, Type] = {"int8": "int8", "int16": "int16"}
-    type = "bytes" if field.type == FieldDescriptor.TYPE_BYTES else _TYPES[field.cpp_type]
-    return single(Schema(narrow.get(parameters.get("connect.type", ""), type) if type == "int32" else type))
+def _whole(number: Decimal) -> int:
+    return int.from_bytes(decimal_to_bytes(number, 0), signed=True)
 
 
-def _decimal(parameters: Mapping[str, str]) -> Bridge:
-    precision = {PRECISION: parameters["precision"]} if "precision" in parameters else {}
-    schema = Schema.decimal(int(parameters.get("scale", 0)), parameters=precision)
-    return Bridge(
-        schema,
-        lambda value: {"value": decimal_to_bytes(value, schema.scale), "scale": schema.scale},
-        lambda found: decimal_from_bytes(found.value or b"\0", found.scale),
-    )
-
-
-def _parameters(field: Any) -> Mapping[str, str]:
-    """Those of the option `confluent.field_meta`. Only the file's own pool knows that option."""
-    pool, options = field.file.pool, field.GetOptions().SerializeToString()
-    try:
-        extension = pool.FindExtensionByName("confluent.field_meta")
-    except KeyError:
-        return {}
-    parsed: Any = GetMessageClass(extension.containing_type).FromString(options)
-    return dict(parsed.Extensions[extension].params)
-
-
-def _is_repeated(field: Any) -> bool:
-    return bool(field.is_repeated if hasattr(field, "is_repeated") else field.label == field.LABEL_REPEATED)
-
-
-def _is_synthetic(group: Any) -> bool:
-    """The compiler makes a `oneof` for each field that is marked `optional`."""
-    return len(group.fields) == 1 and group.name.lstrip("X") in (f"_{group.fields[0].name}", group.fields[0].name)
-
-
-def _getter(field: Any) -> Callable[[Any], Any]:
-    name = field.name
-    if field.has_presence:
-        return lambda message: getattr(message, name) if message.HasField(name) else None
-    return lambda message: getattr(message, name)
+def _in_both_ranges(number: int) -> int:
+    if number >> 63:
+        raise DataError("the number does not fit both uint64 and int64; set uint64.format to decimal or negative")
+    return number
 
 
 def _chosen(group: Any, message: Any) -> dict[str, Any] | None:
@@ -239,6 +213,16 @@ class ProtobufSettings(RegistrySettings):
         "Whether to mark optional fields as optional. Without that, a null is read back as 0 or as empty.", default=True
     )
     wrapper_for_nullables: bool = setting("Whether optional fields are wrappers such as Int32Value.", default=False)
+    connect_meta_data: bool | None = setting(
+        "Whether schemas name Debezium's types, and have fields that mark the nulls of arrays and maps. By default "
+        "they only name the types, unless the subject has the same schema without that.",
+        default=None,
+    )
+    time_precision: _Precision = setting("To what the times that are read are cut.", default="exact")
+    uint64_format: _Unsigned = setting(
+        "What an unsigned number is. With int64, those from 2^63 on are refused. Java makes them negative.",
+        default="int64",
+    )
 
     def nulls(self) -> Nulls:
         return "wrapper" if self.wrapper_for_nullables else "optional" if self.optional_for_nullables else "zero"
@@ -248,9 +232,23 @@ class ProtobufConverter(RegistryConverter[ProtobufSettings]):
     """Writes and reads Protobuf, with the schemas in a registry."""
 
     format = "PROTOBUF"
+    older_effect = "Debezium's types lose their names until the fields change"
 
     def describe(self, schema: Schema) -> str:
-        return describe(schema, self.settings.nulls())
+        return describe(schema, self.settings.nulls(), annotates=self.settings.connect_meta_data)
+
+    def older_form(self, schema: Schema) -> str | None:
+        is_chosen = self.settings.connect_meta_data is not None
+        return None if is_chosen else describe(schema, self.settings.nulls(), annotates=False)
+
+    def successor(self, schema: Schema, latest: WithReferences) -> str:
+        before = ProtobufFormat(latest).decode(b"\0").DESCRIPTOR
+        return describe(schema, self.settings.nulls(), before, annotates=self.settings.connect_meta_data)
 
     def codec(self, written: WithReferences) -> ProtobufCodec:
-        return ProtobufCodec(written, unwraps=self.settings.wrapper_for_nullables)
+        return ProtobufCodec(
+            written,
+            unwraps=self.settings.wrapper_for_nullables,
+            precision=self.settings.time_precision,
+            unsigned=self.settings.uint64_format,
+        )

@@ -12,13 +12,13 @@ import trio
 from barnabas.client.errors import ClientError
 from barnabas.connect.api import Offsets
 from barnabas.connect.runtime.attempt import Attempt
-from barnabas.connect.runtime.offsets.table import OffsetStore
+from barnabas.connect.runtime.offsets.table import WriteOffsets
 
 
 class Copier:
-    def __init__(self, attempt: Attempt, store: OffsetStore) -> None:
+    def __init__(self, attempt: Attempt, write: WriteOffsets) -> None:
         self._attempt: Final = attempt
-        self._store: Final = store
+        self._write: Final = write
         self._waiting = Offsets()
         self._copying: Final = trio.Lock()
 
@@ -39,7 +39,7 @@ class Copier:
                 return
             try:
                 with trio.fail_after(attempt.worker.offset_flush_timeout_ms / 1000):
-                    await self._store.write(attempt.plan.name, offsets)
+                    await self._write(attempt.plan.name, offsets)
             except (ClientError, OSError, trio.TooSlowError) as error:
                 attempt.warn("offsets are not copied to the worker's store yet", error)
                 offsets.update(self._waiting)

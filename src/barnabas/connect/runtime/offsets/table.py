@@ -10,7 +10,7 @@ partition of the topic, and nobody could tell which is newer. So the table write
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from math import isfinite
 from typing import Any, Final, Protocol
 
@@ -21,6 +21,10 @@ from barnabas.connect.api import FatalError, Json, Offsets
 Entry = tuple[bytes, bytes | None]
 _KEY: Final = msgspec.json.Decoder(tuple[str, dict[str, Any] | None])
 _VALUE: Final = msgspec.json.Decoder(dict[str, Any] | None)
+
+
+WriteOffsets = Callable[[str, Offsets], Awaitable[None]]
+"""See `OffsetStore.write`."""
 
 
 class OffsetStore(Protocol):

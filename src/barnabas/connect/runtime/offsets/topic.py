@@ -6,7 +6,8 @@ nothing. After a long pause it reads all again: compaction may have removed a to
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
 from math import inf
 from typing import Final
 
@@ -16,9 +17,10 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.producer.producer import Producer, SupervisedProducer
 from barnabas.connect.api import FatalError, Offsets
-from barnabas.connect.runtime.offsets.table import OffsetStore, OffsetTable
+from barnabas.connect.runtime.offsets.table import OffsetStore, OffsetTable, WriteOffsets
 from barnabas.connect.runtime.settings import WorkerSettings
 from barnabas.service.topic_log import CompactedTopic, Cursor
+from barnabas.service.witness import Guest, Witness
 
 _TRUSTED_SECONDS: Final = 60.0
 """Far less than any `delete.retention.ms` with which a compacted topic can be read."""
@@ -55,6 +57,14 @@ class TopicStore:
                 raise FatalError(str(error)) from None
         self._exists = True
 
+    @asynccontextmanager
+    async def witness(self, connector: str, workers: Cluster) -> AsyncIterator[Witness]:
+        """For a connector's own topic. It writes as the worker, so the connector needs no more rights."""
+        host = self._settings.config_storage_topic or "connect-standalone"
+        async with self._connect("consumer") as cluster:
+            guest = Guest(connector, cluster, host, "stop the connector, and alter or reset its offsets")
+            yield Witness(workers, self._topic, guest=guest)
+
     async def read(self, connector: str, *, strict: bool = True) -> Offsets:
         await self.create()
         offsets = Offsets() if self._behind is None else await self._behind.read(connector, strict=strict)
@@ -67,11 +77,20 @@ class TopicStore:
         return offsets
 
     async def write(self, connector: str, offsets: Offsets) -> None:
-        async with (
-            self._connect("producer") as cluster,
-            SupervisedProducer(cluster, enable_idempotence=False) as producer,
-        ):
-            await self.send(producer, connector, offsets)
+        async with self.writer() as write:
+            await write(connector, offsets)
+
+    @asynccontextmanager
+    async def writer(self) -> AsyncIterator[WriteOffsets]:
+        """Keeps the connections between writes. Each has its own producer, so one that is given up is not repeated."""
+
+        async def write(connector: str, offsets: Offsets) -> None:
+            await cluster.refresh([self._topic])  # the last leader may have vanished without closing its connection
+            async with SupervisedProducer(cluster, enable_idempotence=False) as producer:
+                await self.send(producer, connector, offsets)
+
+        async with self._connect("producer") as cluster:
+            yield write
 
     async def send(self, producer: Producer, connector: str, offsets: Offsets) -> None:
         """Write with this producer, which may be in a transaction."""

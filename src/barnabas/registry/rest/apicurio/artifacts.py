@@ -68,11 +68,15 @@ class Artifacts:
         subject = subject_of(group, artifact)
         check_context(subject)
         body = {**schema, "schema": valid(schema["schema"]), "version": number_of(version or "0")}
-        if is_new:
-            first = await self._first_version(subject)
-            body["version"] = body["version"] or first
-        elif (found := await self._find("POST", "subjects", subject, body=body)) is not None:
-            return found  # without asking the brokers, because some releases send this for each record
+        try:
+            if is_new:
+                first = await self._first_version(subject)
+                body["version"] = body["version"] or first
+            elif (found := await self._find("POST", "subjects", subject, body=body)) is not None:
+                return found  # without asking the brokers, because some releases send this for each record
+        except RegistryError as error:
+            if error.status != 403:  # the change is refused too, and that is audited
+                raise
         return await self._ask("POST", "subjects", subject, "versions", body=body)
 
     async def _first_version(self, subject: str) -> int:

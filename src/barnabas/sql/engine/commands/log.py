@@ -8,10 +8,12 @@ from typing import Final
 
 import trio
 
+from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster
 from barnabas.runtime.logging import get_logger
 from barnabas.service.changes import Changes
 from barnabas.service.topic_log import CompactedTopic, Log, MemoryLog, TopicLog
+from barnabas.service.witness import Witness
 from barnabas.sql.engine.commands.records import SECRET_KEY, Command, decode, encode
 from barnabas.sql.engine.commands.state import State
 from barnabas.sql.engine.refusals import unavailable
@@ -29,6 +31,7 @@ class CommandLog:
         self.topic: Final = f"{prefix}_command_topic"
         topic = CompactedTopic(self.topic, 1, settings.properties["ksql.internal.topic.replicas"], {})
         self._log: Final[Log] = TopicLog(cluster, topic, self.topic) if settings.is_server else MemoryLog()
+        self._witness: Final = Witness(cluster, self.topic)
         self._patience: Final[float] = settings.properties["ksql.server.command.response.timeout.ms"]
         self.state: Final = State()
         self.changes: Final = Changes()
@@ -37,7 +40,11 @@ class CommandLog:
 
     async def follow(self, task_status: trio.TaskStatus[None]) -> None:
         """Reports its start when the state is up to date."""
-        await self._log.follow(self._replay, task_status)
+        async with Background() as nursery:
+            if isinstance(self._log, TopicLog):
+                await nursery.start(self._witness.watch)
+                self._log.after_commit = self._witness.note
+            await self._log.follow(self._replay, task_status)
 
     async def catch_up(self) -> None:
         """Replay all that any server has written by now. Raises ClientError."""

@@ -13,8 +13,25 @@ from msgspec.structs import replace
 
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.permissions import Permission, on_topic
-from barnabas.sql.catalog import Catalog, QueryPlan
+from barnabas.sql.catalog import Catalog, QueryPlan, plans
 from barnabas.sql.engine.commands.records import COMMAND_PREFIX, SECRET_KEY, Command, Launch, decode
+from barnabas.streams.topology.timing import reachable
+
+
+class Origin(msgspec.Struct, frozen=True):
+    """How queries write a topic. The fields are those of a streams `Source`."""
+
+    keeps_keys: bool
+    has_held_results: bool
+    is_shuffled: bool
+
+
+def _holds_back(query: QueryPlan) -> bool:
+    return any(
+        (isinstance(it, plans.Join) and it.kind != "INNER" and it.within is not None and not it.within.is_eager)
+        or (isinstance(it, plans.Aggregate) and it.is_final)
+        for it in plans.all_steps(query.steps)
+    )
 
 
 class Persistent(msgspec.Struct, frozen=True):
@@ -44,6 +61,8 @@ class State:
         """The user who has declared each source."""
         self.origins: Final[dict[str, QueryPlan]] = {}
         """The query of each source from AS SELECT, also after its end."""
+        self._writers: Final[dict[str, dict[str, QueryPlan]]] = {}
+        """By topic and application, also after a query's end: its records stay as mixed as it has written them."""
         self.ended: Final[set[str]] = set()
         """The applications of terminated queries. None of them runs again."""
         self.outcomes: Final[dict[str, Outcome]] = {}
@@ -56,6 +75,51 @@ class State:
     @property
     def next_number(self) -> int:
         return len(self.tokens)
+
+    def derived_inputs(self, plan: QueryPlan) -> dict[str, Origin]:
+        """Its topics that queries have written."""
+        return {
+            it.topic: Origin(
+                self._keeps_keys(it.topic, ()),
+                any(map(_holds_back, self.queries_before(it.topic))),
+                self._is_shuffled(it.topic),
+            )
+            for it in plan.sources
+            if it.topic in self._writers
+        }
+
+    def queries_before(self, topic: str) -> list[QueryPlan]:
+        """All that have led to this topic."""
+
+        def writers(topic: str) -> list[QueryPlan]:
+            return list(self._writers.get(topic, {}).values())
+
+        topics = {topic} | reachable([topic], lambda to: (it.topic for plan in writers(to) for it in plan.sources))
+        return [plan for each in sorted(topics) for plan in writers(each)]
+
+    def _is_shuffled(self, topic: str, later: tuple[str, ...] = ()) -> bool:
+        """One task writes all updates of a table's key, wherever its rows have come from."""
+        writers = self._writers.get(topic, {}).values()
+        return topic not in later and any(
+            len(writers) > 1
+            or any(isinstance(step, plans.Rekey) for step in plans.all_steps(plan.steps))
+            or any(self._is_shuffled(source.topic, (*later, topic)) for source in plan.sources)
+            for plan in writers
+            if plan.target is not None and plan.target.kind == "STREAM"
+        )
+
+    def _keeps_keys(self, topic: str, later: tuple[str, ...]) -> bool:
+        writers = self._writers.get(topic, {}).values()
+        return (
+            len(writers) <= 1
+            and topic not in later
+            and all(
+                not plan.is_insert
+                and not any(isinstance(step, plans.Rekey) for step in plans.all_steps(plan.steps))
+                and all(self._keeps_keys(source.topic, (*later, topic)) for source in plan.sources)
+                for plan in writers
+            )
+        )
 
     def replay(self, key: bytes | None, value: bytes | None, offset: int) -> None:
         """Records with other keys are ignored."""
@@ -81,9 +145,12 @@ class State:
         self.catalog = Catalog() if command.clears else self.catalog.apply(change)
         for id in [id for id in self.queries if id not in self.catalog.queries]:
             self.ended.add(self.queries.pop(id).launch.application)
+        self._writers.pop(change.delete_topic or "", None)
         if change.query is not None and launch is not None:
             is_paused = change.query.id in self.queries and self.queries[change.query.id].is_paused
             self.queries[change.query.id] = Persistent(change.query, launch, command.number, is_paused)
+            if change.query.target is not None:
+                self._writers.setdefault(change.query.target.topic, {})[launch.application] = change.query
         for id in (*command.paused, *command.resumed):
             self.queries[id] = replace(self.queries[id], is_paused=id in command.paused)
         for name in [name for name in self.creators if name not in self.catalog.sources]:

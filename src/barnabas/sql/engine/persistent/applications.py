@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from typing import Final
+
+from msgspec.structs import asdict, replace
 
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.sql.catalog import QueryPlan
+from barnabas.sql.engine.commands.state import Origin
 from barnabas.sql.engine.processing_log import ProcessingLog
 from barnabas.sql.engine.settings import Properties
 from barnabas.sql.execution import build
 from barnabas.streams.app import App
+from barnabas.streams.topology.topology import Topology
 
+KEYS_CURE: Final = "Run SET 'barnabas.sql.input.keys'='repartition';"
 _LONGEST_ID: Final = 60
 _STATUS_INTERVAL: Final = 15.0
 """Seconds. A change of state is reported at once."""
@@ -41,6 +47,11 @@ def application_of(
         name,
         on_undecodable=on_undecodable,
         on_error=on_error,
+        on_late=on_error,
+        on_null=on_error,
+        on_future=on_undecodable,
+        max_ahead=properties["barnabas.sql.max.ahead.ms"],
+        input_keys=properties["barnabas.sql.input.keys"],
         guarantee="exactly_once" if is_exact else "at_least_once",
         commit_interval=properties["ksql.streams.commit.interval.ms"],
         max_task_idle=None if idle < 0 else idle,
@@ -57,3 +68,11 @@ def application_of(
     )
     build(plan, app, registry, per_commit=properties["ksql.streams.statestore.cache.max.bytes"] > 0)
     return app
+
+
+def chained(app: App, derived: Mapping[str, Origin]) -> Topology:
+    """The topology of a query whose `derived_inputs` are these."""
+    for node in app._graph.nodes.values():
+        if node.source is not None and node.source.topic in derived:
+            node.source = replace(node.source, is_derived=True, **asdict(derived[node.source.topic]))
+    return app.topology()

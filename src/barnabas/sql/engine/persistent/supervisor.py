@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -17,9 +17,10 @@ from barnabas.service.access.permissions import AccessError
 from barnabas.service.backoff import pause_after
 from barnabas.service.changes import Changes
 from barnabas.service.renamed_topics import belongs_to_service
+from barnabas.sql.catalog import QueryPlan
 from barnabas.sql.engine.commands.log import CommandLog
-from barnabas.sql.engine.commands.state import Persistent, needs_of, topics_of
-from barnabas.sql.engine.persistent.applications import application_of
+from barnabas.sql.engine.commands.state import Origin, Persistent, needs_of, topics_of
+from barnabas.sql.engine.persistent.applications import KEYS_CURE, application_of, chained
 from barnabas.sql.engine.persistent.cleanup import clean_up, with_leftovers
 from barnabas.sql.engine.processing_log import ProcessingLog
 from barnabas.sql.engine.settings import EngineSettings, Properties
@@ -29,7 +30,10 @@ from barnabas.streams.errors import StreamsError, TopologyError
 from barnabas.streams.runtime.environment import Environment
 from barnabas.streams.runtime.instance import Instance
 from barnabas.streams.runtime.topics import Program
+from barnabas.streams.topology.description import describe
+from barnabas.streams.topology.timing import reachable
 from barnabas.streams.topology.topology import Topology
+from barnabas.streams.watermark.writers import Writer, writers_in
 
 log = get_logger("barnabas.sql")
 
@@ -51,6 +55,8 @@ class Run:
         self.query = query
         self.instance: Instance | None = None
         self.topology: Topology | None = None
+        self.derived: dict[str, Origin] = {}
+        self.writers: list[Writer] | None = None
         self.failures: Final = deque[Failure](maxlen=_KEPT_FAILURES)
         self.restarts = 0
         self.is_failing = False
@@ -117,7 +123,26 @@ class Supervisor:
             if application not in self.runs:
                 self.runs[application] = Run(query)
                 self._nursery.start_soon(self._keep_running, application)
-            self.runs[application].follow(query)
+            run, derived = self.runs[application], self._commands.state.derived_inputs(query.plan)
+            run.follow(query)
+            if derived != run.derived:  # INSERT INTO has begun to write one of its inputs
+                run.derived = derived
+                run.attempt.cancel()
+
+    async def writers_before(self, reader: str, topics: Collection[str]) -> list[Writer]:
+        """Those of the queries that lead to these topics, except for one application. Raises StreamsError."""
+        queries = [(it.plan.target.topic, it) for it in self._commands.state.queries.values() if it.plan.target]
+        before = reachable(
+            topics, lambda topic: (s.topic for to, it in queries if to == topic for s in it.plan.sources)
+        )
+        found: list[Writer] = []
+        for topic, query in queries:
+            if (topic in topics or topic in before) and query.launch.application != reader:
+                run = self.runs.get(query.launch.application)
+                if run is None or run.writers is None:
+                    raise StreamsError(f"the query {query.plan.id} has not started")
+                found += run.writers
+        return found
 
     async def cleaned_up(self, applications: list[str]) -> None:
         """Until these terminated queries have stopped on all servers, and their topics are gone."""
@@ -179,10 +204,22 @@ class Supervisor:
             replicas=settings.properties["ksql.internal.topic.replicas"] or min(brokers, _USUAL_REPLICAS) or None,
             topic_configs=query.launch.topic_configs,
         )
-        run.topology = app.topology()
+        run.topology = chained(app, run.derived)
+        run.writers = writers_in(describe(run.topology))
         report = partial(self._processing_log.report_refusal, query.plan.id, run.topology.inputs)
         on_refused = None if properties["ksql.fail.on.production.error"] else report
-        program = Program(run.topology, app.policies, (), app.settings, partial(self._first_offsets, query), on_refused)
+        program = Program(
+            run.topology,
+            app.policies,
+            (),
+            app.settings,
+            partial(self._first_offsets, query),
+            on_refused,
+            partial(self.writers_before, app.name),
+            _cure(query.plan),
+            on_missed=lambda error: self._processing_log.report(query.plan.id, error, None),
+            has_users_classes=False,
+        )
         instance = Instance(program, settings.connections.bootstrap, settings.connections.security, self._environment)
         instance.address = self.address
         return instance
@@ -195,6 +232,14 @@ class Supervisor:
         if query.launch.application in self._commands.state.ended or self._commands.state.damage:
             await trio.sleep_forever()
         return {(topic, partition): offset for topic, partition, offset in query.launch.starts}
+
+
+def _cure(plan: QueryPlan) -> str:
+    """Only the topic of AS SELECT is the query's own, and may be deleted."""
+    if plan.is_insert:
+        return f"{KEYS_CURE} then terminate the query, and start it again. The rows that it has written stay."
+    result = "the table" if plan.target is None else "the query's result with DELETE TOPIC"
+    return f"{KEYS_CURE} then drop {result}, and create it again from 'earliest'."
 
 
 def _explained(error: Exception) -> str:

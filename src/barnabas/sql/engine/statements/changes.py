@@ -26,6 +26,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.service.access.brokers import granted_to
 from barnabas.service.access.owners import ADMINISTER, Owner
 from barnabas.sql.catalog import Catalog, Change, QueryPlan, Source
+from barnabas.sql.engine.cautions import about_formats, cautions
 from barnabas.sql.engine.commands.records import VERSION, Command, Launch
 from barnabas.sql.engine.commands.state import needs_of
 from barnabas.sql.engine.context import Request
@@ -33,15 +34,16 @@ from barnabas.sql.engine.facts import check_open, check_registry, places_of, reg
 from barnabas.sql.engine.persistent.applications import application_name, application_of
 from barnabas.sql.engine.refusals import Refused, forbidden, too_many
 from barnabas.sql.engine.results import Entity, entity, warning
-from barnabas.sql.engine.visibility import plan_for, visible_part, visible_plans
-from barnabas.sql.errors import SqlError, did_you_mean
+from barnabas.sql.engine.visibility import plan_for, visible_plans
+from barnabas.sql.errors import SqlError, not_found
 from barnabas.sql.formats.schemas import register, subject_of
 from barnabas.sql.language import statements as tree
+from barnabas.sql.planning.upgrades import warnings_about
 from barnabas.streams.topology.description import describe, objections
 from barnabas.streams.topology.topology import Topology
 
 _CLEANUP_PATIENCE: Final = 30.0
-_KEPT_OVERRIDES: Final = ("ksql.streams.", "ksql.fail.")
+_KEPT_OVERRIDES: Final = ("ksql.streams.", "ksql.fail.", "barnabas.sql.input.keys", "barnabas.sql.max.ahead.ms")
 """The properties of a session that matter after planning."""
 _FUTURE: Final = "message.timestamp.after.max.ms"
 _LIMIT: Final = "ksql.query.persistent.active.limit"
@@ -64,9 +66,15 @@ async def change(request: Request, statement: tree.Statement) -> Entity:
             if await commands.append(command):
                 break
     result = _status(command, number)
+    result["warnings"] += [{"message": text} for text in warnings_about(command.change, catalog)]
     await _finish(request, [running[id] for id in command.change.terminated], result, command.launch)
     if command.change.delete_topic and command.change.dropped_source:
         await _delete_topic(request, catalog.sources[command.change.dropped_source])
+    if command.change.query is not None:
+        result["warnings"] += [{"message": text} for text in cautions(commands.state, command.change.query)]
+    written = command.change.source or (command.change.query and command.change.query.target)
+    if written and not written.is_read_only:
+        result["warnings"] += [{"message": text} for text in about_formats(written)]
     if command.launch and not request.context.settings.is_server:
         result["warnings"].append({"message": "Without a server, this query runs only until the shell ends."})
     return result
@@ -91,7 +99,9 @@ async def clear(request: Request, patterns: Sequence[str]) -> Entity:
             ]
             change = Change("The queries were terminated.", terminated=tuple(request.catalog.queries))
             command = _command(request, "cluster/terminate/execute", commands.state.next_number, change, clears=True)
-            await request.link.require(AclOperation.DELETE, [source.topic for source in doomed])
+            topics = {source.topic for source in doomed}
+            if topics - await request.link.allowed(AclOperation.DELETE, topics):
+                raise forbidden("deleteTopicList matches a topic that you may not delete.")
             if await commands.append(command):
                 break
     result = _status(command, command.number)
@@ -124,7 +134,7 @@ async def _decide(
         queries = await _chosen(request, statement.query_id, catalog)
         await _require_control(request, queries)
         ids, is_pause = tuple(query.id for query in queries), isinstance(statement, tree.Pause)
-        change = Change("Query paused." if is_pause else "Query resumed.")
+        change = Change("Query paused." if is_pause else "Query resumed.", is_warning=not ids)
         return _command(request, id, number, change, paused=ids if is_pause else (), resumed=() if is_pause else ids)
     planned = await plan_for(request, statement, catalog, number)
     assert isinstance(planned, Change)
@@ -165,12 +175,12 @@ def _command(
 
 
 async def _chosen(request: Request, query_id: str | None, catalog: Catalog) -> list[QueryPlan]:
+    visible = await visible_plans(request.link, catalog.queries.values())
     if query_id is None:
-        return list(catalog.queries.values())
-    if query_id.upper() not in catalog.queries:
-        visible = await visible_part(request.link, catalog)
-        raise SqlError(f"There is no persistent query {query_id}.{did_you_mean(query_id, visible.queries)}")
-    return [catalog.queries[query_id.upper()]]
+        return list(visible.values())
+    if query_id.upper() not in visible:
+        raise not_found("query", query_id, visible)
+    return [visible[query_id.upper()]]
 
 
 async def _authorise(request: Request, change: Change, catalog: Catalog) -> None:

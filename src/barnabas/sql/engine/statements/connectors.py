@@ -38,7 +38,7 @@ async def drop(request: Request, statement: DropConnector) -> Entity:
         await client.delete(statement.name)
     except WorkerError as error:
         if error.status == 404 and statement.if_exists:
-            return warning(f"The connector {statement.name} does not exist.")
+            return warning(f"The connector {statement.name} does not exist, or you may not see it.")
         raise
     return entity("drop_connector", connectorName=statement.name)
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from barnabas.client.errors import ClientError
+from barnabas.client.partitioner import BY_NAME, DEFAULT
 from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.client.producer.receipts import Receipt
 from barnabas.protocol.acls import AclOperation
@@ -14,7 +15,7 @@ from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.facts import check_registry, places_of
 from barnabas.sql.engine.statements.changes import check_writable
 from barnabas.sql.engine.visibility import visible_part
-from barnabas.sql.errors import SqlError, did_you_mean
+from barnabas.sql.errors import SqlError, did_you_mean, not_found
 from barnabas.sql.execution import codecs_of
 from barnabas.sql.formats.conversions import converter, matching
 from barnabas.sql.planning import NewRow
@@ -28,7 +29,8 @@ RawProducer = SupervisedProducer[bytes | None, bytes | None]
 class Target:
     """A stream or table that a user may write to. Make it with `open_target`."""
 
-    def __init__(self, request: Request, source: Source, producer: RawProducer) -> None:
+    def __init__(self, request: Request, source: Source, producer: RawProducer, partitioner: str) -> None:
+        self._partitioner: Final = partitioner
         self.source: Final = source
         self._request: Final = request
         self._producer: Final = producer
@@ -52,7 +54,11 @@ class Target:
         if current is not self.source and (current is None or not _extends(current, self.source)):
             raise SqlError(f"The {self.source} was dropped.")
         key, value = await _encoded(self._codecs[0], row.key), await _encoded(self._codecs[1], row.value)
-        return await self._producer.send_soon(self.source.topic, value, key=key, timestamp=row.timestamp)
+        topic, partition = self.source.topic, None
+        if self._partitioner != DEFAULT:
+            count = len((await self._request.link.cluster.topic(topic)).partitions)
+            partition = BY_NAME[self._partitioner](topic, key, count)
+        return await self._producer.send_soon(topic, value, key=key, partition=partition, timestamp=row.timestamp)
 
     def _row_of(self, given: object) -> NewRow:
         if not isinstance(given, dict):
@@ -79,9 +85,10 @@ async def open_target(request: Request, name: str, producer: RawProducer) -> Tar
     """Raises SqlError, Refused and ClientError."""
     sources = request.catalog.sources
     found = _named(name, sources)
-    if found is None:
-        visible = await visible_part(request.link, request.catalog)
-        raise SqlError(f"There is no stream or table {name:.200}.{did_you_mean(name.strip('`'), visible.sources)}")
+    if found is None or not await request.link.allowed(AclOperation.DESCRIBE, [sources[found].topic]):
+        sources = (await visible_part(request.link, request.catalog)).sources
+        if (found := _named(name, sources)) is None:
+            raise not_found("stream or table", name.strip("`"), sources)
     source = sources[found]
     await request.link.require(AclOperation.WRITE, [source.topic])
     if source.is_read_only:
@@ -90,8 +97,22 @@ async def open_target(request: Request, name: str, producer: RawProducer) -> Tar
         raise SqlError(f"The keys of the {source} have windows, which an inserted row cannot give.")
     await check_writable(request, source.topic)
     check_registry(request.link, [source])
-    await places_of(request.link, source.topic)  # the producer would let the cluster create a topic that is gone
-    return Target(request, source, producer)
+    places = await places_of(request.link, source.topic)  # the producer would create a topic that is gone
+    partitioner = await _partitioner(request, source.topic) if source.key_columns and len(places) > 1 else DEFAULT
+    return Target(request, source, producer, partitioner)
+
+
+async def _partitioner(request: Request, topic: str) -> str:
+    topologies = [run.topology for run in request.context.supervisor.runs.values() if run.topology]
+    meetings = [it for each in topologies if topic in each.inputs for it in each.meetings() if topic in it.topics]
+    partners = sorted({name for it in meetings for name in it.topics} - {topic})
+    found = await request.context.placement.partitioner(topic, partners)
+    if found is None and meetings and request.properties["barnabas.sql.input.keys"] != "trust":
+        raise SqlError(
+            f"No one known partitioner has placed the keys of {topic}, so this row could miss its key's partition. "
+            "Write it with the topic's own producer. To use Java's partitioner, SET 'barnabas.sql.input.keys'='trust';"
+        )
+    return found or DEFAULT
 
 
 def _extends(new: Source, old: Source) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import Any
 
@@ -17,12 +17,12 @@ from barnabas.sql.engine.results import Entity, entity
 from barnabas.sql.engine.statements.changes import topology_of
 from barnabas.sql.engine.statements.columns import column_json
 from barnabas.sql.engine.visibility import plan_for, visible_plans
-from barnabas.sql.errors import SqlError, did_you_mean
+from barnabas.sql.errors import SqlError, not_found
 from barnabas.sql.language import statements as tree
 from barnabas.sql.planning import PullQuery, PushQuery, explain
 from barnabas.sql.types import Field
 from barnabas.streams.errors import StreamsError
-from barnabas.streams.status import InstanceStatus, read_status
+from barnabas.streams.status import InstanceStatus, read_status, time_text
 from barnabas.streams.topology.description import describe
 
 Json = dict[str, Any]
@@ -39,8 +39,8 @@ async def show_queries(request: Request, *, extended: bool) -> Entity:
     pushes = [each for each in request.context.open_queries.listed.values() if each.belongs_to(request.session.user)]
     if not extended:
         listed = await summaries(request.context, queries)
-        if request.link.user is not None:
-            for summary, query in zip(listed, queries, strict=True):
+        for summary, query in zip(listed, queries, strict=True):
+            if request.link.user is not None or query.launch.owner:
                 summary["owner"] = query.launch.owner and query.launch.owner.name
         return entity("queries", queries=[*listed, *map(_push_summary, pushes)])
     described = [await _running(request, query) for query in queries]
@@ -97,7 +97,7 @@ async def _explain_id(request: Request, id: str) -> Json:
         return _push_description(push)
     queries = {query.plan.id: query for query in await visible_queries(request)}
     if id.upper() not in queries:
-        raise SqlError(f"There is no query {id}.{did_you_mean(id, queries)}")
+        raise not_found("query", id, queries)
     return await _running(request, queries[id.upper()])
 
 
@@ -110,9 +110,64 @@ async def _running(request: Request, query: Persistent) -> Json:
         "overriddenProperties": query.launch.properties,
         "consumerGroupId": query.launch.application,
         "ksqlHostQueryStatus": states,
+        "watermarks": await watermarks_of(request, query),
+        "skippedRows": await skipped_by(context, query),
+        "queryWarnings": await warnings_of(context, query),
         "state": _overall(list(states.values())),
         "queryErrors": [{"timestamp": int(at * 1000), "errorMessage": why, "type": "UNKNOWN"} for at, why in failures],
     }
+
+
+async def watermarks_of(request: Request, query: Persistent) -> list[Json]:
+    """One for each task. What holds it back may be any earlier query, so only a user who sees all is told which."""
+    context = request.context
+    sees_all = len(await visible_queries(request)) == len(context.commands.state.queries)
+    instances = await _live_instances(context, query)
+    return [
+        {
+            "task": f"{task.sub_topology}-{task.partition}",
+            "watermark": time_text(task.watermark),
+            "heldBy": task.held_by if sees_all else task.held_by and "an earlier task",
+        }
+        for instance in instances
+        for task in instance.tasks
+        if task.watermark >= 0 or task.held_by
+    ]
+
+
+async def skipped_by(context: Context, query: Persistent) -> list[Json]:
+    """The steps that have given up rows, on all servers, since each has started the query."""
+    steps = defaultdict[str, Counter[str]](Counter)
+    for instance in await _live_instances(context, query):
+        for name, it in instance.steps.items():
+            steps[name].update(
+                late=it.late,
+                unreadable=it.undecodable,
+                failed=it.failed,
+                null=it.null,
+                outOfOrder=it.out_of_order,
+                missed=it.missed,
+            )
+    return [{"query": query.plan.id, "step": name, **it} for name, it in sorted(steps.items()) if it.total()]
+
+
+async def warnings_of(context: Context, query: Persistent) -> list[str]:
+    """Why its results may be wrong."""
+    return sorted({f"{query.plan.id}: {it.warning}" for it in await _live_instances(context, query) if it.warning})
+
+
+async def errors_of(context: Context, query: Persistent) -> list[Json]:
+    """Why it is in the state ERROR now."""
+    causes = {it.error for it in await _other_instances(context, query) if it.error}
+    if (run := context.supervisor.runs.get(query.launch.application)) and run.is_failing:
+        causes.add(run.failures[-1].message)
+    return [{"errorMessage": f"{query.plan.id}: {cause}"} for cause in sorted(causes)]
+
+
+async def _live_instances(context: Context, query: Persistent) -> list[InstanceStatus]:
+    instances = [it for it in await _other_instances(context, query) if not it.is_silent(context.environment.clock())]
+    run = context.supervisor.runs.get(query.launch.application)
+    return instances if run is None or run.instance is None else [*instances, run.instance.status()]
 
 
 def _persistent(request: Request, query: QueryPlan, application: str = "query") -> Json:
@@ -147,7 +202,11 @@ def _description(id: str, sql: str, type: str, columns: Sequence[Field]) -> Json
 
 def _push_description(push: Listed) -> Json:
     columns = [Field(name, type) for name, type in push.rows.columns]
-    return _description(push.rows.id, push.sql, "PUSH", columns) | {"state": "RUNNING"}
+    watermarks = [
+        {"task": task, "watermark": time_text(time), "heldBy": "an earlier task"}
+        for task, time in push.rows.held.items()
+    ]
+    return _description(push.rows.id, push.sql, "PUSH", columns) | {"state": "RUNNING", "watermarks": watermarks}
 
 
 def _push_summary(push: Listed) -> Json:

@@ -16,9 +16,16 @@ from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.facts import describe, guess_source
 from barnabas.sql.engine.results import Entity, entity
 from barnabas.sql.engine.statements.columns import column_json
-from barnabas.sql.engine.statements.queries import summaries, visible_queries
+from barnabas.sql.engine.statements.queries import (
+    errors_of,
+    skipped_by,
+    summaries,
+    visible_queries,
+    warnings_of,
+    watermarks_of,
+)
 from barnabas.sql.engine.visibility import visible_plans
-from barnabas.sql.errors import SqlError, did_you_mean
+from barnabas.sql.errors import not_found
 
 Json = dict[str, Any]
 
@@ -49,7 +56,7 @@ async def describe_source(request: Request, name: str, *, extended: bool) -> Ent
     described = await describe_sources(request, [source] if source else [], extended=extended)
     if not described:
         names = [source.name for source in await _visible(request, sources.values())]
-        raise SqlError(f"There is no stream or table {name}.{did_you_mean(name, names)}")
+        raise not_found("stream or table", name, names)
     result = entity("sourceDescription", sourceDescription=described[0])
     if name not in sources:
         result["warnings"].append({"message": "Nobody has declared this topic, so its columns are a guess."})
@@ -89,6 +96,11 @@ async def describe_sources(request: Request, sources: Sequence[Source], *, exten
         if extended:
             description |= _statistics(request, source.topic, [query for query, _ in (*readers, *writers)])
             description["queryOffsetSummaries"] = [await _offsets(request, query) for query, _ in writers]
+            description["watermarks"] = [it for query, _ in writers for it in await watermarks_of(request, query)]
+            users = {query.plan.id: query for query, _ in (*writers, *readers)}.values()
+            description["skippedRows"] = [it for query in users for it in await skipped_by(request.context, query)]
+            description["queryWarnings"] = [it for query in users for it in await warnings_of(request.context, query)]
+            description["queryErrors"] = [it for query in users for it in await errors_of(request.context, query)]
         described.append(description)
     return described
 

@@ -8,19 +8,20 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Mapping
-from itertools import count
 from typing import Any, Final
 
 import msgspec
 
 from barnabas.client.columns import Columns
 from barnabas.client.partitioner import partition_for_key
-from barnabas.client.positions import Place
+from barnabas.client.positions import OffsetAndMetadata, Place
 from barnabas.streams.policies import Policies
-from barnabas.streams.state import Store
+from barnabas.streams.state import Backend, Store
 from barnabas.streams.steps.batch import RawColumns
+from barnabas.streams.task.census import Census
 from barnabas.streams.task.ready import Call, Output
 from barnabas.streams.task.task import Task
+from barnabas.streams.task.watermark import Need, Watermark
 from barnabas.streams.topology.nodes import StoreSpec
 from barnabas.streams.topology.topology import Topology
 
@@ -35,6 +36,9 @@ class News(msgspec.Struct):
     records: list[RawColumns]
     lags: Mapping[Place, int | None]
     answered: list[tuple[Task, Call]]
+    positions: Mapping[Place, int | None] = {}
+    watermarks: dict[str, dict[int, Watermark]] = {}
+    """By sub-topology and partition."""
 
 
 class Turn(msgspec.Struct):
@@ -42,6 +46,8 @@ class Turn(msgspec.Struct):
 
     calls: list[tuple[Task, Call]] = []
     has_worked: bool = False
+    needs: dict[str, dict[int, Need]] = {}
+    held: dict[str, int] = {}
 
 
 class Pipeline:
@@ -53,15 +59,19 @@ class Pipeline:
         policies: Policies,
         partitions: Mapping[str, int],
         open_store: Callable[[StoreSpec, int], Store[Any, Any]],
+        scratch: Callable[[str, int], Backend],
         max_idle: float | None,
+        max_ahead: float,
+        census: Census | None,
         now: float,
     ) -> None:
-        self._counts: Final = topology.partition_counts(partitions)
+        self.topology: Final = topology
+        self.counts: Final = topology.partition_counts(partitions)
         self._internal: Final = frozenset(topology.repartitions)
         self._stores: Final[list[Store[Any, Any]]] = []
         self._tasks: Final[list[Task]] = []
         for part in topology.sub_topologies:
-            for number in range(part.task_count(self._counts)):
+            for number in range(part.task_count(self.counts)):
                 stores = {name: open_store(spec, number) for name, spec in part.stores.items()}
                 self._stores.extend(stores.values())
                 self._tasks.append(
@@ -70,15 +80,22 @@ class Pipeline:
                         part,
                         number,
                         stores=stores,
-                        partition_counts=self._counts,
+                        partition_counts=self.counts,
                         committed={},
                         policies=policies,
                         max_idle=max_idle,
+                        census=census,
+                        max_ahead=max_ahead,
+                        timing=None if max_idle is None else topology.timing_of(part, self.counts),
+                        scratch=scratch,
                         now=now,
                     )
                 )
         self._readers: Final = {(topic, task.partition): task for task in self._tasks for topic in task.topics}
-        self._offsets: Final[defaultdict[Place, count[int]]] = defaultdict(count)
+        self.ends: Final = {place: 0 for place in self._readers if place[0] in self._internal}
+        self.offsets: Final[dict[Place, OffsetAndMetadata]] = {}
+        """What the tasks would commit."""
+        self._is_governed: Final = any(it.timing.gated or it.timing.paced or it.timing.following for it in self._tasks)
 
     @property
     def is_drained(self) -> bool:
@@ -86,7 +103,7 @@ class Pipeline:
 
     def hungry(self) -> set[Place]:
         """While a task is behind on a repartition topic, only its own inputs can help it on."""
-        full = {place for place, task in self._readers.items() if task.buffered(place[0]) >= _ENOUGH_BUFFERED}
+        full = {place for place, task in self._readers.items() if task.queued(place[0]) >= _ENOUGH_BUFFERED}
         behind = {self._readers[place] for place in full if place[0] in self._internal}
         return {
             place
@@ -99,17 +116,24 @@ class Pipeline:
         for columns in news.records:
             self._readers[columns.topic, columns.partition].add(columns)
         for place, task in self._readers.items():
-            task.set_lag(place[0], 0 if place[0] in self._internal else news.lags.get(place))
+            task.set_lag(place[0], 0 if place[0] in self._internal else news.lags.get(place), news.positions.get(place))
         for task, call in news.answered:
             task.answered(call.id)
         turn = Turn(has_worked=bool(news.answered))
         for task in self._tasks:
+            if watermark := news.watermarks.get(task.plan.name, {}).get(task.partition):
+                task.governor.offer(watermark)
             turn.has_worked |= task.process(now, _PORTION) > 0
             task.tick(now)
-            task.flush()
+            if task.flush() and self._is_governed:
+                self.offsets.update({(topic, task.partition): at for topic, at in task.positions().items()})
+            if (need := task.governor.need()) is not None:
+                turn.needs.setdefault(task.plan.name, {})[task.partition] = need
+            if task.governor.held_by:
+                turn.held[str(task)] = task.governor.time
             ready = task.ready()
             turn.calls += [(task, call) for call in ready.calls]
-            turn.has_worked |= bool(ready.outputs)
+            turn.has_worked |= bool(ready.outputs) or task.governor.is_due
             for output in ready.outputs:
                 self._pass_on(output)
         return turn
@@ -121,18 +145,19 @@ class Pipeline:
             store.committed()
 
     def _pass_on(self, output: Output) -> None:
-        rows, partitions = defaultdict[int, list[int]](list), self._counts[output.topic]
+        rows, partitions = defaultdict[int, list[int]](list), self.counts[output.topic]
         for row, key in enumerate(output.keys):
             rows[partition_for_key(key or b"", partitions) if output.partition is None else output.partition].append(
                 row
             )
         for partition, its in rows.items():
-            offsets = self._offsets[output.topic, partition]
+            first = self.ends[output.topic, partition]
+            self.ends[output.topic, partition] += len(its)
             self._readers[output.topic, partition].add(
                 Columns(
                     output.topic,
                     partition,
-                    [next(offsets) for _ in its],
+                    list(range(first, first + len(its))),
                     [output.timestamps[row] for row in its],
                     [output.keys[row] for row in its],
                     [output.values[row] for row in its],

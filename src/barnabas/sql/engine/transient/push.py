@@ -5,38 +5,49 @@ A query reads as its user, and only while its client waits for rows. Its tasks r
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any, Final
 
 import trio
+from msgspec.structs import replace
 
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord, Place
-from barnabas.sql.engine.context import Request
+from barnabas.sql.engine.cautions import cautions
+from barnabas.sql.engine.commands.state import Origin
+from barnabas.sql.engine.context import Context, Request
 from barnabas.sql.engine.facts import check_open, check_registry, places_of
+from barnabas.sql.engine.persistent.applications import KEYS_CURE, chained
 from barnabas.sql.engine.results import Row, Rows
 from barnabas.sql.engine.statements.changes import begins_at_end
 from barnabas.sql.engine.transient.pipeline import News, Pipeline, Turn
 from barnabas.sql.engine.transient.troubles import TopicWatch, outlast
 from barnabas.sql.execution import build_push
 from barnabas.sql.planning import PushQuery
+from barnabas.sql.planning.pipeline import repartitioned
 from barnabas.streams.app import App
-from barnabas.streams.errors import RecordError, UndecodableInput
+from barnabas.streams.errors import LateRecord, MisplacedKeys, RecordError, UndecodableInput
 from barnabas.streams.policies import Policy, Reported
 from barnabas.streams.runtime.environment import Worker
+from barnabas.streams.runtime.samples import OFFSETS, show
 from barnabas.streams.runtime.stores import Folder
-from barnabas.streams.state import CacheBudget, Store
+from barnabas.streams.runtime.watermarks import Lookout, Watermarks
+from barnabas.streams.state import Backend, CacheBudget, Store
 from barnabas.streams.steps.batch import RawColumns
+from barnabas.streams.task.census import Census
 from barnabas.streams.topology.nodes import StoreSpec
+from barnabas.streams.topology.topology import Topology
+from barnabas.streams.watermark.survey import Offsets
 
 _AT_ONCE: Final = 1000
 _FETCH_WAIT: Final = 0.5
 _SHORT_WAIT, _LONG_WAIT = 0.05, 1.0
 """Seconds. The short one holds while a task waits for a lag, which a fetch without records may bring."""
 _LAST_WORDS: Final = 5.0
+_SAMPLED: Final = 4
 _FOLDER: Final = "push-queries"
 
 
@@ -63,6 +74,22 @@ async def open_push(request: Request, query: PushQuery, id: str) -> AsyncIterato
         worker.close()
 
 
+class _Lookout(Lookout):
+    """The query's own tasks and repartition topics are in its pipeline. The server asks about earlier queries."""
+
+    def __init__(self, context: Context, pipeline: Pipeline) -> None:
+        find_writers = partial(context.supervisor.writers_before, pipeline.topology.application)
+        super().__init__(context.own.cluster, pipeline.topology, pipeline.counts, find_writers)
+        self._pipeline: Final = pipeline
+
+    async def offsets(self, application: str) -> Offsets:
+        return self._pipeline.offsets if application == self.application else await super().offsets(application)
+
+    async def ends(self, places: Sequence[Place]) -> dict[Place, int]:
+        internal = self._pipeline.ends
+        return await super().ends([place for place in places if place not in internal]) | internal
+
+
 class _Push:
     def __init__(
         self,
@@ -78,10 +105,12 @@ class _Push:
         self._consumer: Final = consumer
         columns = [(column.name, column.type) for column in query.columns]
         self.rows: Final = Rows(id, "pull" if query.stops_at_end else "push", columns, self._fetch, query.limit)
+        self.rows.identity = query.identity
         self._budget: Final = CacheBudget(max(request.properties["ksql.streams.statestore.cache.max.bytes"], 1))
         self._folder: Folder | None = None
         self._pipeline: Pipeline
         self._watch: TopicWatch
+        self._watermarks: dict[str, Watermarks] = {}
         self._ends: dict[Place, int] = {}
         self._resumed: set[Place] = set()
         self._delivered: list[Row] = []
@@ -93,8 +122,20 @@ class _Push:
         places = {source.topic: await places_of(request.link, source.topic) for source in query.plan.sources}
         counts = {name: len(each) for name, each in places.items()}
         self._watch = TopicWatch(request.link, counts)
-        self._pipeline = await self._worker.run(partial(self._build, counts))
+        derived = request.context.commands.state.derived_inputs(query.plan)
         skipped = [] if query.stops_at_end else begins_at_end(request, query.plan)
+        app = await self._worker.run(partial(self._app, query))
+        if await self._has_misplaced_keys(app, counts, skipped):
+            moved = replace(query, plan=replace(query.plan, steps=repartitioned(query.plan.steps)))
+            app = await self._worker.run(partial(self._app, moved))
+        self._pipeline = await self._worker.run(partial(self._build, app, counts, derived))
+        if any(part.timing.gated or part.timing.paced for part in self._pipeline.topology.sub_topologies):
+            self.rows.caution = " ".join(cautions(request.context.commands.state, query.plan))
+        lookout = _Lookout(request.context, self._pipeline)
+        idle = max(request.properties["ksql.streams.max.task.idle.ms"], 0)
+        ahead = request.properties["barnabas.sql.max.ahead.ms"]
+        for part in self._pipeline.topology.sub_topologies:
+            self._watermarks[part.name] = Watermarks(lookout, part, idle, request.context.environment.clock, ahead)
         self._resumed = {place for each in places.values() for place in each}
         if query.stops_at_end:
             self._ends = await consumer.offsets(dict.fromkeys(sorted(self._resumed), "latest"))
@@ -110,21 +151,44 @@ class _Push:
             finally:
                 self._folder.close()
 
+    async def _has_misplaced_keys(self, app: App, counts: Mapping[str, int], skipped: Collection[str]) -> bool:
+        """By the first records of a few partitions. Before the first row, the plan can still change."""
+        if (census := self._census(app.topology(), counts)) is None:
+            return False
+        places = [(it, number) for it in census.topics if it not in skipped for number in range(counts[it])[:_SAMPLED]]
+        starts = await self._consumer.offsets(dict.fromkeys(places, "earliest")) if places else {}
+        try:
+            for place, start in starts.items():
+                await show(self._request.link.cluster, self._worker, census, place, start, start + OFFSETS)
+        except MisplacedKeys:
+            return True
+        return False
+
+    def _census(self, topology: Topology, counts: Mapping[str, int]) -> Census | None:
+        is_checked = self._request.properties["barnabas.sql.input.keys"] == "check"
+        return Census(topology, counts, f"{KEYS_CURE} and send the query again.") if is_checked else None
+
     async def _fetch(self) -> list[Row] | None:
         answered = self._last.calls
         for _, call in answered:
             await call.function()
-        is_busy = self._last.has_worked or bool(answered)
+        found = {name: await it.look() for name, it in self._watermarks.items() if it.due_at <= trio.current_time()}
+        is_busy = self._last.has_worked or bool(answered or found)
         records = await self._read(0.0 if is_busy else self._patience())
         lags = self._lags()
-        self._last = await self._worker.run(partial(self._turn, News(records, lags, answered)))
+        positions = {place: each.position for place, each in self._consumer.statistics().partitions.items()}
+        self._last = await self._worker.run(partial(self._turn, News(records, lags, answered, positions, found)))
+        for name, watermarks in self._watermarks.items():
+            watermarks.needs = self._last.needs.get(name, {})
+        self.rows.held = self._last.held
         rows, self._delivered = self._delivered, []
         is_quiet = not (rows or self._last.has_worked or self._last.calls)
         is_done = self._query.stops_at_end and is_quiet and set(lags.values()) == {0} and self._pipeline.is_drained
         return None if is_done else rows
 
     def _patience(self) -> float:
-        return _SHORT_WAIT if self._query.stops_at_end or not self._pipeline.is_drained else _LONG_WAIT
+        longest = _SHORT_WAIT if self._query.stops_at_end or not self._pipeline.is_drained else _LONG_WAIT
+        return min(longest, *(max(it.due_at - trio.current_time(), 0.0) for it in self._watermarks.values()))
 
     async def _read(self, seconds: float) -> list[RawColumns]:
         consumer, wanted = self._consumer, self._pipeline.hungry()
@@ -153,16 +217,34 @@ class _Push:
 
     # These run in the worker.
 
-    def _build(self, partitions: Mapping[str, int]) -> Pipeline:
+    def _app(self, query: PushQuery) -> App:
         request = self._request
         on_undecodable, on_error = request.context.processing_log.policies(
-            self.rows.id, request.properties, [*partitions]
+            self.rows.id, request.properties, [source.topic for source in query.plan.sources]
         )
-        app = App("push", on_undecodable=self._counting(on_undecodable), on_error=self._counting(on_error))
-        build_push(self._query, app, self._deliver, request.link.registry)
+        bad, skipped = self._counting(on_undecodable), self._counting(on_error)
+        app = App("push", on_undecodable=bad, on_future=bad, on_error=skipped, on_late=skipped, on_null=skipped)
+        build_push(query, app, self._deliver, request.link.registry)
+        return app
+
+    def _build(self, app: App, partitions: Mapping[str, int], derived: Mapping[str, Origin]) -> Pipeline:
+        request = self._request
         idle = request.properties["ksql.streams.max.task.idle.ms"]
         now = request.context.environment.clock()
-        return Pipeline(app.topology(), app.policies, partitions, self._open_store, None if idle < 0 else idle, now)
+        topology = chained(app, derived)
+        if (census := self._census(topology, partitions)) is not None:
+            self.rows.doubt = lambda: census.warning
+        return Pipeline(
+            topology,
+            app.policies,
+            partitions,
+            self._open_store,
+            self._scratch,
+            None if idle < 0 else idle,
+            request.properties["barnabas.sql.max.ahead.ms"],
+            census,
+            now,
+        )
 
     def _counting(self, policy: Policy) -> Policy:
         def report(error: RecordError, record: ConsumerRecord | None) -> None:
@@ -176,12 +258,18 @@ class _Push:
         return "stop" if policy == "stop" else Reported(report)
 
     def _open_store(self, spec: StoreSpec, partition: int) -> Store[Any, Any]:
+        return spec.open(self._backend(spec.name, partition), self._budget)
+
+    def _scratch(self, topic: str, partition: int) -> Backend:
+        return self._backend(f"{topic} waiting", partition)
+
+    def _backend(self, name: str, partition: int) -> Backend:
         """On disk, so that a large table cannot use up the server's memory."""
         if self._folder is None:
             context, memory = self._request.context, self._request.properties["barnabas.sql.rocksdb.bytes"]
             self._folder = context.environment.open_folder(context.state_dir, _FOLDER, memory)
             self._folder.rebuild()  # a server that was killed has left its state
-        return spec.open(self._folder.backend(spec.name, partition), self._budget)
+        return self._folder.backend(name, partition)
 
     def _turn(self, news: News) -> Turn:
         turn = self._pipeline.turn(news, self._request.context.environment.clock())
@@ -197,5 +285,6 @@ def _without_data(error: RecordError) -> RecordError:
     """A cause may quote a value, which the query's user may read, but the log's readers may not."""
     is_unreadable = isinstance(error, UndecodableInput)
     what = error.why.partition(":")[0] if is_unreadable and error.why.startswith("cannot read the") else "it has failed"
+    what = "it is late" if isinstance(error, LateRecord) else what
     kind = UndecodableInput if is_unreadable else RecordError
     return kind(f"{what}: only the query's user is told why", error.step, error.topic, error.partition, error.offset)

@@ -22,12 +22,15 @@ class HoppingAggregate(WindowedAggregate):
 
     def _add(self, updates: Results, row: int, key: Any, value: Any, timestamp: int) -> bool:
         store, starts = self._store, self._windows.starts_around(timestamp)
+        newest = timestamp
         for start in starts:
             if start >= self._first_open:
                 old, newest = store.entry(key, start) or (None, timestamp)
                 new, newest = self._fold.added(spare(old, store.value_serde), value), max(newest, timestamp)
                 store.put(key, start, new, newest)
                 updates.add(row, Windowed(key, start, start + self._windows.size), new, newest, old)
+        if timestamp < newest and self.context.is_reordered:
+            self.context.out_of_order(1)
         return starts[0] >= self._first_open
 
     def _windows_at(self, first: int, last: int) -> Iterator[Result]:

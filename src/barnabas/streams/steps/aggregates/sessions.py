@@ -34,6 +34,9 @@ class SessionAggregate(WindowedAggregate):
         end = max([timestamp, *(end for _, end, _ in near)])
         if end < self._first_open:
             return False
+        may_miss_a_session = max(timestamp - self._gap, 0) < self._first_open
+        if may_miss_a_session or (timestamp < end and self.context.is_reordered):
+            self.context.out_of_order(1)
         assert fold.merge is not None
         result, replaced = fold.initial(), None
         for its_start, its_end, old in near:

@@ -41,7 +41,7 @@ class SlidingAggregate(WindowedAggregate):
     def _add(self, updates: Results, row: int, key: Any, value: Any, timestamp: int) -> bool:
         if timestamp < self._first_open:
             return False
-        is_in_time = True
+        is_in_time, is_overtaken = True, False
         plan = self._plan_early if timestamp < self._size else self._plan
         for (start, result, newest), takes_record in list(plan(key, timestamp)):
             if start < self._first_open:
@@ -49,9 +49,12 @@ class SlidingAggregate(WindowedAggregate):
                 continue
             if takes_record:
                 result, newest = self._fold.add(spare(result, self._store.value_serde), value), max(newest, timestamp)
+                is_overtaken |= timestamp < newest
             old = self._store.get(key, start)  # None for a new window, even if it starts from its neighbour's result
             self._store.put(key, start, result, newest)
             updates.add(row, Windowed(key, start, start + self._size), result, newest, old)
+        if is_overtaken and self.context.is_reordered:
+            self.context.out_of_order(1)
         return is_in_time
 
     def _plan(self, key: Any, timestamp: int) -> Iterator[tuple[_Window, bool]]:

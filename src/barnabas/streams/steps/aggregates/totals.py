@@ -136,6 +136,9 @@ class TumblingTotals(HoppingAggregate):
             del self._held[start]
         self._store.hold(sum(window.size for window in self._held.values()))
 
+    def _oldest_open(self) -> int | None:
+        return min((start for start in (super()._oldest_open(), *self._held) if start is not None), default=None)
+
     def _position_after(self, count: int, first: int, last: int) -> int | None:
         first += -first % self._windows.size
         while first <= last and (window := self._held.get(first)) is not None and window.is_whole:

@@ -52,7 +52,10 @@ class Aggregate(Step):
             except Exception as error:  # noqa: BLE001 - the policy decides
                 self.context.failed(batch, row, error)
                 continue
-            newest = max(newest, timestamp)
+            if timestamp >= newest:
+                newest = timestamp
+            elif self.context.is_reordered:
+                self.context.out_of_order(1)
             entries[identity] = None if new is None else (new, newest)
             rows.append(row)
             news.append(new)
@@ -69,6 +72,8 @@ class Aggregate(Step):
         old, newest = store.entry(key) or (None, timestamp)
         new, newest = self._folded(spare(old, store.value_serde), value), max(newest, timestamp)
         store.put(key, new, newest)
+        if timestamp < newest and self.context.is_reordered:
+            self.context.out_of_order(1)
         return new, newest, old
 
     def _failed(self, batch: Batch, row: int, error: Exception, updates: Results) -> None:

@@ -20,7 +20,7 @@ from barnabas.streams.serdes import PYTHON_KEY, Windowed
 from barnabas.streams.state.timed import FOREVER
 from barnabas.streams.steps.aggregates.fold import Fold
 from barnabas.streams.steps.batch import Batch, Results
-from barnabas.streams.steps.step import Context, WindowedStep
+from barnabas.streams.steps.step import Context, Held, WindowedStep
 from barnabas.streams.steps.tables import NO_KEY, PerCommit
 
 FINAL: Final = "final"
@@ -55,6 +55,7 @@ class WindowedAggregate(WindowedStep):
         self._silent_time = -1
         self._silence: Final = windowing.silence
         self._marks: Final = f"{windowing.store}/open", f"{windowing.store}/newest"
+        self.time_mark = self._marks[1]
         self._first_open = context.marks.get(self._marks[0], 0)
         self._newest = context.marks.get(self._marks[1], -1)
         self._emitted_before = self._first_open
@@ -81,6 +82,15 @@ class WindowedAggregate(WindowedStep):
             self._next_look = self.context.now + (self._silence or 0)
             self._close()
 
+    def rewind(self, latest: int) -> None:
+        """Windows open again, unless their final results have left."""
+        if self._newest > latest:
+            self._newest = self._store.time
+        if self._first_open + self._delay > latest:
+            first = self._store.time + (-self._delay if self._final is None else 1)
+            self._first_open = self._emitted_before = max(0, min(self._first_open, first))
+        self._close()
+
     def start(self) -> None:
         if self._first_open:
             self._store.expire_up_to(self._first_open + self._delay)
@@ -100,6 +110,19 @@ class WindowedAggregate(WindowedStep):
         position = self._position_after(self.STRIDE, self._first_open, last)
         return time if position is None else position + self._delay + 1
 
+    def held(self) -> Held | None:
+        position = self._oldest_open() if self.awaits_time else None
+        return None if position is None else Held(position, position + self._delay + 1, self.time_mark)
+
+    @property
+    def awaits_time(self) -> bool:
+        return self._final is not None and self._first_open <= self._newest
+
+    def follow(self, time: int) -> None:
+        """Only as far as it closes a window with records: further would just make more records late."""
+        self._silent_time = max(self._silent_time, min(time, self._newest + self._delay + 1))
+        self._catch_up()
+
     def flush(self) -> None:
         self._per_commit.flush()
 
@@ -117,6 +140,10 @@ class WindowedAggregate(WindowedStep):
             silent_for = round((until - self._last_record_at) * 1000)
             self._silent_time = self._newest + min(silent_for, self._delay + 1)
             self._catch_up()
+
+    def _oldest_open(self) -> int | None:
+        position: int | None = self._store.time_of_row(0, self._first_open, self._newest)
+        return position
 
     def _position_after(self, count: int, first: int, last: int) -> int | None:
         """The position that follows so many results in this range, if it has more."""

@@ -6,8 +6,9 @@ from typing import Any, Final
 
 from msgspec import msgpack
 
-from barnabas.streams.serdes import Serde
+from barnabas.streams.serdes.serde import Envelope, Serde
 from barnabas.streams.state import WindowStore
+from barnabas.streams.state.timed import FOREVER
 from barnabas.streams.steps.batch import Batch, Headers
 
 Waiting = tuple[Any, Headers]
@@ -17,8 +18,10 @@ _decode_waiting: Final = msgpack.Decoder(tuple[bytes, Headers]).decode
 
 def with_headers(serde: Serde[Any]) -> Serde[Waiting]:
     """The format of a backlog's values."""
-    stored = serde.for_store(is_key=False)
+    return Envelope(serde.for_store(is_key=False), _with_headers)
 
+
+def _with_headers(stored: Serde[Any]) -> Serde[Waiting]:
     def encode(waiting: Waiting) -> bytes:
         value, headers = waiting
         return msgpack.encode((stored.encode(value), headers))
@@ -46,6 +49,16 @@ class Backlog:
         """Forget the key's records of this time."""
         if timestamp >= self._oldest:
             self._store.delete(key, timestamp)
+
+    @property
+    def may_have_records(self) -> bool:
+        return self._oldest < FOREVER
+
+    def oldest(self) -> int | None:
+        """The timestamp of the first record."""
+        found = self.time_of_record(0, FOREVER - 1)
+        self._oldest = FOREVER if found is None else found
+        return found
 
     def time_of_record(self, number: int, latest: int) -> int | None:
         """The timestamp of the record that has so many before it, unless that is after `latest`."""

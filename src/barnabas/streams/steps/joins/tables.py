@@ -39,7 +39,8 @@ class TableJoin(Step):
     def _entry(self, key: Any, new: Any, old: Any) -> Entry | None:
         """The partner and its timestamp. None if the joined table is not concerned."""
         entry = self._other(key)
-        if entry is None and self._joiner.keeps(self._side) and (new is not None or old is not None):
+        may_matter = new is not None or old is not None or self.context.is_edited
+        if entry is None and self._joiner.keeps(self._side) and may_matter:
             return _NO_ROW
         return entry
 

@@ -5,12 +5,13 @@ with the later of the two timestamps.
 
 A left or outer join also reports the records that find no partner. They wait in a backlog until their window has
 closed, so that no result says "no partner" just before the partner comes (KAFKA-10847). The join's time is the highest
-timestamp that either side has brought.
+timestamp that either side has brought. If one side can be ahead, see `Lead`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from math import inf
 from operator import itemgetter
 from typing import Any, Final
 
@@ -22,7 +23,8 @@ from barnabas.streams.steps.aggregates.fold import spare
 from barnabas.streams.steps.batch import Batch
 from barnabas.streams.steps.joins.backlog import Backlog
 from barnabas.streams.steps.joins.joiner import Joiner, Side
-from barnabas.streams.steps.step import Context, Step, WindowedStep
+from barnabas.streams.steps.joins.lead import Lead
+from barnabas.streams.steps.step import Context, Held, Step, WindowedStep
 from barnabas.streams.steps.tables import NO_KEY, NO_VALUE
 
 _LOOK_AT_SILENCE_EVERY: Final = 0.5
@@ -82,25 +84,35 @@ class WindowJoin(WindowedStep):
         self._window: Final = window
         self._stores: Final[dict[Side, WindowStore[Any, Any]]] = {side: context.store(stores[side]) for side in Side}
         self._unmatched: Final = {side: Backlog(context.store(name)) for side, name in backlogs.items()}
-        self._time_mark: Final = f"{stores[Side.LEFT]}/time"
+        self.time_mark = f"{stores[Side.LEFT]}/time"
         self._limit_mark: Final = f"{stores[Side.LEFT]}/limit"
+        self._followed_mark: Final = f"{stores[Side.LEFT]}/followed"
         self._limit = FOREVER
         self._silent_time = -1
         self._newest_marks: Final = {side: f"{stores[side]}/newest" for side in Side}
         """Each side's highest timestamp. Unlike in its store, records without a value count, as in Kafka Streams."""
         self._last_record_at = context.now
         self._next_look: float | None = None
+        self._lead: Final = Lead() if context.has_two_clocks else None
+        self._lead_mark: Final = f"{stores[Side.LEFT]}/lead" if self._lead else self.time_mark
+        self._has_news = False
+        self._waited_out, self._next_ask = -1, -inf
         self._begin_silence()
+
+    def start(self) -> None:
+        if self._lead and self._is_ahead:
+            self._lead.note(self._slower(), self.context.marks[self._lead_mark], self.context.now)
 
     def process(self, batch: Batch) -> None:
         self._begin_silence()
-        self._expire_up_to(min(max(batch.timestamps), self._limit))
+        if not self._lead:
+            self._expire_up_to(min(max(batch.timestamps), self._limit))
         for marked in batch.singles():
             (side, value), timestamp = marked.values[0], marked.timestamps[0]
             record = marked.with_values([value])
-            time, has_key = min(self._raise_mark(self._time_mark, timestamp), self._limit), record.keys[0] is not None
-            if has_key:
+            if has_key := record.keys[0] is not None:
                 self._raise_mark(self._newest_marks[side], timestamp)
+            time = min(self._raise_mark(self.time_mark, self._slower() if self._lead else timestamp), self._limit)
             if value is None:
                 self.context.null(record, 0, NO_VALUE)
             elif has_key:
@@ -111,10 +123,13 @@ class WindowJoin(WindowedStep):
                 self._forward_alone(side, record)
             else:
                 self.context.null(record, 0, NO_KEY)
+        if self._lead:
+            self._raise_mark(self._lead_mark, max(batch.timestamps))
+            self._has_news = True
 
     def limit_time(self, limit: int) -> None:
         marks = self.context.marks
-        marks.setdefault(self._limit_mark, marks.get(self._time_mark, -1))
+        marks.setdefault(self._limit_mark, marks.get(self.time_mark, -1))
         self._limit = self._raise_mark(self._limit_mark, limit)
         self._close_windows(min(self._unlimited_time(), limit))
         self._expire_up_to(self._limit)
@@ -123,29 +138,84 @@ class WindowJoin(WindowedStep):
         return time if (time := self._unlimited_time()) > self._limit else None
 
     def stride_to(self, time: int) -> int:
-        for side, backlog in self._unmatched.items():
-            last = self._window.last_closed(side, min(time, self._unlimited_time()))
-            if (found := backlog.time_of_record(self.STRIDE, last)) is not None:
-                time = found + self._window.reach(side) + self._window.grace + 1
-        return time
+        return self._stride(time, self._unlimited_time())
+
+    def held(self) -> Held | None:
+        oldest = {side: at for side, backlog in self._unmatched.items() if (at := backlog.oldest()) is not None}
+        dues = [at + self._window.reach(side) + self._window.grace + 1 for side, at in oldest.items()]
+        if self._is_ahead:
+            time = self.context.marks.get(self.time_mark, -1)
+            due = min((it for it in dues if it <= time), default=FOREVER)
+            return Held(min([time, *oldest.values()]), due, self.time_mark)
+        return Held(min(oldest.values()), min(dues), self.time_mark) if oldest else None
+
+    @property
+    def awaits_time(self) -> bool:
+        return any(backlog.may_have_records for backlog in self._unmatched.values())
+
+    def follow(self, time: int) -> None:
+        if self._is_ahead:
+            return
+        enough = self.context.marks.get(self.time_mark, time) + self._window.retention + 1
+        self._silent_time = max(self._silent_time, min(time, enough))
+        self._raise_mark(self._followed_mark, min(self._silent_time, self._limit))
+        self._close_windows(min(self._silent_time, self._limit))
 
     def next_deadline(self) -> float | None:
-        return self._next_look
+        if not self._lead or not self._is_ahead:
+            return self._next_look
+        if self._waited_out > self.context.marks.get(self.time_mark, -1):
+            return self.context.now
+        return min(max(self._lead.due_at, self._next_ask), self._next_look or inf)
 
     def tick(self, now: float) -> None:
         """In a silence, time goes on from the newest record, until all windows have closed."""
+        if self._lead:
+            self._wait_for_slower(self._lead, now)
         if self._next_look is None or now < self._next_look:
             return
         self._next_look = now + _LOOK_AT_SILENCE_EVERY
         if (until := self.context.caught_up_at()) >= self._last_record_at + (self._window.silence or 0) / 1000:
             silent_for = round((until - self._last_record_at) * 1000)
-            self._silent_time = self.context.marks.get(self._time_mark, 0) + silent_for
+            self._silent_time = (
+                self.context.marks.get(self._lead_mark, self.context.marks.get(self.time_mark, 0)) + silent_for
+            )
             self._close_windows(min(self._silent_time, self._limit))
             if silent_for > self._window.retention:
                 self._next_look = None
 
+    @property
+    def _is_ahead(self) -> bool:
+        return self.context.marks.get(self._lead_mark, -1) > self.context.marks.get(self.time_mark, -1)
+
+    def _slower(self) -> int:
+        marks, (left, right) = self.context.marks, self._newest_marks.values()
+        return min(marks.get(left, -1), marks.get(right, -1))
+
+    def _wait_for_slower(self, lead: Lead, now: float) -> None:
+        """A side is not quiet while its records wait. The task would have taken those before the last one."""
+        marks, has_news, self._has_news = self.context.marks, self._has_news, False
+        heard_until = self._last_record_at
+        if has_news:
+            lead.note(self._slower(), marks[self._lead_mark], heard_until)
+        elif now >= max(lead.due_at, self._next_ask):
+            heard_until, self._next_ask = self.context.caught_up_at(), now + _LOOK_AT_SILENCE_EVERY
+        self._waited_out = max(self._waited_out, lead.take(heard_until))
+        if has_news or self._waited_out > marks.get(self.time_mark, -1):
+            time = self._waited_out if self._limit < FOREVER else self._stride(self._waited_out, FOREVER)
+            time = min(self._raise_mark(self.time_mark, time), self._limit)
+            self._close_windows(time)
+            self._expire_up_to(time)
+
+    def _stride(self, time: int, most: int) -> int:
+        for side, backlog in self._unmatched.items():
+            last = self._window.last_closed(side, min(time, most))
+            if (found := backlog.time_of_record(self.STRIDE, last)) is not None:
+                time = found + self._window.reach(side) + self._window.grace + 1
+        return time
+
     def _unlimited_time(self) -> int:
-        return max(self.context.marks.get(self._time_mark, -1), self._silent_time)
+        return max(self.context.marks.get(self.time_mark, -1), self._silent_time)
 
     def _expire_up_to(self, time: int) -> None:
         for store in self._stores.values():
@@ -164,7 +234,7 @@ class WindowJoin(WindowedStep):
         key, timestamp = record.keys[0], record.timestamps[0]
         self._stores[side].savepoint()
         try:
-            partners = self._partners(side, key, timestamp)
+            partners = self._partners(side, key, timestamp, time)
             results = self._store_and_join(side, record, partners, time)
         except Exception as error:  # noqa: BLE001 - the policy decides
             self._stores[side].roll_back()
@@ -172,25 +242,29 @@ class WindowJoin(WindowedStep):
             return
         if not results and timestamp <= self._window.last_closed(side, time):
             self.context.late(record, 0, f"the window of the timestamp {timestamp} has closed; the newest is {time}")
+        elif timestamp + self._window.grace < max(time, self.context.marks.get(self._followed_mark, -1)):
+            self.context.out_of_order(1)
         if backlog := self._unmatched.get(side.other):
             for at in {at for at, _ in partners}:
                 backlog.discard(key, at)
         for at, result in results:
             self.forward(record.caused([0], [key], [result], [max(timestamp, at)]))
 
-    def _partners(self, side: Side, key: Any, timestamp: int) -> list[Timed]:
+    def _partners(self, side: Side, key: Any, timestamp: int, time: int) -> list[Timed]:
         """The records of the other side that are close enough, and have not expired."""
-        window = self._window
-        oldest = min(self.context.marks.get(self._newest_marks[side.other], 0), self._limit) - window.retention + 1
-        earliest, latest = max(oldest, timestamp - window.reach(side.other)), timestamp + window.reach(side)
-        return [(at, partner) for at, partner, _ in self._stores[side.other].fetch(key, earliest, latest)]
+        window, with_edge = self._window, self.context.is_governed
+        oldest = min(self.context.marks.get(self._newest_marks[side.other], 0), time) - window.retention + 1
+        earliest, latest = max(oldest - with_edge, timestamp - window.reach(side.other)), timestamp + window.reach(side)
+        found = self._stores[side.other].fetch(key, earliest, latest, with_edge=with_edge)
+        return [(at, partner) for at, partner, _ in found]
 
     def _store_and_join(self, side: Side, record: Batch, partners: list[Timed], time: int) -> list[Timed]:
         key, value, timestamp = record.keys[0], record.values[0], record.timestamps[0]
         store = self._stores[side]
         store.put(key, timestamp, value, timestamp)
         if not partners and self._joiner.keeps(side):
-            if self._window.is_eager or timestamp + self._window.reach(side) < time:
+            grace = self._window.grace if self.context.is_governed else 0
+            if self._window.is_eager or timestamp + self._window.reach(side) + grace < time:
                 return [(timestamp, self._joiner.join(side, value, None))]
             self._unmatched[side].add(key, value, timestamp, record.headers[0])
         # The user's function may change the value, so each further partner gets a copy.

@@ -1,4 +1,4 @@
-"""Bugs in the commit cycle and the restore of a streams application."""
+"""Bugs in the commit cycle, the restore and the watermark of a streams application."""
 
 from __future__ import annotations
 
@@ -11,9 +11,17 @@ from barnabas.client.groups.committed import NOBODY
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.producer.producer import Producer
 from barnabas.streams.runtime.roster import Roster
-from barnabas.streams.runtime.upstream import Upstream
 from barnabas.streams.runtime.writer import Writer
+from barnabas.streams.steps.past import Past
+from barnabas.streams.task.census import Census
+from barnabas.streams.task.watermark import Governor
+from barnabas.streams.topology.timing import Timings
+from barnabas.streams.watermark.survey import _FREE, Survey
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
+from tests.simulation.replays.case import Case
+from tests.simulation.replays.run import run_case
+from tests.simulation.replays.steps import LookUp, Pair, Read, Step, Topic
+from tests.simulation.replays.summaries import Summarise, Window
 from tests.simulation.streams.run import Scenario, run_seed
 from tests.simulation.streams.script import an_instance_freezes_before_its_offsets, slow_code_meets_a_rebalance
 
@@ -33,9 +41,36 @@ def _bug(name: str, kinds: str, seed: int, *patches: Patch, promise: str, in_ci:
     return Mutant(f"a streams {name}", patches, seed, alone=alone, promise=promise, in_ci=in_ci)
 
 
+def _replayed(name: str, patch: Patch, *steps: Step) -> Mutant:
+    def alone(seed: int) -> None:
+        run_case(Case("python", (Read(_STREAM), *steps), seed, backlog=0.0 if len(steps) > 1 else 1.0))
+
+    return Mutant(f"a streams {name}", (patch,), 2, alone=alone, promise="rows are right")
+
+
+_STREAM: Final = Topic("stream", 2)
+_OUTER_JOIN: Final = Pair(_STREAM, "LEFT", "k", "k", 30_000, 30_000, 0)
+_LOOK_UP: Final = LookUp(Topic("table", 2), "LEFT", "a")
 _regrouped: Final = partial(_bug, regrouped="tumbling", backlog=10.0)
 
+_COUNTING: Final = Read(Topic("stream", 4)), Summarise("k", ("COUNT(*)",), Window("tumbling", 20_000, grace=2000))
+_JOINING: Final = Read(Topic("stream", 4)), LookUp(Topic("fixed", 4, "consistent_random"), "LEFT", "k")
+
 MUTANTS: Final = (
+    Mutant(
+        "a streams window takes a timestamp from the future",
+        (Patch(Timings, "dated", lambda _: frozenset()),),
+        1,
+        promise="rows are right",
+        alone=lambda seed: run_case(Case("sql", _COUNTING, seed, future=True)),
+    ),
+    Mutant(
+        "a streams join does not notice misplaced keys",
+        (Patch(Census, "see", nothing),),
+        1,
+        promise="rows are right",
+        alone=lambda seed: run_case(Case("python", _JOINING, seed)),
+    ),
     Mutant(
         "a streams instance that was paused is not fenced",
         (wrapped(Producer, "send_offsets_of", _commits_as_nobody),),
@@ -62,7 +97,10 @@ MUTANTS: Final = (
         "window follows the fastest task before it",
         "kill",
         1,
-        Patch(Upstream, "_behind", nothing),
+        Patch(Survey, "_read_up_to", lambda *_: _FREE),
         promise="'sold'.*, but without faults",
     ),
+    _replayed("join takes records as they arrive", Patch(Timings, "_gated", lambda *_: frozenset()), _LOOK_UP),
+    _replayed("task does not say what it holds back", Patch(Governor, "held", lambda _: {}), _OUTER_JOIN, _LOOK_UP),
+    _replayed("table forgets the rows that held results need", Patch(Past, "note", nothing), _OUTER_JOIN, _LOOK_UP),
 )

@@ -10,8 +10,8 @@ from barnabas.broker.cleanup import compaction
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
 from barnabas.protocol.records.batch import RecordBatch
-from barnabas.storage.compaction import cleaner
-from barnabas.storage.compaction.offset_map import OffsetMap
+from barnabas.protocol.records.key_table import KeyTable
+from barnabas.storage.compaction import cleaner, offset_map
 from barnabas.storage.compaction.record_filter import BatchFilter, _empty
 from barnabas.storage.compaction.transactions import CleanedTransactions
 from barnabas.storage.log import retention
@@ -60,15 +60,16 @@ _BEHIND: Final = {"replica.lag.time.max.ms": 30000, **_LOAD.settings}
 """Followers that are cut off hold up the high watermark, and nothing else."""
 
 
-def _put_the_first(self: OffsetMap, key: bytes, offset: int) -> bool:
-    self._offsets.setdefault(key, offset)
-    self.latest_offset = offset
-    return True
+class _FirstOffsets(KeyTable):
+    def _put_all(self, keys: Any, offsets: Any) -> bool:
+        return False
 
+    def _put(self, key: bytes, offset: int) -> bool:
+        self._offsets.setdefault(key, offset)
+        return True
 
-def _choose_the_first(self: BatchFilter, offsets: Any, keys: Any, tombstones: Any, expired: bool) -> bytearray:
-    firsts = zip(offsets, self._map.get_all(keys), strict=True)
-    return bytearray(offset > self._map.latest_offset or offset <= first for offset, first in firsts)
+    def _are_last(self, keys: Any, offsets: Any) -> bytearray:
+        return bytearray(offset <= self._offsets.get(key, offset) for key, offset in zip(keys, offsets, strict=True))
 
 
 def _survey_everything(
@@ -139,9 +140,7 @@ def _cleaning(name: str, *patches: Patch, **more: Any) -> Mutant:
 MUTANTS: Final = (
     _cleaning(
         "compaction keeps a key's first record",
-        Patch(OffsetMap, "_put_all", nothing),
-        Patch(OffsetMap, "put", _put_the_first),
-        Patch(BatchFilter, "_choose", _choose_the_first),
+        Patch(offset_map, "KeyTable", _FirstOffsets),
         promise="the last record of .* was cleaned away",
     ),
     _cleaning(

@@ -10,11 +10,15 @@ A message's records belong together: `position` never lies between a delete and 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from itertools import groupby
 from operator import attrgetter
-from typing import Final
+from typing import Final, Protocol
 
+from msgspec.structs import replace
+
+from barnabas.connect.api import FatalError
+from barnabas.connect.connectors.postgres.events.definitions import Definition
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes, located, sequence_opening
 from barnabas.connect.connectors.postgres.events.tables import Table, Values
 from barnabas.connect.connectors.postgres.pgoutput import (
@@ -31,9 +35,22 @@ from barnabas.connect.connectors.postgres.pgoutput import (
 )
 from barnabas.connect.connectors.postgres.position import LastChange, Position
 from barnabas.connect.data import Header, SourceRecord
+from barnabas.runtime.logging import get_logger
 
 _KIND: Final = attrgetter("table", "operation")
 _CODES: Final = {"INSERT": "c", "UPDATE": "u", "DELETE": "d"}
+
+_log: Final = get_logger("barnabas.connect.postgres")
+
+
+class Unreadable(Exception):
+    """The table cannot say what a row holds."""
+
+
+class Reselect(Protocol):
+    def __call__(self, xid: int, oid: int, table: Definition, row: Row, wanted: Sequence[int]) -> Row | None:
+        """The row with its present values in these places, or None if no row has its key. Raises Unreadable."""
+        ...
 
 
 class _Transaction:
@@ -44,10 +61,13 @@ class _Transaction:
         """The events of each table. They are only counted for `provide.transaction.metadata`."""
         self.lsn, self.count, self.operation = 0, 0, ""
         """The latest change, as in `LastChange`."""
+        self.written: Final[set[int]] = set()
+        """The tables with a deferrable key in which a row has taken a key."""
 
 
 class Changes:
-    def __init__(self, envelopes: Envelopes, start: Position) -> None:
+    def __init__(self, envelopes: Envelopes, start: Position, reselect: Reselect | None = None) -> None:
+        self._reselect: Final = reselect
         self.tables: Final[dict[int, Table | None]] = {}
         """By OID. The caller keeps them in step with the Relation messages. None: the settings leave it out."""
         self._envelopes: Final = envelopes
@@ -93,8 +113,10 @@ class Changes:
         records: list[SourceRecord] = []
         if table is not None and _CODES[change.operation] not in self._settings.skipped_operations:
             records = self._events(table, change, located(transaction.source, table, self._last_commit, change.lsn))
-        if only_removal:
-            records = [record for record in records if record.value is None or record.value["after"] is None]
+            if only_removal:
+                records = [record for record in records if record.value is None or record.value["after"] is None]
+            if table.definition.has_deferrable_key:
+                records += self._survivor(table, change, records)
         return self._within(transaction, change.lsn, change.operation, records)
 
     def handle_changes(self, changes: Iterable[Change]) -> list[SourceRecord]:
@@ -105,7 +127,7 @@ class Changes:
         event = self._envelopes.event
         for (oid, operation), alike in groupby(changes, _KIND):
             table, code = self.tables[oid], _CODES[operation]
-            if not is_plain or table is None or code in skipped:
+            if not is_plain or table is None or code in skipped or table.definition.has_deferrable_key:
                 records += [record for change in alike for record in self.handle_change(change)]
                 continue
             shared, opening = located(transaction.source, table, None, 0), sequence_opening(self._last_commit)
@@ -116,7 +138,7 @@ class Changes:
                 lsn, source = change.lsn, shared.copy()
                 source["lsn"], source["sequence"] = lsn, f'{opening}"{lsn}"]'
                 key, after = table.key_and_value(change.new)
-                records.append(event(table, code, key, None, after, source))
+                records.append(event(table, code, key, None, after, source, table.notes(change.new, key, after)))
                 transaction.count = transaction.count + 1 if lsn == transaction.lsn else 1
                 transaction.lsn, transaction.operation = lsn, operation
         return records
@@ -125,18 +147,66 @@ class Changes:
         event, old, new = self._envelopes.event, change.old, change.new
         if old is None:
             assert new is not None
-            return [event(table, _CODES[change.operation], table.key(new), None, table.value(new), source)]
+            return [self._written(table, _CODES[change.operation], new, source)]
         old_key, before = table.key(old) if table.old_rows_have_key else None, table.old_value(old)
+        of_old_key = table.notes(old, old_key, None)
         if new is None:
-            return self._with_tombstone(table, event(table, "d", old_key, before, None, source))
+            return self._with_tombstone(table, event(table, "d", old_key, before, None, source, of_old_key))
         new = _completed(new, old)
-        key, after = table.key(new), table.value(new)
-        if old_key is None or repr(old_key) == repr(key):  # NaN is not equal to itself
+        key = table.key(new)
+        is_same = repr(old_key) == repr(key) and of_old_key == table.notes(new, key, None)  # NaN is not equal to itself
+        if old_key is None or is_same:
+            after = table.value(new)
+            notes = table.notes(new, key, after)
             is_skipped = self._settings.skip_messages_without_change and before == after
-            return [] if is_skipped else [event(table, "u", key, before, after, source)]
-        delete = event(table, "d", old_key, before, None, source, Header("__debezium.newkey", key, table.key_schema))
-        create = event(table, "c", key, None, after, source, Header("__debezium.oldkey", old_key, table.key_schema))
+            if is_skipped and notes == table.notes(old, old_key, before):
+                return []
+            return [event(table, "u", key, before, after, source, notes)]
+        whole = self._with_large_values(table, change.table, new)
+        after = table.value(whole or new)
+        notes = table.notes(whole or new, key, after)
+        if whole is None and notes is not None:
+            notes = replace(notes, superseded=True)
+        new_key = Header("__debezium.newkey", key, table.key_schema)
+        delete = event(table, "d", old_key, before, None, source, of_old_key, new_key)
+        create = event(
+            table, "c", key, None, after, source, notes, Header("__debezium.oldkey", old_key, new_key.schema)
+        )
         return [*self._with_tombstone(table, delete), create]
+
+    def _written(self, table: Table, code: str, row: Row, source: Values) -> SourceRecord:
+        key, after = table.key_and_value(row)
+        return self._envelopes.event(table, code, key, None, after, source, table.notes(row, key, after))
+
+    def _with_large_values(self, table: Table, oid: int, row: Row) -> Row | None:
+        """Under a new key, a copy has no earlier values to keep. None if the row has left that key by now."""
+        wanted = [index for index, text in enumerate(row) if text is Toast.UNCHANGED and table.uses(index)]
+        if not wanted or self._reselect is None or not table.has_own_key:
+            return row
+        try:
+            return self._reselect(self.xid, oid, table.definition, row, wanted)
+        except Unreadable as error:
+            _log.warning("a row with a new key lacks its large values", table=str(table.definition), reason=str(error))
+            return row
+
+    def _survivor(self, table: Table, change: Change, records: list[SourceRecord]) -> list[SourceRecord]:
+        """Two rows can share a deferrable key. When one leaves it, a copy loses the other, so that comes again."""
+        written, is_removal = self._open().written, bool(records) and records[0].value["op"] == "d"
+        may_be_shared = change.table in written
+        if change.new is not None:
+            written.add(change.table)
+        if not (is_removal and may_be_shared and table.has_own_key and table.old_rows_have_key and self._reselect):
+            return []
+        assert change.old is not None
+        wanted = [index for index in range(len(change.old)) if table.uses(index)]
+        try:
+            row = self._reselect(self.xid, change.table, table.definition, change.old, wanted)
+        except Unreadable as error:
+            raise FatalError(
+                f"{table.definition} has a deferrable key, and a row that may share one cannot be read: {error}. "
+                "With reselect.enabled=false the connector goes on, and a copy may lack that row"
+            ) from None
+        return [] if row is None else [self._written(table, "c", row, records[0].value["source"])]
 
     def _with_tombstone(self, table: Table, delete: SourceRecord) -> list[SourceRecord]:
         if self._settings.tombstones_on_delete and table.old_rows_have_key:
@@ -146,11 +216,15 @@ class Changes:
     def _truncates(self, truncate: Truncate) -> list[SourceRecord]:
         if "t" in self._settings.skipped_operations:
             return []
+        tables = [each for oid in truncate.tables if (each := self.tables[oid])]
+        for table in tables:
+            if (truncations := self._envelopes.truncations) is not None:
+                place = self._open().begin.commit_lsn, truncate.lsn
+                self._envelopes.truncations = truncations.after(str(table.definition), place)
         source, event = self._open().source, self._envelopes.event
         return [
             event(table, "t", None, None, None, located(source, table, self._last_commit, truncate.lsn))
-            for oid in truncate.tables
-            if (table := self.tables[oid])
+            for table in tables
         ]
 
     def _note(self, note: Note) -> list[SourceRecord]:

@@ -15,6 +15,8 @@ class Column(Struct, frozen=True):
     """An expression in SQL."""
     in_identity: bool = False
     """Whether the old row of an update or a delete has this column."""
+    earlier: str | None = None
+    """The text of the value that the rows got when the column was added. The server forgets it at a rewrite."""
 
 
 class Definition(Struct, frozen=True):
@@ -23,6 +25,11 @@ class Definition(Struct, frozen=True):
     columns: tuple[Column, ...]
     key: tuple[str, ...] = ()
     """The columns of the primary key, or else those of a unique index."""
+    has_deferrable_key: bool = False
+    generated: tuple[str, ...] = ()
+    present: tuple[str, ...] = ()
+    """All columns that the table has now."""
+    dropped: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         return f"{self.schema}.{self.name}"

@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
+from barnabas.connect.changes.headers import EPOCH, ROW, Epoch, RowNotes
 from barnabas.connect.connectors.postgres.events import schemas
+from barnabas.connect.connectors.postgres.events.definitions import Definition
+from barnabas.connect.connectors.postgres.events.history import ColumnHistory, Truncations
 from barnabas.connect.connectors.postgres.events.names import topic_name
 from barnabas.connect.connectors.postgres.events.tables import Table, Texts, Values
 from barnabas.connect.connectors.postgres.pgoutput import Note, Origin
@@ -30,7 +33,17 @@ class Envelopes:
         self._headers: Final = tuple(headers) if settings.extended_headers_enabled else ()
         self._content: Final = binary_codec(settings, bytes)
         self._note_schema: Final = schemas.note_schema(self._content.schema)
+        self.history: Final = ColumnHistory(settings.topic_prefix)
+        self.truncations: Truncations | None = None
+        """None if no event tells of truncations."""
+        self._shared: Final[dict[str, tuple[Header, Truncations | None, tuple[Header, ...]]]] = {}
         self.set_clock(0)
+
+    def table(self, definition: Definition) -> Table:
+        def is_hidden(column: str) -> bool:
+            return self.settings.is_masked(column) or not self.settings.includes("column", column)
+
+        return Table(self.history.recalled(definition, is_hidden), self.settings)
 
     def set_clock(self, now: int) -> None:
         """The following records say that they were made at this time."""
@@ -62,7 +75,7 @@ class Envelopes:
     def read(self, table: Table, row: Texts, source: Values) -> SourceRecord:
         """A row of the snapshot."""
         key, after = table.key_and_value(row)
-        return self.event(table, "r", key, None, after, source)
+        return self.event(table, "r", key, None, after, source, table.notes(row, key, after))
 
     def event(
         self,
@@ -72,13 +85,30 @@ class Envelopes:
         before: Values | None,
         after: Values | None,
         source: Values,
+        notes: RowNotes | None = None,
         header: Header | None = None,
     ) -> SourceRecord:
         value = self._blank.copy()
         value["before"], value["after"] = before, after
         value["source"], value["op"] = source, operation
-        headers = self._headers if header is None else (header, *self._headers)
+        headers = self._headers and self._headers_of(table)
+        if notes is not None and headers:
+            headers = (*headers, ROW.header(notes))
+        if header is not None:
+            headers = (header, *headers)
         return SourceRecord(table.topic, value, key, table.envelope_schema, table.key_schema if key else None, headers)
+
+    def _headers_of(self, table: Table) -> tuple[Header, ...]:
+        """The worker converts a tuple only once while it stays the same."""
+        shared, truncations = self._shared.get(table.topic), self.truncations
+        if shared is None or shared[0] is not table.columns_header or shared[1] is not truncations:
+            headers = [*self._headers, table.columns_header]
+            if truncations is not None:
+                last = truncations.last.get(str(table.definition), (0, 0))
+                name = f"{self.settings.topic_prefix}.{table.definition}"
+                headers.append(EPOCH.header(Epoch(name, truncations.era, last)))
+            shared = self._shared[table.topic] = table.columns_header, truncations, tuple(headers)
+        return shared[2]
 
     def tombstone(self, delete: SourceRecord) -> SourceRecord:
         return SourceRecord(delete.topic, None, delete.key, None, delete.key_schema, delete.headers)

@@ -13,12 +13,15 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from barnabas.connect.api import FatalError
+from barnabas.connect.changes.events import to_plain
+from barnabas.connect.changes.headers import Form, SourceColumn
 from barnabas.connect.connectors.postgres.events.definitions import Column
 from barnabas.connect.connectors.postgres.events.names import field_name
 from barnabas.connect.connectors.postgres.pgoutput import Toast
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.connect.connectors.postgres.types.codec import Codec, ColumnType, UnknownLabel
-from barnabas.connect.connectors.postgres.types.mapping import codec_for
+from barnabas.connect.connectors.postgres.types.losses import loss_test
+from barnabas.connect.connectors.postgres.types.mapping import codec_for, is_binary
 from barnabas.connect.connectors.postgres.types.stand_ins import default_value, unavailable_value
 from barnabas.connect.data import Schema
 from barnabas.runtime.logging import get_logger
@@ -41,6 +44,8 @@ class Field:
         self._full_name: Final = f"{table}.{column.name}"
         self._settings: Final = settings
         self._is_key: Final = is_key
+        self._is_masked: Final = not is_key and settings.is_masked(self._full_name)
+        self._loses: Final = None if self._is_masked else loss_test(column.type, settings)
         self._column = column
         self._drops_misfits = False
         self._compile()
@@ -56,6 +61,39 @@ class Field:
         if self._unavailable is None and not self._drops_misfits:
             raise ValueError("the log lacks an unchanged large value, and its type has no placeholder")
         return self._unavailable
+
+    @property
+    def may_differ(self) -> bool:
+        """Whether `differs` can be true."""
+        return self._loses is not None or self._drops_misfits or self._hides_null
+
+    def differs(self, text: str | None, value: Any) -> bool:
+        """Whether a reader needs the text too, to know the value."""
+        if text is None:
+            return value is None and self._hides_null
+        return not self._is_masked if value is None else self._loses is not None and self._loses(text)
+
+    @property
+    def is_constant(self) -> bool:
+        return self._null is not None
+
+    def described(self) -> SourceColumn:
+        kind, mode = self._column.type, self._settings.binary_handling_mode
+        if self._is_masked and self.schema.type == "string":
+            return SourceColumn("text", Form("string"), earlier=self._earlier())
+        has_bytes = is_binary(kind, self._settings)
+        encoding = mode if mode != "bytes" and has_bytes else ""
+        is_text = has_bytes and (kind.item or kind).name != "bytea"
+        return SourceColumn(kind.label, Form.of(self.schema), "", encoding, self._earlier(), is_text)
+
+    def _earlier(self) -> tuple[Any, str | None] | None:
+        if (text := self._column.earlier) is None:
+            return None
+        try:
+            value = self.parse(text)
+        except ValueError:
+            value = None
+        return to_plain(self.schema, value), text if self.differs(text, value) else None
 
     def widen_for(self, text: str | Toast | None) -> None:
         """Change the schema until the value fits."""
@@ -88,8 +126,12 @@ class Field:
         self._null: str | None = None
         if not self._is_key:
             codec = self._masked(codec)
+        if self._is_masked and default:
+            default = codec.parse(default)
         self.schema = codec.schema.replace(optional=not column.is_required, default=default)
         self.parse = _or_null(codec.parse) if self._drops_misfits else codec.parse
+        # JSON puts the default in place of a null, and Protobuf an empty list.
+        self._hides_null: bool = self.schema.optional and (default is not None or self.schema.values is not None)
         self.filler = self._null
         if column.is_required and self._null is None:
             self.filler = codec.zero if default is None else default

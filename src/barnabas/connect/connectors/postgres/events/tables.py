@@ -5,19 +5,24 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final, TypeAlias
 
+from msgspec.structs import replace
+
 from barnabas.connect.api import FatalError
-from barnabas.connect.connectors.postgres.events.definitions import Definition
+from barnabas.connect.changes.headers import COLUMNS, RowNotes, SourceColumn
+from barnabas.connect.connectors.postgres.events.definitions import Column, Definition
 from barnabas.connect.connectors.postgres.events.fields import Field
-from barnabas.connect.connectors.postgres.events.names import schema_name, topic_name
+from barnabas.connect.connectors.postgres.events.names import field_name, schema_name, topic_name
 from barnabas.connect.connectors.postgres.events.schemas import envelope_schema
 from barnabas.connect.connectors.postgres.pgoutput import Toast
 from barnabas.connect.connectors.postgres.settings import PostgresSettings, matches
 from barnabas.connect.connectors.postgres.types.mapping import codec_for
-from barnabas.connect.data import Schema
+from barnabas.connect.data import Header, Schema
 from barnabas.runtime.logging import get_logger
 
 Texts: TypeAlias = Sequence[str | Toast | None]
 Values: TypeAlias = dict[str, Any]
+
+_UNCHANGED: Final = Toast.UNCHANGED
 
 _log: Final = get_logger("barnabas.connect.postgres")
 
@@ -27,6 +32,7 @@ class Table:
 
     key_schema: Schema | None
     envelope_schema: Schema
+    columns_header: Header
 
     def __init__(self, definition: Definition, settings: PostgresSettings) -> None:
         self.definition: Final = definition
@@ -37,14 +43,33 @@ class Table:
         names = [column.name for column in definition.columns]
         chosen = [name for each in settings.key_patterns() for name in names if matches([each], f"{definition}.{name}")]
         included = [name for name in names if settings.includes("column", f"{definition}.{name}")]
+        self._formless: Final[dict[str, int]] = {}
+        """The places of the columns that have no field, and travel in the headers alone."""
         self._key: Final = self._fields([*dict.fromkeys(chosen)] or definition.key, is_key=True)
         self._value: Final = self._fields(included, is_key=False)
         self.old_rows_have_key: Final = all(field.in_identity for field in self._key)
+        self.has_own_key: Final = bool(definition.key) and (not chosen or set(chosen) == set(definition.key))
         self._make_schemas()
 
     def uses(self, index: int) -> bool:
         """Whether the column in this place is part of the key or the value."""
-        return any(field.index == index for field in (*self._key, *self._value))
+        return index in self._formless.values() or any(field.index == index for field in (*self._key, *self._value))
+
+    def notes(self, row: Texts, key: Values | None, value: Values | None) -> RowNotes | None:
+        """What the key and the value do not tell of this row."""
+        texts: dict[str, str | None] = {}
+        missing: tuple[str, ...] = ()
+        for fields, values in ((self._doubtful_key, key), (self._doubtful, value)):
+            for field in fields:
+                text = row[field.index]
+                if values is not None and text is not _UNCHANGED and field.differs(text, values[field.name]):
+                    texts[field.name] = text
+        if value is not None and self._formless:
+            texts |= {name: text for name, at in self._formless.items() if isinstance(text := row[at], str)}
+        if value is not None and _UNCHANGED in row:
+            places = {field.name: field.index for field in self._value if not field.is_constant} | self._formless
+            missing = tuple(name for name, at in places.items() if row[at] is _UNCHANGED)
+        return RowNotes(missing, texts) if texts or missing else None
 
     def key(self, row: Texts) -> Values | None:
         return self._read(self._key, row) or None
@@ -84,14 +109,43 @@ class Table:
                     raise FatalError(f"two columns of {table} become the field {field.name}; try avro_unicode")
             elif is_key:
                 raise FatalError(f"the key column {table}.{name} has an unknown type; set include.unknown.datatypes")
+            elif self._fits_headers(column):
+                self._formless[self._field_name(name)] = places[name]
+                _log.warning("a column of an unknown type is only in the headers", column=f"{table}.{name}")
             else:
                 _log.warning("a column of an unknown type is left out", column=f"{table}.{name}")
         return list(fields.values())
+
+    def _fits_headers(self, column: Column) -> bool:
+        """An extension's values, such as maps and vectors, would multiply the size of events."""
+        is_masked = self._settings.is_masked(f"{self.definition}.{column.name}")
+        is_extension = (column.type.item or column.type).is_extension
+        return self._settings.extended_headers_enabled and not is_masked and not is_extension
+
+    def _field_name(self, column: str) -> str:
+        return field_name(column, self._settings.field_name_adjustment_mode)
+
+    def _described(self) -> dict[str, SourceColumn]:
+        table = self.definition
+
+        def included(names: Sequence[str]) -> list[str]:
+            return [self._field_name(name) for name in names if self._settings.includes("column", f"{table}.{name}")]
+
+        columns = {field.name: field.described() for field in (*self._value, *self._key)}
+        for name, index in self._formless.items():
+            kind, text = table.columns[index].type, table.columns[index].earlier
+            columns[name] = SourceColumn(kind.label, earlier=None if text is None else (None, text))
+        for name in included(table.generated):
+            columns[name] = replace(columns.get(name, SourceColumn("")), role="generated")
+        return {name: SourceColumn("", role="dropped") for name in included(table.dropped)} | columns
 
     def _make_schemas(self) -> None:
         def name(suffix: str) -> str:
             return schema_name(f"{self.topic}.{suffix}", self._settings.schema_name_adjustment_mode)
 
+        self._doubtful_key: list[Field] = [field for field in self._key if field.may_differ]
+        self._doubtful: list[Field] = [field for field in self._value if field.may_differ]
+        self.columns_header = COLUMNS.header(self._described())
         key, value = ({field.name: field.schema for field in fields} for fields in (self._key, self._value))
         self.key_schema = Schema.struct(key, name=name("Key")) if key else None
         self.envelope_schema = envelope_schema(

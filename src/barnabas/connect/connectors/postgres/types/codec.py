@@ -19,6 +19,14 @@ class ColumnType(Struct, frozen=True):
     """The encoded length, precision or scale. For money, the digits after the point in the server's locale."""
     item: ColumnType | None = None
     labels: tuple[str, ...] = ()
+    is_extension: bool = False
+
+    @property
+    def label(self) -> str:
+        """Such as `int4` or `int4[]`."""
+        if self.item is not None:
+            return f"{self.item.label}[]"
+        return f"{self.name[1:]}[]" if self.name.startswith("_") else self.name
 
     @property
     def scale(self) -> int:

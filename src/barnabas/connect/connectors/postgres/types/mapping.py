@@ -8,10 +8,10 @@ import struct
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
+from barnabas.connect.changes.literals import array_items, hstore_pairs
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.connect.connectors.postgres.types import decimals, times
 from barnabas.connect.connectors.postgres.types.codec import Codec, ColumnType, UnknownLabel, named
-from barnabas.connect.connectors.postgres.types.literals import array_items, hstore_pairs
 from barnabas.connect.data import Schema
 
 _TEXTS: Final = (
@@ -68,6 +68,19 @@ _FIXED: Final[Mapping[str, Codec]] = {
 
 def codec_for(kind: ColumnType, settings: PostgresSettings) -> Codec | None:
     """None if the type is unknown, and the settings leave such columns out."""
+    codec = _known(kind, settings)
+    if codec is None and settings.include_unknown_datatypes:
+        return binary_codec(settings, str.encode)
+    return codec
+
+
+def is_binary(kind: ColumnType, settings: PostgresSettings) -> bool:
+    """Whether `binary.handling.mode` gives the form of the type, or of its items."""
+    item = kind.item or kind
+    return item.name == "bytea" or _known(item, settings) is None
+
+
+def _known(kind: ColumnType, settings: PostgresSettings) -> Codec | None:
     digits = 6 if kind.modifier < 0 else kind.modifier
     match kind.name:
         case "numeric":
@@ -95,9 +108,7 @@ def codec_for(kind: ColumnType, settings: PostgresSettings) -> Codec | None:
         case "array" if kind.item is not None:
             item = codec_for(kind.item, settings)
             return item and _array(item)
-        case name if name in _FIXED:
-            return _FIXED[name]
-    return binary_codec(settings, str.encode) if settings.include_unknown_datatypes else None
+    return _FIXED.get(kind.name)
 
 
 def binary_codec(settings: PostgresSettings, to_bytes: Callable[[Any], bytes]) -> Codec:

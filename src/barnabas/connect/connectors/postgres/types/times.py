@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from barnabas.connect.connectors.postgres.types.codec import Codec, named
 from barnabas.connect.data import Schema
+from barnabas.schemas.times import time_from_iso
 
 _EPOCH: Final = datetime(1970, 1, 1)
 _MICROSECOND: Final = timedelta(microseconds=1)
@@ -42,7 +43,7 @@ def date_codec(mode: str) -> Codec:
 
 def time_codec(mode: str, digits: int) -> Codec:
     if mode == "connect":
-        return Codec(Schema.time(), lambda text: time.fromisoformat(text[:12]), time())
+        return Codec(Schema.time(), lambda text: time_from_iso(text[:12]), time())
     if mode == "isostring":
         return Codec(named("string", "time.IsoTime"), lambda text: _clock(_time_of_day(text) % _DAY), "00:00:00Z")
     if mode == "nanoseconds":

@@ -1,0 +1,1 @@
+"""Change events, for all that write, transform or apply them. Pure."""

@@ -1,0 +1,235 @@
+"""Keeps all files of a topic's folder readable as one table.
+
+Parquet states each column's unit, so a new folder gets its types for dates and times. Everywhere else a time is a bare
+number or text, and each field keeps the logical type in which it first came. An object in the bucket remembers both.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+from contextlib import suppress
+from datetime import datetime, time
+from functools import lru_cache, partial
+from typing import Any, Final
+
+import msgspec
+
+from barnabas.connect.api import FatalError
+from barnabas.connect.connectors.exact import (
+    OR_ROUND,
+    UNIT_ASSUMED,
+    fitted_time,
+    known_schema,
+    may_round,
+    time_type,
+    unit_shown,
+    values_at,
+)
+from barnabas.connect.connectors.s3.layout import escaped
+from barnabas.connect.connectors.s3.samples import older_rows
+from barnabas.connect.data import DataError, Schema, SinkRecord, Type
+from barnabas.connect.data.checks import may_be_null
+from barnabas.connect.data.logical import logical_type, meaning
+from barnabas.runtime.logging import get_logger
+from barnabas.schemas.logical import TABLE, Logical
+from barnabas.schemas.times import DAY, MICRO, MILLI, NANO
+from barnabas.storage.bucket.bucket import Bucket
+from barnabas.storage.bucket.errors import Conflict, Missing
+
+ANNOTATED: Final = "barnabas.parquet.annotated"
+"""A schema with this parameter gets Parquet's own type for its logical one."""
+_Convert = Callable[[Any], Any]
+_KEY: Final = "$key"
+_COUNTS: Final = {DAY: "Date", MILLI: "Timestamp", MICRO: "MicroTimestamp", NANO: "NanoTimestamp"}
+_IN_PARQUET: Final = {(row.kind, row.unit): row for row in TABLE if row.family == "Avro" and row.base[:3] == "int"}
+
+_log: Final = get_logger("barnabas.connect")
+
+
+class _Stored(msgspec.Struct, frozen=True):
+    typed: bool
+    """Whether the folder was empty when this object was first written."""
+    times: dict[str, tuple[str, Type]] = {}
+    """By a field's path, the name and the base of its logical type."""
+
+
+class Forms:
+    """Those of one folder."""
+
+    def __init__(
+        self, bucket: Bucket, topic: str, rounded: Collection[str], *, is_parquet: bool, has_keys: bool
+    ) -> None:
+        self._bucket: Final = bucket
+        self._folder: Final = escaped(topic)
+        self._name: Final = f"_connector=+all/{self._folder}/forms.json"
+        self._rounded: Final = rounded
+        self._is_parquet: Final = is_parquet
+        self._has_keys: Final = has_keys
+        self._stored: _Stored | None = None
+        self._settled: Final = lru_cache(1000)(self._settle)
+        self._planned: Final = lru_cache(1000)(self._plan)
+
+    @property
+    def is_typed(self) -> bool:
+        return self._stored is not None and self._stored.typed
+
+    def expect(self, record: SinkRecord) -> None:
+        """Store the forms of the record's fields. After a BucketError, the call may be made again."""
+        if (schema := known_schema(record)) is not None:
+            self._settled(schema, "")
+        if self._has_keys and record.key_schema is not None:
+            self._settled(record.key_schema, _KEY)
+
+    def conformed(self, record: SinkRecord) -> tuple[SinkRecord, Schema | None]:
+        """The record as the folder has it, and what is known of its value's types. Raises DataError."""
+        if (schema := known_schema(record)) is not None:
+            is_plain = record.value_schema is None
+            schema, convert = self._planned(schema, "", self._is_parquet and self.is_typed, is_plain)
+            record = record.copy()
+            record.value_schema = None if is_plain else schema
+            record.value = record.value if convert is None else convert(record.value)
+        if self._has_keys and record.key_schema is not None:
+            key_schema, convert = self._planned(record.key_schema, _KEY, False, False)
+            if convert is not None:
+                record = record.copy()
+                record.key_schema, record.key = key_schema, convert(record.key)
+        return record, schema
+
+    def _settle(self, schema: Schema, path: str) -> None:
+        own = dict(_times(schema, path))
+        while self._stored is None or own.keys() - self._stored.times.keys():
+            found, version = self._read()
+            new: dict[str, tuple[str, Type]]
+            new = {name: (it.name, base) for name, (it, base) in own.items() if name not in found.times}
+            if new and not found.typed:
+                rows = older_rows(self._bucket, self._folder, of_keys=path == _KEY)
+                new = {name: self._as_in({path: rows} if path else rows, name, *own[name]) for name in new}
+            wanted = _Stored(found.typed, new | found.times)
+            with suppress(Conflict):
+                if version is None or wanted != found:
+                    self._bucket.swap(self._name, msgspec.json.encode(wanted), version)
+                self._stored = wanted
+
+    def _as_in(self, rows: Any, path: str, logical: Logical, base: Type) -> tuple[str, Type]:
+        """The type in which the older files have a field."""
+        older = list(values_at(rows, path))
+        if (unit := unit_shown(older, logical)) is None:
+            if not older or any(isinstance(each, int) for each in older):
+                _log.warning(UNIT_ASSUMED, folder=self._folder, column=path, type=logical.name, kept_in=self._name)
+            return logical.name, base
+        if logical.base != "string" and unit == logical.unit:
+            return logical.name, base
+        return f"io.debezium.time.{_COUNTS[unit]}", "int32" if unit == DAY else "int64"
+
+    def _read(self) -> tuple[_Stored, str | None]:
+        try:
+            data, version = self._bucket.get(self._name)
+            return msgspec.json.decode(data, type=_Stored), version
+        except Missing:
+            return _Stored(typed=not self._bucket.objects(self._folder, limit=1)), None
+        except ValueError as error:
+            raise FatalError(f"{self._bucket.url}/{self._name} is damaged: {error}") from None
+
+    def _plan(self, schema: Schema, path: str, annotates: bool, is_plain: bool) -> tuple[Schema, _Convert | None]:
+        """A value that does not fit its own schema passes unchanged, so that the format refuses it."""
+        if logical := logical_type(schema):
+            new = _for_parquet(schema, logical) if annotates else self._as_first(schema, path)
+            if new is None:
+                has_millis = schema.logical and logical.unit == MILLI
+                return schema, partial(_in_millis, path, may_round(path, self._rounded)) if has_millis else None
+            new = new.replace(optional=may_be_null(schema))
+            return new, _converter(schema, new, path, may_round(path, self._rounded), is_plain)
+        if schema.values is not None:
+            values, item = self._plan(schema.values, path, annotates, is_plain)
+            return (schema, None) if item is None else (_changed(schema, values=values), _for_items(item))
+        plans = {name: self._plan(it, _below(path, name), annotates, is_plain) for name, it in schema.fields.items()}
+        changed = {name: convert for name, (_, convert) in plans.items() if convert is not None}
+        if not changed:
+            return schema, None
+
+        def convert_fields(value: Any) -> Any:
+            if not isinstance(value, dict):
+                return value
+            return value | {name: convert(value[name]) for name, convert in changed.items() if name in value}
+
+        return _changed(schema, fields={name: new for name, (new, _) in plans.items()}), convert_fields
+
+    def _as_first(self, schema: Schema, path: str) -> Schema | None:
+        first = self._stored.times.get(path) if self._stored and time_type(schema) else None
+        if first is None or first == (schema.name, schema.type):
+            return None
+        return Schema(first[1], name=first[0], version=1)
+
+
+def _below(path: str, name: str) -> str:
+    return f"{path}.{name}" if path else name
+
+
+def _changed(schema: Schema, **parts: Any) -> Schema:
+    new = schema.replace(**parts)
+    return schema if new == schema else new.replace(optional=may_be_null(schema), default=None)
+
+
+def _in_millis(path: str, rounds: bool, value: Any) -> Any:
+    """Python's value can hold more than Kafka's type says, and Arrow would cut it."""
+    if not isinstance(value, datetime | time) or not value.microsecond % 1000:
+        return value
+    if not rounds:
+        raise DataError(
+            f"column {path}: the value is finer than its type's milliseconds; "
+            f"give a polling source timestamp.granularity=micros_long, {OR_ROUND}"
+        )
+    return value.replace(microsecond=value.microsecond // 1000 * 1000)
+
+
+def _times(schema: Schema, path: str) -> Iterator[tuple[str, tuple[Logical, Type]]]:
+    if (logical := time_type(schema)) and schema.type != "struct":
+        yield path, (logical, schema.type)
+    if schema.values is not None:
+        yield from _times(schema.values, path)
+    for name, field in schema.fields.items():
+        yield from _times(field, _below(path, name))
+
+
+def _for_parquet(schema: Schema, logical: Logical) -> Schema | None:
+    if schema.logical:
+        return None
+    if logical.kind == "decimal" and schema.type == "struct":
+        return Schema("string")
+    unit = DAY if logical.kind == "date" else NANO if (logical.base, logical.unit) == ("int64", NANO) else MICRO
+    row = _IN_PARQUET.get((logical.kind, unit), logical if logical.kind == "time" else None)
+    if row is None:
+        return None
+    return Schema("int32" if unit == DAY else "int64", name=row.name, parameters={ANNOTATED: "true"})
+
+
+def _for_items(item: _Convert) -> _Convert:
+    def convert(value: Any) -> Any:
+        if isinstance(value, dict):
+            return {key: item(each) for key, each in value.items()}
+        return list(map(item, value)) if isinstance(value, list) else value
+
+    return convert
+
+
+def _converter(old: Schema, new: Schema, path: str, rounds: bool, is_plain: bool) -> _Convert:
+    target, is_annotated = time_type(new), ANNOTATED in new.parameters
+    cure = "Cast it to a plain type" if is_annotated else f"the folder has it as {new.name}: choose another topics.dir"
+
+    def convert(value: Any) -> Any:
+        if value is None:
+            return None
+        try:
+            found = meaning(old, value)
+            if target is None:
+                return str(found)
+            fitted = fitted_time(found, target.kind, target.unit, rounds=rounds)
+            if is_annotated and target.kind == "time" and not 0 <= fitted.nanos < DAY:
+                raise DataError("the value is not a time of day before 24:00")
+            if new.type == "string":
+                return fitted.text()
+            return fitted.python() if new.logical and not is_plain else fitted.count(target.unit)
+        except ValueError as error:
+            raise DataError(f"column {path}: {error}; {cure}, {OR_ROUND}") from None
+
+    return convert

@@ -1,0 +1,49 @@
+"""Puts a truncation in order with the events of all partitions. Pure.
+
+Each event names its table's last truncation. The first event that names a new one empties the copy, whichever partition
+it comes from. Events from before that truncation are then skipped, and so the truncate event may come at any time.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from barnabas.connect.changes.headers import Epoch
+
+Verdict = Literal["write", "skip", "empty", "shared", "too late"]
+"""The last two are reasons for which a truncation cannot be applied."""
+
+
+class Epochs(Struct, frozen=True):
+    """What a copy has seen."""
+
+    source: str | None
+    """The table of its events. None if there are several."""
+    newest: tuple[int, int, int]
+    emptied: tuple[int, int, int] = (0, 0, 0)
+    is_mixed: bool = False
+    """It had rows before its first event, so some may be older than the truncation that this event named."""
+
+    @staticmethod
+    def first(epoch: Epoch, *, is_truncate: bool, has_rows: bool) -> Epochs:
+        """The truncation that a first row names may be long past, so it removes nothing."""
+        if is_truncate or not any(epoch.truncation):
+            return Epochs(epoch.table, (epoch.era, 0, 0))
+        return Epochs(epoch.table, epoch.order, epoch.order, has_rows)
+
+    def after(self, epoch: Epoch, *, is_truncate: bool) -> tuple[Epochs, Verdict]:
+        if epoch.table != self.source:
+            return replace(self, source=None), "shared" if is_truncate else "write"
+        order = epoch.order
+        if order < self.emptied:
+            return self, "skip"
+        if order > self.newest:
+            if any(epoch.truncation):
+                return Epochs(self.source, order, order), "empty"
+            return replace(self, newest=order), "write"
+        if is_truncate:
+            return self, "too late" if self.is_mixed else "skip"
+        return self, "write"

@@ -1,0 +1,125 @@
+"""Reads from the catalog how a table of the sink really is."""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from barnabas.connect.connectors.sql.changes import TableName
+from barnabas.connect.connectors.sql.database import Database
+from barnabas.connect.connectors.sql.values.types import ColumnType, column_type
+
+_POSTGRESQL: Final = """
+    SELECT attname, atttypid, atttypmod, attnotnull, attgenerated <> '', attidentity = 'a', NOT collisdeterministic
+    FROM pg_attribute LEFT JOIN pg_collation c ON c.oid = attcollation
+    WHERE attrelid = to_regclass(%s) AND attnum > 0 AND NOT attisdropped
+"""
+_TYPE: Final = """
+    SELECT format_type(oid, %s), typbasetype, typtypmod, CASE WHEN typcategory = 'A' THEN typelem END
+    FROM pg_type WHERE oid = %s::oid
+"""
+_DEFERRABLE: Final = """
+    SELECT ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = indrelid AND attnum = ANY(indkey))
+    FROM pg_index WHERE indrelid = to_regclass(%s) AND NOT indimmediate
+"""
+_IN_MARIADB: Final = "WHERE table_schema = COALESCE(%s, DATABASE()) AND table_name = %s"
+_MARIADB: Final = "SELECT column_name, column_type, is_nullable, extra, collation_name FROM information_schema.columns "
+_INDEXES: Final = "SELECT index_name, column_name, sub_part, non_unique FROM information_schema.statistics "
+_SQLITE: Final = 'SELECT name, type, "notnull", hidden FROM pragma_table_xinfo(?)'
+_COLLATED: Final = "SELECT c.name FROM pragma_index_list(?) i, pragma_index_xinfo(i.name) c WHERE c.coll <> 'BINARY'"
+
+
+class Column(Struct, frozen=True):
+    name: str
+    type: ColumnType
+    is_required: bool = False
+    is_generated: bool = False
+    is_identity: bool = False
+    """GENERATED ALWAYS AS IDENTITY, which an update cannot set."""
+    is_loose: bool = False
+    """Whether it takes different texts, such as "a" and "A", for the same."""
+
+
+class Layout(Struct, frozen=True):
+    columns: dict[str, Column]
+    """By their names, in small letters unless the database tells cases apart. Empty if there is no such table."""
+    unique: frozenset[frozenset[str]] | None = None
+    """The columns of each unique index in MariaDB."""
+    deferrable: frozenset[frozenset[str]] = frozenset()
+
+    def has_upsert(self, key: frozenset[str]) -> bool:
+        """MariaDB's upsert cannot name a key. It overwrites whichever row has the same value in any unique index."""
+        return key not in self.deferrable and self.unique in (None, {key})
+
+
+def quoted(database: Database, *names: str | None) -> str:
+    """For a statement that the driver fills with parameters."""
+    quote = "`" if database.dialect == "mariadb" else '"'
+    text = ".".join(quote + name.replace(quote, quote * 2) + quote for name in names if name is not None)
+    return text if database.dialect == "sqlite" else text.replace("%", "%%")
+
+
+def ask(database: Database, query: str, *parameters: object) -> list[Any]:
+    return list(database.connection.exec_driver_sql(query, parameters))
+
+
+def read_layout(database: Database, table: TableName) -> Layout:
+    """In the open transaction."""
+    return {"postgresql": _postgresql, "mariadb": _mariadb, "sqlite": _sqlite}[database.dialect](database, table)
+
+
+def _postgresql(database: Database, table: TableName) -> Layout:
+    name, columns, types = quoted(database, *table) % (), {}, {}
+    for column, oid, modifier, is_required, is_generated, is_identity, is_loose in ask(database, _POSTGRESQL, name):
+        if (oid, modifier) not in types:
+            types[oid, modifier] = _postgresql_type(database, oid, modifier)
+        kind = types[oid, modifier]
+        ignores_case = is_loose or kind.declared.endswith("citext")
+        columns[column] = Column(column, kind, is_required, is_generated, is_identity, ignores_case)
+    return Layout(columns, deferrable=frozenset(frozenset(each) for (each,) in ask(database, _DEFERRABLE, name)))
+
+
+def _postgresql_type(database: Database, oid: int, modifier: int) -> ColumnType:
+    [(declared, base, base_modifier, item)] = ask(database, _TYPE, modifier, oid)
+    if base:
+        return replace(_postgresql_type(database, base, base_modifier), is_domain=True)
+    if item and declared.endswith("[]"):
+        return ColumnType(declared, "array", item=_postgresql_type(database, item, modifier))
+    if declared == "money":
+        return ColumnType(declared, "money", scale=ask(database, "SELECT scale(0::money::numeric)")[0][0])
+    return column_type(declared, "postgresql")
+
+
+def _mariadb(database: Database, table: TableName) -> Layout:
+    columns = {
+        name.lower(): Column(
+            name,
+            column_type(declared, "mariadb"),
+            is_required=is_nullable == "NO",
+            is_generated=bool(re.search("(VIRTUAL|STORED) GENERATED", extra)),
+            is_loose=collation is not None and not collation.endswith(("nopad_bin", "0900_bin")),
+        )
+        for name, declared, is_nullable, extra, collation in ask(database, _MARIADB + _IN_MARIADB, *table)
+    }
+    return Layout(columns, unique_in_mariadb(database, table))
+
+
+def unique_in_mariadb(database: Database, table: TableName) -> frozenset[frozenset[str]]:
+    indexes: dict[str, set[str]] = {}
+    for index, name, prefix, is_plain in ask(database, _INDEXES + _IN_MARIADB, *table):
+        if not int(is_plain):
+            indexes.setdefault(index, set()).add(name if prefix is None else f"{name}({prefix})")
+    return frozenset(map(frozenset, indexes.values()))
+
+
+def _sqlite(database: Database, table: TableName) -> Layout:
+    loose = {name for (name,) in ask(database, _COLLATED, table.name)}
+    return Layout(
+        {
+            name.lower(): Column(name, column_type(declared, "sqlite"), required, hidden > 1, is_loose=name in loose)
+            for name, declared, required, hidden in ask(database, _SQLITE, table.name)
+        }
+    )

@@ -1,0 +1,1 @@
+"""Avro: its schemas, and the readers and writers of its values."""

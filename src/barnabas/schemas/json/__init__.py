@@ -1,0 +1,1 @@
+"""JSON Schema: its documents, and the validation of values."""

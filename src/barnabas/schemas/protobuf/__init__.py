@@ -1,0 +1,1 @@
+"""Protobuf: its files, and messages as plain values."""

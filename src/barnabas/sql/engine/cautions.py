@@ -1,0 +1,48 @@
+"""What the user of a new query or source should know. The texts name no query, since the user may see none."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from barnabas.sql.catalog import QueryPlan, Source, plans
+from barnabas.sql.engine.commands.state import State
+from barnabas.sql.formats.layouts import types_in
+
+
+def cautions(state: State, query: QueryPlan) -> Iterator[str]:
+    before = {source.name: state.queries_before(source.topic) for source in query.sources}
+    paused = {id for id, it in state.queries.items() if it.is_paused}
+    has_stream = any(source.kind == "STREAM" for source in query.sources)
+    for source in query.sources:
+        if any(it.id in paused for it in before[source.name]):
+            yield f"A query before {source.name} is paused, so results may wait until RESUME. See SHOW QUERIES."
+        if has_stream and source.kind == "TABLE":
+            yield from _about_versions(source.name, before[source.name])
+
+
+def _about_versions(table: str, before: list[QueryPlan]) -> Iterator[str]:
+    effect = "so its topic lacks some earlier rows. This join's results depend on speed, above all for a backlog."
+    if any(isinstance(step, plans.Join) and step.foreign_key is not None for it in before for step in it.steps):
+        yield f"{table} comes from a foreign-key join, {effect} For exact ones, join one table after the other."
+    elif any(isinstance(step, plans.Aggregate) for it in before if not it.keeps_versions for step in it.steps):
+        yield (
+            f"{table} comes from an aggregate, {effect} For exact ones, drop the aggregate with DELETE TOPIC, "
+            "run SET 'barnabas.sql.aggregate.updates'='all'; and create it again."
+        )
+
+
+def about_formats(source: Source) -> Iterator[str]:
+    """Which values would be read back as others. The defaults are ksqlDB's, whose consumers rely on them."""
+    sides = ("KEY", source.key_format, source.key_columns), ("VALUE", source.value_format, source.value_columns)
+    for side, format, columns in sides:
+        losses = []
+        if format.name == "DELIMITED":
+            losses.append(("STRING BYTES", "an empty value", "NULL. JSON keeps it"))
+        if format.name.startswith("PROTOBUF"):
+            if format.nullable is None:
+                cure = f"{side}_PROTOBUF_NULLABLE_REPRESENTATION='OPTIONAL' keeps it"
+                losses.append(("BOOLEAN INTEGER BIGINT DOUBLE STRING BYTES", "NULL", f"0, false or empty. {cure}"))
+            losses.append(("ARRAY MAP", "NULL", "empty. AVRO keeps it"))
+        for kinds, value, effect in losses:
+            if names := ["->".join(path) for path, type in types_in(columns) if type.kind in kinds.split()]:
+                yield f"If SQL writes {value} in {', '.join(names)} as {format}, it may be read back as {effect}."

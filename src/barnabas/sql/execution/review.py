@@ -1,0 +1,154 @@
+"""The first step of a query. It mends, reports or refuses rows that do not mean what they seem to."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import lru_cache
+from itertools import chain
+from typing import Any, Final, NamedTuple
+
+from barnabas.schemas import notes
+from barnabas.schemas.logical import named
+from barnabas.sql.catalog import Source
+from barnabas.sql.errors import EvaluationError
+from barnabas.sql.execution.uses import Uses
+from barnabas.sql.formats import layouts
+from barnabas.sql.formats.conversions import converter, matching
+from barnabas.sql.formats.format import Row
+from barnabas.sql.formats.layouts import Path
+from barnabas.sql.formats.resolved import UNITS
+from barnabas.sql.types import DOUBLE, STRING
+from barnabas.streams.steps.batch import Batch, RawColumns
+from barnabas.streams.steps.step import Context, Step
+
+_TEXT: Final = "__debezium_unavailable_value"
+_BYTES: Final = _TEXT.encode()
+_PLACEHOLDERS: Final = (_TEXT, _BYTES, [_TEXT], [_BYTES], {_TEXT: _TEXT})
+_UNAVAILABLE: Final = "is a large value that the update has left out. Give the table REPLICA IDENTITY FULL"
+_PLACES_OF_ROWS: Final = (("PAYLOAD", "AFTER"), ("AFTER",), ("PAYLOAD",), ())
+
+
+class _Table(NamedTuple):
+    """What a change source says of the columns that the query uses."""
+
+    paths: dict[str, Path]
+    remarks: dict[Path, str]
+    steps: dict[Path, tuple[int, int]]
+
+
+class Review(Step):
+    def __init__(self, context: Context, source: Source, uses: Uses, remarks: Mapping[bytes, dict[Path, str]]) -> None:
+        """`remarks` are those of the value's codec."""
+        super().__init__(context)
+        self._columns: Final = source.value_columns
+        self._names: Final = [column.name for column in self._columns]
+        self._has_schemas: Final = source.value_format.needs_registry
+        self._types: Final = dict(layouts.types_in(self._columns))
+        self._used: Final = [path for path in self._types if uses.uses(path)]
+        self._uses: Final = uses
+        self._remarks: Final = remarks
+        self._table: Final = lru_cache(64)(self._read_table)
+        self._first_units: Final[layouts.Layout] = {}
+        self._said: Final[set[tuple[Path, str]]] = set()
+        self._raw: RawColumns | None = None
+        self._doubtful: dict[int, int] = {}
+
+    def process(self, batch: Batch) -> None:
+        if (raw := batch.source) is not self._raw:
+            self._raw = raw
+            self._doubtful = {it: at for at, it in enumerate(raw.offsets)} if raw and self._has_doubts(raw) else {}
+        if raw is None or not self._doubtful:
+            self.forward(batch)
+            return
+        rows, kept = list(batch.values), [True] * len(batch)
+        for index, row in enumerate(rows):
+            at, reports = self._doubtful[batch.offsets[index]], list[str]()
+            try:
+                rows[index] = row and self._reviewed(row, raw.keys[at], raw.values[at], dict(raw.headers[at]), reports)
+            except ValueError as error:
+                kept[index] = False
+                reports.append(f"the row is left out: {error}")
+            for text in reports:
+                self.context.failed(batch, index, EvaluationError(text))
+        self.forward(batch.with_values(rows, batch.olds).where(kept))
+
+    def _has_doubts(self, raw: RawColumns) -> bool:
+        if self._remarks or _BYTES in b"".join(filter(None, raw.values)):
+            return True
+        return any(
+            name == notes.ROW or (name == notes.COLUMNS and ((table := self._table(data)).remarks or table.steps))
+            for name, data in chain.from_iterable(raw.headers)
+        )
+
+    def _reviewed(
+        self, row: Row, key: bytes | None, data: bytes | None, headers: dict[str, bytes | None], reports: list[str]
+    ) -> Row:
+        assert data is not None
+        remarks = [it for head, found in [*self._remarks.items()] if data.startswith(head) for it in found.items()]
+        missing = [path for path in self._used if self._at(row, path) in _PLACEHOLDERS] if _BYTES in data else []
+        table = self._table(headers.get(notes.COLUMNS))
+        has_news = table.remarks or table.steps or notes.ROW in headers
+        if has_news and (values := notes.opened(headers.items(), key, data)):
+            remarks += table.remarks.items()
+            missing += filter(None, map(table.paths.get, notes.missing_in(headers.get(notes.ROW))))
+            row = layouts.rescaled(row, self._columns, table.steps, cuts=True) if table.steps else row
+            for name, text in values.texts.items():
+                if (path := table.paths.get(name)) is None:
+                    continue
+                if text is not None and self._at(row, path) is not None:
+                    remarks.append((path, "has only a part of the source's value, such as an interval without months"))
+                elif text is None or self._types[path] in (STRING, DOUBLE):
+                    row = self._with(row, path, converter(self._types[path])(text))
+                else:
+                    reports.append(f"{'->'.join(path)} is NULL for a value such as NaN. Declare it as DOUBLE or STRING")
+        for path in missing:
+            if self._uses.computes_on(path) or self._at(row, path) not in _PLACEHOLDERS:
+                raise ValueError(f"{'->'.join(path)} {_UNAVAILABLE}")
+            remarks.append((path, f"keeps the placeholder {_TEXT}: it {_UNAVAILABLE}"))
+        for remark in remarks:
+            if remark not in self._said and remark[0] in self._used:
+                self._said.add(remark)
+                reports.append(f"{'->'.join(remark[0])} {remark[1]}")
+        return row
+
+    def _read_table(self, header: bytes | None) -> _Table:
+        table, columns = _Table({}, {}, {}), notes.columns_in(header)
+        parents = {path: tuple(map(str.upper, path[:-1])) for path in self._types}
+        known = {path: name for path in self._types if (name := matching(path[-1], columns))}
+        place = next((it for it in _PLACES_OF_ROWS if it in map(parents.get, known)), ())
+        for path in self._used:
+            if path not in known or parents[path] not in (place, (*place[:-1], "BEFORE")):
+                continue
+            column = columns[known[path]]
+            if parents[path] == place:
+                table.paths[known[path]] = path
+            form = column.form and (column.form.values or column.form)
+            if column.role == "dropped":
+                table.remarks[path] = layouts.VANISHED
+            elif form and not self._has_schemas and (unit := layouts.unit_of(named(form.name, form.type))):
+                self._note_unit(table, path, unit)
+        return table
+
+    def _note_unit(self, table: _Table, path: Path, unit: int) -> None:
+        if (wanted := UNITS.get(layouts.innermost(self._types[path]).kind)) is None:
+            if (first := self._first_units.setdefault(path, unit)) != unit:
+                table.remarks[path] = layouts.mixed(unit, first)
+        elif wanted != unit:
+            table.steps[path] = unit, wanted
+            if unit < wanted:
+                table.remarks[path] = f"is cut to {layouts.UNIT_NAMES[wanted]}"
+
+    def _at(self, row: Row, path: Path) -> Any:
+        value = row[self._names.index(path[0])]
+        for name in path[1:]:
+            value = value.get(name) if isinstance(value, dict) else None
+        return value
+
+    def _with(self, row: Row, path: Path, value: Any) -> Row:
+        return tuple(_replaced(dict(zip(self._names, row, strict=True)), path, value).values())
+
+
+def _replaced(old: Any, path: Path, new: Any) -> Any:
+    if not path:
+        return new
+    return old | {path[0]: _replaced(old.get(path[0]), path[1:], new)} if isinstance(old, dict) else old

@@ -1,0 +1,62 @@
+"""Which columns and struct fields of a source a query uses, and on which it computes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from barnabas.sql.catalog import plans
+from barnabas.sql.formats.layouts import Path
+from barnabas.sql.language.expressions import ColumnReference, Expression, FieldAccess, IsNull, children
+from barnabas.sql.planning.pipeline import expressions_of
+
+_PRESENCE: Final = ""
+"""Ends the path of IS NULL, which looks at no field of a struct."""
+
+
+class Uses:
+    def __init__(self, read: plans.Read, query: Sequence[plans.Step]) -> None:
+        self._origins: Final[dict[str, Path]] = {in_row: (name,) for in_row, name in read.columns}
+        self._computed: Final[set[Path]] = set()
+        last = next((step for step in reversed(query) if isinstance(step, plans.Select)), None)
+        copied = set(self._origins.values())
+        for step in plans.all_steps(tuple(query)):
+            expressions = expressions_of(step)
+            if isinstance(step, plans.Select):
+                plain = {it.name: path for it in step.columns if (path := self._path(it.expression))}
+                self._note([it.expression for it in step.columns if it.name not in plain])
+                if step is last:
+                    copied = set(plain.values())
+                else:
+                    self._origins.update(plain)
+            elif isinstance(step, plans.Aggregate):
+                self._note([it.expression for it in step.calls])
+            elif isinstance(step, plans.Regroup):
+                self._computed.update(filter(None, map(self._origins.get, step.key)))
+            else:
+                self._note(expressions)
+        self._used: Final = copied | self._computed
+
+    def uses(self, path: Path) -> bool:
+        return any(path[: len(it)] == it[: len(path)] for it in self._used)
+
+    def computes_on(self, path: Path) -> bool:
+        return any(path[: len(it)] == it for it in self._computed)
+
+    def _note(self, expressions: list[Expression]) -> None:
+        self._computed.update(self._paths(expressions))
+
+    def _paths(self, waiting: list[Expression]) -> Iterator[Path]:
+        while waiting:
+            node = waiting.pop()
+            if isinstance(node, IsNull) and (path := self._path(node.operand)):
+                yield (*path, _PRESENCE)
+            elif path := self._path(node):
+                yield path
+            else:
+                waiting += children(node)
+
+    def _path(self, node: Expression) -> Path | None:
+        if isinstance(node, FieldAccess):
+            return (base := self._path(node.base)) and (*base, node.name)
+        return self._origins.get(node.name) if isinstance(node, ColumnReference) else None

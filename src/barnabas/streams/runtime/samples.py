@@ -1,0 +1,60 @@
+"""Shows the census some keys that other processes have processed, or this one before it started."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+import trio
+
+from barnabas.client.cluster import Cluster
+from barnabas.client.consumer import Consumer
+from barnabas.client.errors import ClientError
+from barnabas.client.positions import Place
+from barnabas.client.retries import next_round
+from barnabas.streams.runtime.checks.continuity import offsets_of
+from barnabas.streams.runtime.context import Context
+from barnabas.streams.runtime.environment import Worker
+from barnabas.streams.runtime.waiting import log
+from barnabas.streams.task.census import Census
+
+OFFSETS: Final = 500
+_FIRST_PAUSE, _LONGEST_PAUSE = 2.0, 30.0
+
+
+async def take_samples(context: Context, census: Census) -> None:
+    """Once, and then only while keys are not where murmur2 puts them. Raises MisplacedKeys."""
+    program, pause, told = context.program, _FIRST_PAUSE, ""
+    unseen: dict[Place, int] | None = None
+    while True:
+        try:
+            await trio.sleep_until(next_round(trio.current_time(), pause))
+        finally:
+            if census.warning != told:
+                log.warning("%s", told := census.warning)
+        if not (topics := census.topics if unseen is None else census.doubtful):
+            continue
+        pause = min(round(1.5 * pause), _LONGEST_PAUSE)
+        places = [(topic, number) for topic in topics for number in range(context.topics.counts[topic])]
+        try:
+            if unseen is None:
+                unseen = dict(await program.first_offsets()) if program.first_offsets else {}
+            for place, end in (await offsets_of(context.cluster, program.topology.application, places)).items():
+                # What the application has skipped at its first start does it no harm.
+                first = unseen.get(place, end if program.settings.auto_offset_reset == "latest" else 0)
+                if first < end:
+                    await show(context.cluster, context.worker, census, place, max(first, end - OFFSETS), end)
+                unseen[place] = end
+        except ClientError as error:
+            log.warning("the keys of other instances were not checked this time: %s", error)
+
+
+async def show(cluster: Cluster, worker: Worker, census: Census, place: Place, start: int, end: int) -> None:
+    """Raises MisplacedKeys and ClientError."""
+    async with Consumer[bytes | None, bytes | None](
+        cluster, auto_offset_reset="earliest", isolation_level="read_committed", tracing=False
+    ) as consumer:
+        await consumer.assign({place: start}, stop_at_end=True)
+        while start < end and (records := await consumer.next_columns(end - start)) is not None:
+            await worker.run(partial(census.see, records))
+            start = records.offsets[-1] + 1

@@ -1,0 +1,126 @@
+"""Notices keys that are not in the partition where a join, a grouping or a table needs them.
+
+Any partitioner is right if all topics that meet have the same, so a key that murmur2 would put elsewhere proves
+nothing. These do:
+
+- One key is in two partitions. A few thousand keys are remembered for this.
+- A topic is joined with a repartition topic, and has a key that murmur2 would put elsewhere.
+- A known partitioner explains too many keys of a topic for chance, and fails on many of a topic that is joined with it.
+
+Each key is tried with the known partitioners. If none explains them all, and nothing is proved, there is a `warning`.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Mapping
+from math import log2
+from typing import Final, NoReturn, cast
+from zlib import crc32
+
+from barnabas.client.partitioner import BY_NAME
+from barnabas.client.positions import Place
+from barnabas.protocol.records.loops import murmur2
+from barnabas.streams.errors import MisplacedKeys
+from barnabas.streams.steps.batch import RawColumns
+from barnabas.streams.topology.topology import Meeting, Topology
+
+_OURS: Final = "murmur2"
+_STRAYS: Final[Mapping[str, Callable[[Collection[bytes], int, int], list[bytes]]]] = {
+    _OURS: lambda keys, number, count: [key for key in keys if (murmur2(key) & 0x7FFFFFFF) % count != number],
+    "CRC32": lambda keys, number, count: [key for key in keys if crc32(key) % count != number],
+    "FNV-1a": lambda keys, number, count: [key for key in keys if BY_NAME["fnv1a"]("", key, count) != number],
+}
+"""The keys that each partitioner would not put into this partition."""
+_REMEMBERED: Final = 4096
+_MANY_STRAYS: Final = 16
+"""A partitioner of the user's may treat a few keys specially."""
+_CONVINCING_BITS: Final = 40
+
+
+class Census:
+    """The tasks of one process share it. `cure` ends the text of its errors."""
+
+    def __init__(self, topology: Topology, counts: Mapping[str, int], cure: str) -> None:
+        self._cure: Final = cure
+        spread = [(it, count) for it in topology.meetings() if (count := counts[it.topics[0]]) > 1]
+        groups = [_Group(meeting, count, cure) for meeting, count in spread]
+        self._groups: Final = {topic: group for group in groups for topic in group.strays}
+        self.topics: Final = sorted(self._groups.keys() - topology.repartitions.keys())
+        """The user's topics that it checks."""
+
+    @property
+    def doubtful(self) -> list[str]:
+        """The topics whose keys meet some that murmur2 has not placed."""
+        return [topic for topic in self.topics if not self._groups[topic].follows(_OURS)]
+
+    @property
+    def warning(self) -> str:
+        """Empty while equal keys are sure to meet."""
+        topics = ", ".join(it for it in self.topics if not any(map(self._groups[it].follows, _STRAYS)))
+        doubt = "If their producers differ in their partitioners, results are wrong."
+        return topics and f"No one known partitioner has placed all keys of {topics}. {doubt} {self._cure}"
+
+    def see(self, records: RawColumns) -> None:
+        """Raises MisplacedKeys."""
+        if (group := self._groups.get(records.topic)) is not None:
+            group.see((records.topic, records.partition), records.keys)
+
+
+class _Group:
+    def __init__(self, meeting: Meeting, count: int, cure: str) -> None:
+        self._meeting: Final = meeting
+        self._count: Final = count
+        self._cure: Final = cure
+        self.strays: Final = {topic: {name: set[bytes]() for name in _STRAYS} for topic in meeting.topics}
+        self._bits: Final = dict.fromkeys(meeting.topics, 0.0)
+        """How unlikely it is that a partitioner explains a topic's keys by chance."""
+        self._known: Final = defaultdict[Place, set[bytes]](set)
+        self._homes: dict[bytes, Place] = {}
+
+    def follows(self, partitioner: str) -> bool:
+        return not any(strays[partitioner] for strays in self.strays.values())
+
+    def see(self, place: Place, column: list[bytes | None]) -> None:
+        (topic, number), keys = place, cast("set[bytes]", set(column) - self._known[place])
+        keys.difference_update((None, b""))  # producers spread these
+        if not keys:
+            return
+        for name, strays in self.strays[topic].items():
+            if len(strays) < _MANY_STRAYS:
+                strays.update(sorted(_STRAYS[name](keys, number, self._count))[:_MANY_STRAYS])
+        if self._meeting.joins_repartitioned and not self.follows(_OURS):
+            self._stop(f"{topic}-{number} has a key that the join looks for where Java's partitioner puts it")
+        if self._is_settled(topic):
+            return
+        self._bits[topic] += len(keys) * log2(self._count)
+        self._remember(place, keys)
+        if self._meeting.is_join:
+            self._compare()
+
+    def _is_settled(self, topic: str) -> bool:
+        """Whether one partitioner explains more keys than are remembered."""
+        has_enough = len(self._homes) >= _REMEMBERED and self._bits[topic] >= _CONVINCING_BITS
+        return has_enough and any(map(self.follows, _STRAYS))
+
+    def _remember(self, place: Place, keys: set[bytes]) -> None:
+        homes = self._homes
+        if others := [homes[key] for key in homes.keys() & keys if homes[key][1] != place[1]]:
+            places = "{}-{} and {}-{}".format(*min(others), *place)
+            self._stop(f"one key is in both {places}: producers differ in their partitioners, or partitions were added")
+        if len(homes) >= _REMEMBERED:
+            odd = {key for each in self.strays.values() for strays in each.values() for key in strays}
+            self._homes = {key: homes[key] for key in homes.keys() & odd}
+            self._known.clear()
+        self._homes.update(dict.fromkeys(keys, place))
+        self._known[place] |= keys
+
+    def _compare(self) -> None:
+        certain = [topic for topic, bits in self._bits.items() if bits >= _CONVINCING_BITS]
+        for topic, name in [(topic, name) for topic in certain for name in _STRAYS if not self.strays[topic][name]]:
+            for other, strays in self.strays.items():
+                if len(strays[name]) >= _MANY_STRAYS:
+                    self._stop(f"the partitioner {name} has placed the keys of {topic}, but not those of {other}")
+
+    def _stop(self, finding: str) -> NoReturn:
+        raise MisplacedKeys(f"Equal keys would not meet, because {finding}. {self._cure}", self._meeting.topics)

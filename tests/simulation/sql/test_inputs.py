@@ -1,0 +1,88 @@
+"""Inputs that other producers have placed, or that retention has trimmed."""
+
+from functools import wraps
+from unittest import mock
+
+import pytest
+import trio
+
+from barnabas.client import Producer
+from barnabas.client.partitioner import BY_NAME
+from barnabas.sql.errors import SqlError
+from barnabas.sql.reports import blocks_of
+from tests.simulation.replays.fleets import without_thread
+from tests.simulation.scripted import script
+from tests.simulation.sql.hosts import Host
+from tests.simulation.streams.script import story
+from tests.support.sql.engines import ORDERS, TOTALS, until
+
+KEYS = [f"k{number}" for number in range(12)]
+
+
+def on_server(test, settings=()):
+    async def session(sql):
+        await sql.run(f"SET 'auto.offset.reset'='earliest'; {ORDERS}")
+        await test(sql)
+        return True
+
+    @wraps(test)
+    async def run(shop):
+        server = Host(shop.cluster, "client-0", {"ksql.logging.processing.topic.auto.create": True, **dict(settings)})
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(server.run)
+            await script.until(lambda: server.engine, 30, "the server does not start")
+            with mock.patch("trio.to_thread.run_sync", without_thread):
+                assert await server.ask(session)
+            nursery.cancel_scope.cancel()
+
+    return story(run)
+
+
+async def fill(sql, partitioner="murmur2"):
+    async with Producer(sql.engine.context.own.cluster, partitioner=partitioner) as producer:
+        for key in KEYS:
+            await producer.send("orders", b'{"qty":1}', key=key.encode())
+
+
+@on_server
+async def test_inserted_rows_follow_the_partitioner_of_their_topic_or_else_of_its_partner(sql):
+    await fill(sql, "consistent")
+    await sql.run(ORDERS.replace("orders", "refunds"))
+    await sql.run("CREATE STREAM j AS SELECT * FROM orders o JOIN refunds r WITHIN 1 HOUR ON o.product = r.product;")
+    for name in ("orders", "refunds"):
+        await sql.run("".join(f"INSERT INTO {name} VALUES ('{key}', 2);" for key in KEYS))
+        rows = await sql.rows(f"SELECT product, ROWPARTITION AS p FROM {name} WHERE qty = 2;")
+        assert dict(rows) == {key: BY_NAME["consistent"]("", key.encode(), 3) for key in KEYS}
+
+
+@on_server
+async def test_an_unknown_partitioner_is_described_and_refuses_inserts(sql):
+    await fill(sql, lambda *_: 0)
+    await sql.run(TOTALS)
+
+    async def warns():
+        return "No one known partitioner" in str(list(blocks_of(await sql.run("DESCRIBE totals EXTENDED;"))))
+
+    await until(warns)
+    with pytest.raises(SqlError, match="could miss its key's partition"):
+        await sql.order(tea=1)
+    await sql.run("SET 'barnabas.sql.input.keys'='trust';")
+    await sql.order(tea=1)
+
+
+@on_server
+async def test_rows_that_were_deleted_before_a_query_read_them_are_counted_and_logged(sql):
+    await fill(sql)
+    await sql.run(TOTALS)
+    await sql.until_rows("SELECT total FROM totals;", [(1,)] * len(KEYS))
+    await sql.run("PAUSE ALL;" + TOTALS.replace("CREATE", "CREATE OR REPLACE"))  # which ends the open fetch
+    await fill(sql)
+    await sql.engine.context.own.admin.delete_records({("orders", number): -1 for number in range(3)})
+    await sql.run("RESUME ALL;")
+
+    async def told():
+        steps = (await sql.run("DESCRIBE totals EXTENDED;"))["sourceDescription"]["skippedRows"]
+        entries = str(await sql.rows("SELECT message FROM ksql_processing_log;"))
+        return [it["missed"] for it in steps], entries.count("deleted before they were read")
+
+    await until(told, ([len(KEYS)], 3))

@@ -1,0 +1,123 @@
+"""A value is written exactly, or refused with its column."""
+
+from datetime import UTC, date, datetime
+from decimal import Decimal
+
+import pytest
+
+from barnabas.connect import ConnectError, Schema, SinkRecord
+from tests.support.connect.captured import DAY, MICROS, MILLIS, PRICE, ZONED, captured, refusals
+from tests.support.connect.samples import INT64, STRING
+from tests.support.logs import capture_logs
+
+
+def write(lake, *records, config=()):
+    return refusals(
+        lake.driver({"iceberg.tables.evolve-schema-enabled": True, **dict(config)}, tolerant=True), *records
+    )
+
+
+def column(lake):
+    return sorted(row["v"] for row in lake.rows())
+
+
+@pytest.mark.parametrize("plain", [False, True])
+def test_captured_types_get_icebergs_own(lake, plain):
+    price = PRICE, "Alg=" if plain else Decimal(6)
+    row = captured(0, plain=plain, day=(DAY, 19753), at=(ZONED, "2024-01-31T10:00:00Z"), v=(MICROS, 1), price=price)
+    assert write(lake, row, config={"iceberg.tables.default-partition-by": "day(at)"}) == {}
+    at, local = datetime(2024, 1, 31, 10, tzinfo=UTC), datetime(1970, 1, 1, 0, 0, 0, 1)
+    assert lake.rows() == [{"day": date(2024, 1, 31), "at": at, "v": local, "price": 6}]
+
+
+def test_a_column_of_numbers_keeps_its_unit_across_restarts(lake):
+    write(lake, captured(0, v=(INT64, 1)), captured(1, v=(MILLIS, 2)))
+    refused = write(lake, captured(2, v=(MICROS, 3000)), captured(3, v=(MICROS, 4001)))
+    assert "column v (long): the value is finer than whole milliseconds" in refused[3]
+    assert column(lake) == [1, 2, 3]
+
+
+def test_a_decimal_is_widened(lake):
+    short, long = (Schema.decimal(2, parameters={"connect.decimal.precision": digits}) for digits in "38")
+    write(lake, captured(0, v=(short, Decimal(1))), captured(1, v=(long, Decimal("123456.78"))))
+    assert column(lake) == [1, Decimal("123456.78")]
+
+
+@pytest.mark.parametrize(
+    ("schema", "given", "rounded"),
+    [
+        (Schema("float64"), (INT64, 2**53 + 1), 2**53),
+        (PRICE, (STRING, "0.125"), Decimal("0.13")),
+        (DAY, (MILLIS, 1), date(1970, 1, 1)),
+        (MICROS, (STRING, "2024-01-31T00:00:00.0000001"), datetime(2024, 1, 31)),
+        (MICROS, (ZONED, "infinity"), datetime.max),
+    ],
+)
+def test_only_the_setting_rounds(schema, given, rounded):
+    from barnabas.connect.connectors.iceberg.columns import Types
+    from barnabas.connect.connectors.iceberg.rows import RowMaker
+
+    def made(*fields):
+        columns = Types(all_optional=True).of(Schema.struct({"v": schema}))
+        return RowMaker(columns, {}, {}, fields, pytest.fail, Schema.struct({"v": given[0]})).make({"v": given[1]})
+
+    with pytest.raises(ValueError, match=r"column v .*round\.fields"):
+        made("other")
+    assert made("v") == {"v": rounded}
+
+
+def test_the_sources_notes_are_heeded(lake):
+    notes = [{"texts": {"v": None}}, {"texts": {"v": "NaN"}}, {"missing": ("v",)}]
+    refused = write(lake, *(captured(at, notes=each, v=(PRICE, Decimal(1))) for at, each in enumerate(notes)))
+    assert (sorted(refused), lake.rows()) == ([1, 2], [{"v": None}])
+
+
+def test_null_collections_of_structs_are_null_in_the_file(lake):
+    from pyarrow import parquet
+
+    item = Schema.struct({"n": INT64})
+    many, by = Schema.array(item, optional=True), Schema.map(STRING, item, optional=True)
+    values = [(None, None), ([], {}), ([{"n": 1}], {"k": {"n": 2}})]
+    write(lake, *(captured(at, many=(many, a), by=(by, b)) for at, (a, b) in enumerate(values)))
+    rows = parquet.ParquetFile(*lake.folder.glob("**/*.parquet")).read().to_pylist(maps_as_pydicts="strict")
+    assert [tuple(row.values()) for row in rows] == values
+
+
+def test_no_table_is_created_with_partitions_that_cannot_be_written(lake):
+    config = {"iceberg.tables.default-partition-by": "truncate(v,2)"}
+    with pytest.raises(ConnectError, match="cannot partition the binary column v"):
+        write(lake, captured(0, v=(Schema("bytes"), b"abc")), config=config)
+    assert not lake.catalog.table_exists("shop.orders")
+
+
+def test_refused_keys_are_no_outage():
+    from barnabas.connect.connectors.iceberg.catalogs import asking_the_catalog
+
+    with pytest.raises(ConnectError, match="S3 refuses"), asking_the_catalog():
+        raise OSError("AWS Error ACCESS_DENIED during HeadObject operation")
+
+
+def test_an_untyped_field_without_a_column_is_named_once(lake):
+    first, wider = {"v": {"a": 1}}, {"v": {"a": 1, "b": 2}, "w": 3}
+    records = [SinkRecord("orders", row, partition=0, offset=at) for at, row in enumerate([first, wider, wider])]
+    write(lake, records[0])
+    with capture_logs(every_thread=True) as logs:
+        assert write(lake, *records[1:], config={"iceberg.tables.evolve-schema-enabled": False}) == {}
+    assert [each["field"] for each in logs if "field" in each] == ["w", "v.b"]
+
+
+def test_older_rows_decide_the_unit(lake):
+    write(lake, captured(0, v=(INT64, 10**12)))
+    write(lake, captured(1, v=(MICROS, 10**15)))
+    assert column(lake) == [10**12] * 2
+
+
+def test_the_first_commit_decides_between_two_units(lake):
+    write(lake, captured(0, v=(INT64, 1)))
+    slow = captured(0, topic="other", v=(MICROS, 3000))
+    with pytest.raises(ConnectError, match="another task has set"), lake.driver({}) as driver:  # noqa: PT012
+        driver.put([slow])
+        write(lake, captured(1, v=(MILLIS, 2)))
+        driver.flush()
+    write(lake, slow)
+    assert column(lake) == [1, 2, 3]

@@ -1,0 +1,99 @@
+"""Captured times in files and in the names of folders."""
+
+from datetime import UTC, date, datetime
+from decimal import Decimal
+from io import BytesIO
+
+import pytest
+
+from barnabas.connect import Schema
+from barnabas.connect.changes.headers import COLUMNS, SourceColumn
+from tests.support.connect.captured import DAY, MICROS, MILLIS, PRICE, captured, refusals
+from tests.support.connect.s3_sinks import World, format_class, partitioner
+
+
+def write(world, config, *records):
+    return refusals(world.driver({"flush.size": 1} | config, tolerant=True), *records)
+
+
+def rows(world, format):
+    import fastavro
+    from pyarrow import parquet
+
+    if format == "Json":
+        return [row for lines in world.lines().values() for row in lines]
+    read = fastavro.reader if format == "Avro" else lambda file: parquet.ParquetFile(file).read().to_pylist()
+    return [row for data in world.files().values() if data for row in read(BytesIO(data))]
+
+
+def test_polled_microseconds_stop_no_older_folder():
+    at = Schema.timestamp(), datetime(1970, 1, 1, 0, 0, 1, tzinfo=UTC)
+    record = captured(0, notes={"texts": {"at": "1970-01-01T00:00:01.000002Z"}}, at=at)
+    world, config = World(), {"format.class": format_class("Json")}
+    world.bucket.put("orders/older", b"")
+    assert (write(world, config, record), rows(world, "Json")) == ({}, [{"at": 1000}])
+    assert "timestamp.granularity" in write(World(), config, record)[0]
+
+
+def test_a_new_folder_gets_parquets_types():
+    world, config = World(), {"format.class": format_class("Parquet")}
+    write(world, config, captured(0, day=(DAY, 19753), at=(MILLIS, 1)))
+    write(world, config, captured(1, at=(MICROS, 1)))
+    first = {"day": date(2024, 1, 31), "at": datetime(1970, 1, 1, 0, 0, 0, 1000)}
+    assert rows(world, "Parquet") == [first, {"at": datetime(1970, 1, 1, 0, 0, 0, 1)}]
+
+
+@pytest.mark.parametrize(("format", "plain"), [("Json", True), ("Json", False), ("Avro", False), ("Parquet", False)])
+def test_an_older_folder_keeps_its_numbers_in_one_unit(format, plain):
+    world, config = World(), {"format.class": format_class(format)}
+    world.bucket.put("orders/older", b"")
+    write(world, config, captured(0, plain=plain, at=(MILLIS, 1)))
+    refused = write(world, config, *(captured(at, plain=plain, at=(MICROS, 1999 + at)) for at in (1, 2)))
+    assert "column at: the value is finer than whole milliseconds" in refused[2]
+    write(world, config | {"round.fields": "at"}, captured(3, plain=plain, at=(MICROS, 3001)))
+    assert rows(world, format) == [{"at": 1}, {"at": 2}, {"at": 3}]
+
+
+@pytest.mark.parametrize("plain", [False, True])
+@pytest.mark.parametrize("at", [(DAY, 19753), (MICROS, 1706695200123456)])
+def test_the_folder_is_the_fields_day(at, plain):
+    config = {"timestamp.extractor": "RecordField", "timestamp.field": "at", "timezone": "America/New_York"}
+    write(world := World(), partitioner("Daily") | config, captured(0, plain=plain, at=at))
+    assert list(world.files()) == ["orders/year=2024/month=01/day=31/orders+0+0000000000.json"]
+
+
+@pytest.mark.parametrize(("beside", "name"), [("orders", "19753"), ("orders2", "2024-01-31")])
+def test_a_date_names_its_folder_as_the_older_ones_did(beside, name):
+    world = World()
+    world.bucket.put(f"{beside}/older", b"")
+    write(world, partitioner("Field") | {"partition.field.name": "at"}, captured(0, at=(DAY, 19753)))
+    assert f"orders/at={name}/orders+0+0000000000.json" in world.files()
+
+
+def test_a_value_that_only_a_header_holds_is_refused_unless_headers_are_stored():
+    record = captured(0, notes={"texts": {"v": "NaN"}}, v=(PRICE, None))
+    assert "column v" in write(World(), {}, record)[0]
+    assert write(World(), {"store.kafka.headers": True}, record) == {}
+
+
+def test_parquet_cuts_no_microseconds():
+    record = captured(0, at=(Schema.timestamp(), datetime(2024, 1, 31, microsecond=1)))
+    assert "column at" in write(World(), {"format.class": format_class("Parquet")}, record)[0]
+
+
+def test_texts_of_the_source_complete_a_row():
+    record = captured(
+        0, notes={"texts": {"v": "{1.50}", "box": "(1,1),(0,0)"}}, v=(Schema.array(PRICE), [Decimal("1.5")])
+    )
+    record.headers = [COLUMNS.header({"box": SourceColumn("box")}), record.headers[1]]
+    write(world := World(), {"format.class": format_class("Parquet")}, record)
+    assert rows(world, "Parquet") == [{"v": [1.5], "box": "(1,1),(0,0)"}]
+
+
+@pytest.mark.parametrize("format", ["Json", "Avro", "Parquet"])
+def test_older_files_decide_the_unit(format):
+    world, config = World(), {"format.class": format_class(format)}
+    world.bucket.put("orders/older", b"")
+    write(world, config, captured(0, at=(Schema("int64"), 10**12)))
+    write(world, config, captured(1, at=(MICROS, 10**15)))
+    assert rows(world, format) == [{"at": 10**12}] * 2

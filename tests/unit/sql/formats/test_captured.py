@@ -1,0 +1,137 @@
+"""Queries over a captured table, whose records do not always mean what they seem to."""
+
+import json
+
+import pytest
+
+from barnabas.client.schemas import Schema
+from barnabas.client.schemas.framing import prefix
+from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowNotes, SourceColumn
+from barnabas.protocol.types import encode_varint
+from barnabas.schemas.notes import SEAL, Values, seal_of
+from barnabas.sql.engine.cautions import about_formats
+from barnabas.sql.execution import build
+from barnabas.sql.language.scripts import split
+from barnabas.sql.runner.script import Script
+from barnabas.streams import App
+from tests.unit.sql.formats.topics import record
+
+MILLIS, MICROS = "io.debezium.time.Timestamp", "io.debezium.time.MicroTimestamp"
+LARGE = "__debezium_unavailable_value"
+
+
+class Query:
+    def __init__(self, columns, select, format="JSON", script=None):
+        self.script = script or Script([])
+        for piece in split(
+            f"CREATE STREAM s {columns} WITH (kafka_topic='t', value_format='{format}', partitions=1);"
+            f"CREATE {'TABLE' if 'GROUP' in select else 'STREAM'} o WITH (format='JSON') AS SELECT {select};"
+        ):
+            self.script.execute(piece)
+        app = App("test", on_error="skip")
+        build(*self.script.catalog.queries.values(), app, self.script.registry)
+        self.driver = app.test()
+
+    def send(self, data, headers=()):
+        self.driver.send("t", data, headers=headers)
+        return [list(json.loads(it.value).values()) for it in self.driver.read("O", key=bytes, value=bytes)]
+
+    def change(self, row, columns, missing=(), texts=None):
+        data = json.dumps({"after": row}).encode()
+        headers = [COLUMNS.header(columns), *([ROW.header(RowNotes(missing))] if missing or texts else [])]
+        seal = SEAL, seal_of(None, data, Values(texts or {}))
+        return self.send(data, [(it[0], it[1].encode()) for it in (*headers, seal)])
+
+    @property
+    def log(self):
+        return "\n".join(map(str, self.driver.warnings))
+
+
+def version(script, name, type):
+    schema = record("R", after=record("V", **{name: {"type": "long", "connect.name": type}}))
+    return prefix(script.registry.add("t-value", Schema(json.dumps(schema))))
+
+
+@pytest.mark.parametrize("columns", ["", "(after STRUCT<t BIGINT>)"])
+def test_a_number_keeps_the_unit_that_it_had_when_it_was_declared(columns):
+    script = Script([])
+    old, new = version(script, "t", MILLIS), version(script, "t", MICROS)
+    query = Query(columns, "after->t FROM s", "AVRO", script)
+    assert query.send(old + encode_varint(7)) == query.send(new + encode_varint(7000)) == [[7000]]
+    assert not query.log
+
+
+def test_a_finer_unit_and_a_new_name_are_reported():
+    script = Script([])
+    before, _ = version(script, "x", MILLIS), version(script, "t", MILLIS)
+    query = Query("", "after->t FROM s", "AVRO", script)
+    assert (query.send(before + b"\2"), query.log) == ([[None]], "")
+    assert query.send(version(script, "t", MICROS) + encode_varint(7001)) == [[7]]
+    assert "AFTER->T is cut to milliseconds" in query.log
+    assert query.send(version(script, "u", MILLIS) + b"\2") == [[None]]
+    assert "AFTER->T is NULL, because" in query.log
+
+
+def test_a_stream_that_is_older_than_its_schemas_reports_another_unit():
+    query = Query("(after STRUCT<t BIGINT>)", "after->t FROM s", "AVRO")
+    for type in MILLIS, MICROS:
+        query.send(version(query.script, "t", type) + b"\2")
+    assert "AFTER->T now counts microseconds" in query.log
+
+
+@pytest.mark.parametrize(("type", "second", "said"), [("TIMESTAMP", 7, "is cut"), ("BIGINT", 7000, "now counts")])
+def test_plain_json_has_its_units_in_the_headers(type, second, said):
+    query = Query(f"(after STRUCT<t {type}>)", "after->t FROM s")
+    for name, count, expected in (MILLIS, 7, 7), (MICROS, 7000, second):
+        assert query.change({"t": count}, {"t": SourceColumn("timestamp", Form("int64", name))}) == [[expected]]
+    assert f"AFTER->T {said}" in query.log
+
+
+@pytest.mark.parametrize(
+    ("select", "rows", "is_reported"),
+    [
+        ("MASK(after->bio) FROM s", [], True),
+        ("after->bio, COUNT(*) FROM s GROUP BY after->bio", [], True),
+        ("after->n, MAX(after->bio) FROM s GROUP BY after->n", [], True),
+        ("after->bio FROM s", [[LARGE]], True),
+        ("after->n + 1 FROM s WHERE after IS NOT NULL", [[2]], False),
+        ("after->n, SUM(after->n) FROM s GROUP BY after->n", [[1]], False),
+    ],
+)
+def test_no_query_computes_on_a_placeholder(select, rows, is_reported):
+    query = Query("(after STRUCT<n INT, bio STRING>)", select)
+    assert query.send(json.dumps({"after": {"n": 1, "bio": LARGE}}).encode()) == rows
+    assert ("AFTER->BIO" in query.log) == is_reported
+
+
+def test_a_placeholder_that_only_the_headers_reveal_is_not_passed_on():
+    query = Query("(after STRUCT<a ARRAY<INT>>)", "* FROM s")
+    assert query.change({"a": [95, 95]}, {"a": SourceColumn("int4[]")}, missing=("a",)) == []
+    assert "REPLICA IDENTITY FULL" in query.log
+
+
+@pytest.mark.parametrize(("type", "value"), [("DECIMAL(4, 2)", None), ("DOUBLE", "NaN"), ("STRING", "NaN")])
+def test_nan_is_kept_or_reported(type, value):
+    query = Query(f"(after STRUCT<n {type}>)", "after->n FROM s")
+    assert query.change({"n": None}, {"n": SourceColumn("numeric")}, texts={"n": "NaN"}) == [[value]]
+    assert ("AFTER->N is NULL" in query.log) == (value is None)
+
+
+def test_a_dropped_column_is_reported_without_a_schema():
+    query = Query("(after STRUCT<n INT>)", "after->n FROM s")
+    assert query.change({}, {"n": SourceColumn("", role="dropped")}) == [[None]]
+    assert "AFTER->N is NULL" in query.log
+
+
+@pytest.mark.parametrize(
+    ("format", "said"),
+    [
+        ("PROTOBUF", ["NULL in N, T ", "NULL in A "]),
+        ("PROTOBUF', value_protobuf_nullable_representation='OPTIONAL", ["NULL in A "]),
+        ("AVRO", []),
+    ],
+)
+def test_a_statement_says_which_nulls_its_format_loses(format, said):
+    query = Query("(n INT, t STRING, d DATE, a ARRAY<INT>)", "* FROM s", format)
+    found = about_formats(query.script.catalog.sources["S"])
+    assert all(part in text for part, text in zip(said, found, strict=True))
