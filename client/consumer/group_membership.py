@@ -148,6 +148,7 @@ class Membership:
         more.
         """
         self._user_is_away = False
+        self._waiting_for_user = trio.CancelScope()
         self._is_closed = False
         """Set after the last callback, which may still change the subscription."""
         self._watching: Final = trio.CancelScope()
@@ -273,6 +274,7 @@ class Membership:
                     self._user_is_away, seen_at = True, now
                     _log.warning(_AWAY, self._config.group, limit)
                     session.depart()
+                    self._waiting_for_user.cancel()
 
     def user_came_back(self) -> None:
         """The user asks for the next record."""
@@ -365,13 +367,18 @@ class Membership:
         return starts
 
     async def give_up(self, places: frozenset[Place], *, lost: bool) -> None:
-        """See `GroupHost`."""
+        """See `GroupHost`. Partitions are also lost if the membership ends while the user has a record of them."""
         config = self._config
+        if not lost:
+            with trio.CancelScope() as self._waiting_for_user:
+                await self._reader.rest(places, config.max_poll_interval)
+            lost = self._waiting_for_user.cancelled_caught or (self.member is not None and self.member.is_out)
         self._losses += lost
         self.counts.partitions_lost += len(places) if lost else 0
         self.counts.partitions_changed(-1 if lost else self._generation().epoch)
-        await self._reader.rest(places, 0.0 if lost else config.max_poll_interval)
-        if not lost and config.auto_commit:
+        if lost:
+            await self._reader.rest(places, 0.0)
+        elif config.auto_commit:
             offsets = self._reader.consumed()
             await self._commit_quietly({place: offsets[place] for place in sorted(places) if place in offsets})
         await _call((config.on_lost or config.on_revoked) if lost else config.on_revoked, places)

@@ -9,6 +9,7 @@ from barnabas.client import Consumer
 from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.testing.processes import Cluster
 from tests.support.client.suite import PARTITIONS, Member, new_topic, settled, unique
+from tests.support.clusters.in_process import until
 
 pytestmark = pytest.mark.cluster
 
@@ -33,7 +34,7 @@ async def test_others_read_on_while_one_is_away(three_by_three: Cluster, protoco
         await anext(sleeper)
         await nursery.start(reader.run)
         await settled(reader)  # it has all of them: the sleeper is out
-        assert sleeper.assignment == set()
+        await until(lambda: not sleeper.assignment)  # the coordinator may have given up on it first
         nursery.start_soon(_read, sleeper)
         await reader.until(lambda: len(reader.owned) == PARTITIONS // 2)
         nursery.cancel_scope.cancel()

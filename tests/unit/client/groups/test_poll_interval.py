@@ -114,6 +114,19 @@ async def test_who_is_away_too_long_is_out_until_coming_back(
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
+async def test_a_revocation_that_waits_for_an_absent_user_becomes_a_loss(group, cluster, protocol, autojump_clock):
+    reader = Reader(cluster, protocol)
+    async with reader.consumer as consumer:
+        await anext(consumer)
+        await trio.sleep(LIMIT * 0.8)
+        consumer.subscribe("other")
+        await trio.sleep(LIMIT * 0.5)
+        assert group.history == ["joined", "left"]
+        assert (reader.told, consumer.assignment) == (["assigned", "lost"], set())
+    assert group.committed == {("t", 0): 0}
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
 async def test_who_takes_records_slowly_or_waits_for_them_stays(
     group: FakeGroup, cluster: Cluster, protocol: GroupProtocol, autojump_clock: MockClock
 ) -> None:
