@@ -57,7 +57,8 @@ def stopped_before_a_change(postgres):
 
 def test_a_restart_within_a_transaction_repeats_nothing_and_misses_nothing(postgres):
     postgres.sql("CREATE TABLE t (id int PRIMARY KEY)")
-    with Watcher(postgres, NO_DATA | {"max.batch.size": "7"}) as watcher, postgres.connect(autocommit=False) as session:
+    small = {"max.batch.size": "4"}  # so that no poll has both the first delete and the commit
+    with Watcher(postgres, NO_DATA | small) as watcher, postgres.connect(autocommit=False) as session:
         watcher.drain()
         with session.cursor().copy("COPY t FROM STDIN") as copy:  # these rows share an LSN
             copy.write("".join(f"{n}\n" for n in range(20)))
