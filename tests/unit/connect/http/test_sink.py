@@ -240,8 +240,14 @@ def test_so_are_short_logins_and_the_secrets_of_the_url(server):
     assert str(raised.value).replace("[hidden]", "*").endswith(": */t?sig=* * * Bearer * * spin")
 
 
-def test_a_short_step_of_the_path_is_masked_but_no_fields_name(server):
+def test_every_step_of_the_path_is_masked(server):
     server.answer = lambda it: (401, {}, '{"hooks": ["x7Q", "sesame", "v1"]}')
     with sink(server.url + "/v1/hooks/x7Q/sesame") as driver, pytest.raises(ConnectError) as raised:
         driver.send("t", ["1"])
-    assert str(raised.value).endswith('{"hooks": ["[hidden]", "[hidden]", "v1"]}')
+    assert str(raised.value).endswith('{"[hidden]": ["[hidden]", "[hidden]", "[hidden]"]}')
+
+
+def test_a_key_in_a_header_of_any_name_is_masked(server):
+    server.answer = lambda it: (401, {}, it.headers["X-Team"])
+    with sink(server.url, headers="X-Team: a1b2c3d4") as driver, pytest.raises(ConnectError, match="hidden"):
+        driver.send("t", ["1"])

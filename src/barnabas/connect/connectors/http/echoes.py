@@ -11,12 +11,12 @@ from urllib.parse import quote, unquote, unquote_plus, urlsplit
 _OF_A_LOGIN: Final = re.compile("auth|key|token|secret|pass|cookie|sig", re.IGNORECASE)
 _LONG: Final = 8
 """A shorter text may be part of another word by chance."""
-_WORDS: Final = re.compile("[a-z_.-]{,19}")
+_PUBLIC: Final = ("accept", "content-", "user-agent")
 
 
 def secrets_of_headers(headers: Iterable[tuple[str, str]]) -> Iterator[str]:
     for name, value in headers:
-        if _OF_A_LOGIN.search(name):
+        if _OF_A_LOGIN.search(name) or (len(value) >= _LONG and not name.startswith(_PUBLIC)):
             words = value.replace(";", " ").split()
             yield from words[1:] if name.endswith("authorization") and len(words) > 1 else words
 
@@ -31,12 +31,9 @@ def _secrets_of_url(url: str) -> Iterator[str]:
 
 
 def pattern_of(secrets: Iterable[str], url: str) -> re.Pattern[bytes]:
-    """Any step of the path may be its secret. Only a plain word stays where it names a field of JSON."""
-    steps = {step for step in re.split(r"/|\$\{.*?\}", urlsplit(url).path) if len(step) > len("v1")}
-    words = {step for step in steps if _WORDS.fullmatch(step)}
-    choices = {word: _choice(word) + r'(?![\w-]{,64}" ?:)' for word in words}
-    choices |= {form: _choice(form) for form in _escaped([*secrets, *_secrets_of_url(url), *steps - words])}
-    return re.compile("|".join(choices[form] for form in sorted(choices, key=len, reverse=True)).encode() or b"(?!)")
+    """Any step of the path may be its secret."""
+    forms = _escaped([*secrets, *_secrets_of_url(url), *re.split(r"/|\$\{.*?\}", urlsplit(url).path)])
+    return re.compile("|".join(map(_choice, sorted(forms, key=len, reverse=True))).encode() or b"(?!)")
 
 
 def _escaped(secrets: Iterable[str]) -> set[str]:
