@@ -14,6 +14,7 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.security import SecuritySettings, security_of
 from barnabas.connect.client import ConnectClient
 from barnabas.runtime.settings.settings import Settings, SettingsError, unknown_setting
+from barnabas.schemas.notes import SECRETS, Seals
 from barnabas.service.access.credentials import check_kafka_login
 from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary, process_settings
 from barnabas.sql.engine import settings as engine
@@ -30,6 +31,7 @@ CONNECTIONS: Final[Mapping[str, tuple[str, str]]] = {
     _SOURCE: ("USER_INFO", "With `SASL_INHERIT`, the registry gets the server's Kafka login instead."),
     f"{_CONNECT}url": ("", "A Connect worker, for CREATE CONNECTOR."),
     f"{_CONNECT}basic.auth.user.info": ("", "`name:password` for the worker."),
+    SECRETS: ("", "The workers' setting of this name, to read the headers of captured rows."),
 }
 """The default and the meaning of each."""
 _OF_CLIENTS: Final = ("security.", "sasl.", "ssl.")
@@ -126,7 +128,8 @@ def _connections(
         login = values[f"{_CONNECT}basic.auth.user.info"]
         connect = {"url": url, "login": login or None, "tls": _tls_below(_CONNECT, given)}
         ConnectClient(**connect)
-    return engine.Connections(values[_BOOTSTRAP], security, registry, connect)
+    seals = Seals([each.strip() for each in values[SECRETS].split(",") if each.strip()])
+    return engine.Connections(values[_BOOTSTRAP], security, registry, connect, seals)
 
 
 def _security(given: Mapping[str, str], api: rest.RestSettings) -> SecuritySettings:

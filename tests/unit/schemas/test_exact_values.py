@@ -96,6 +96,9 @@ def test_a_mask_hides_the_default_too():
     given = SinkRecord(topic="t", partition=0, offset=0, value={"a": "x", "b": "y"}, value_schema=DEFAULTS)
     masked = plugin("MaskField$Value", {"fields": "a", "replacement": "*"}).apply(given)
     assert [each.default for each in masked.value_schema.fields.values()] == ["*", "y"]
+    given.key, given.key_schema = given.value, DEFAULTS
+    for more, default in ({}, ""), ({"mask.defaults": "false"}, "x"):
+        assert plugin("MaskField$Key", {"fields": "a"} | more).apply(given).key_schema.fields["a"].default == default
 
 
 def test_protobuf_has_no_fields_for_nulls_unasked(url, logs):

@@ -60,6 +60,10 @@ class ClientSettings(Settings):
         except ConfigurationError as error:
             raise SettingError("bootstrap.servers", str(error)) from None
 
+    @property
+    def has_login(self) -> bool:
+        return bool(self.sasl) or any(name.startswith(("key", "certificate")) for name in self.ssl)
+
     def security_properties(self) -> dict[str, str]:
         groups = {"security": self.security, "sasl": self.sasl, "ssl": self.ssl}
         found = {f"{prefix}.{name}": value for prefix, group in groups.items() for name, value in group.items()}

@@ -19,7 +19,7 @@ from barnabas.connect.changes.transformed import transformed_by
 from barnabas.connect.data import DataError, Header, Record, Schema, SinkRecord, SourceRecord
 from barnabas.connect.runtime.plan import Plan
 from barnabas.runtime.logging import FieldWarning, get_logger
-from barnabas.schemas.notes import NOTES, SEAL, Values, is_stale, opened, seal_of, without_notes
+from barnabas.schemas.notes import NOTES, SEAL, SECRETS, Locked, Values, without_notes
 
 _log: Final = get_logger("barnabas.connect")
 
@@ -108,6 +108,8 @@ class Pipeline:
         self._last_headers = _NO_HEADERS
         self._values = Values()
         """What `_encode_headers` has taken out of the last headers."""
+        self._seals: Final = plan.seals
+        self._owes_warning = not plan.seals.has_secret and plan.producer.has_login
         self._restorer: Final = Restorer()
         self._rewritten: Final[set[str]] = set()
         self.stage = self._at_value
@@ -124,9 +126,12 @@ class Pipeline:
 
         def decode(raw: Raw) -> SinkRecord | None:
             offset, timestamp, key, value, headers = raw
-            sealed = opened(headers, key, value) if headers else None
+            try:
+                sealed, lock = self._seals.open(headers, key, value) if headers else None, ""
+            except Locked as error:
+                sealed, lock = None, str(error)
             if headers and sealed is None:
-                headers = self._without_notes(topic, headers)
+                headers = without_notes(headers) if lock else self._without_notes(topic, headers)
             self.stage = self._at_key
             key_schema, key = key_of(topic, key)
             self.stage = self._at_value
@@ -138,6 +143,8 @@ class Pipeline:
             record = SinkRecord(
                 topic, value, key, schema, key_schema, decoded, partition, stamp, offset, topic, partition
             )
+            if lock:
+                return self._unless_sealed(record, lock)
             return self._transform(record) if self._steps else record
 
         def decode_and_keep(raw: Raw) -> SinkRecord | None:
@@ -187,9 +194,31 @@ class Pipeline:
         if NOTES.isdisjoint(names := dict(headers)):
             return headers
         if SEAL in names:
-            return without_notes(headers) if is_stale(headers, key, value) else headers
+            try:
+                return without_notes(headers) if self._seals.open(headers, key, value) is None else headers
+            except Locked:  # a sink will check it
+                return headers
         self.stage = self._at_header
-        return [*headers, (SEAL, self._header.encode(topic, _STRING, seal_of(key, value, self._values)))]
+        if self._owes_warning:
+            self._owes_warning = False
+            _log.warning(
+                "if another program masks these rows and keeps their headers, its readers can test guesses of a row",
+                topic=topic,
+                cure=f"give all workers the same {SECRETS}",
+            )
+        try:
+            seal = self._seals.make(key, value, self._values)
+        except Locked as error:
+            raise ConnectError(str(error)) from None
+        return [*headers, (SEAL, self._header.encode(topic, _STRING, seal))]
+
+    def _unless_sealed(self, record: SinkRecord, lock: str) -> SinkRecord | None:
+        """A missing secret is no fault of the record, so no tolerance applies. Only a transform can waive the seal."""
+        record.headers = [*record.headers, Header(SEAL, "", _STRING)]
+        result = self._transform(record)
+        if result and any(each.key == SEAL for each in result.headers):
+            raise ConnectError(f"{record.topic}: {lock}. For a less exact copy, remove that header with DropHeaders")
+        return result
 
     def _without_notes(self, topic: str, headers: RawHeaders) -> RawHeaders:
         if topic not in self._rewritten:

@@ -28,6 +28,7 @@ from barnabas.connect.runtime.common_settings import CommonSettings, SinkSetting
 from barnabas.connect.runtime.overrides import overridden
 from barnabas.connect.runtime.plugins import CONNECTORS, PluginError, Plugins
 from barnabas.connect.runtime.settings import LENDS_LOGIN, REGISTRY_URL, WorkerSettings
+from barnabas.schemas.notes import Seals
 from barnabas.service.access.owners import ADMINISTER, Owner
 from barnabas.service.masking import without_login
 
@@ -78,6 +79,7 @@ class Plan(Struct, frozen=True):
     share: Any
     owner: Owner | None
     trusted: bool
+    seals: Seals
     reports: Reports | None = None
 
     @property
@@ -186,6 +188,7 @@ class Reading:
             share=share,
             owner=self._owner,
             trusted=self._trusted,
+            seals=self._worker.seals(),
             reports=reports,
         )
 

@@ -12,6 +12,7 @@ from barnabas.connect.api.settings import with_prefix
 from barnabas.connect.clients.guards import ALLOWED_PATHS
 from barnabas.connect.clients.settings import CLIENTS, ClientSettings
 from barnabas.runtime.settings.config_providers import ConfigProviders
+from barnabas.schemas.notes import SECRETS, Seals
 from barnabas.service.backoff import pause_after
 from barnabas.service.own_topics import is_service_topic
 
@@ -106,6 +107,9 @@ class WorkerSettings(ClientSettings):
         default=False,
         name=LENDS_LOGIN,
     )
+    seal_secrets: list[str] = setting(
+        "The first seals the headers of change events, and each opens them.", default=[], name=SECRETS, secret=True
+    )
     config_providers: list[str] = setting("The names of providers, for `${name:path:key}`.", default=[])
     of_providers: dict[str, str] = setting("Their classes and parameters.", default={}, name="config.providers")
 
@@ -113,6 +117,7 @@ class WorkerSettings(ClientSettings):
         super().check()
         self.secured()
         self.providers()
+        self.seals()
         for role, kind in CLIENTS.items():
             kind.parse_under(f"{role}.", self.of_client(role))
         known = (*_OF_REGISTRY_TRUST, *_OF_REGISTRY_LOGIN)
@@ -169,6 +174,12 @@ class WorkerSettings(ClientSettings):
     def offset_topic_configs(self) -> dict[str, str]:
         own = ("topic", "partitions", "replication.factor", "file.filename")
         return {name: value for name, value in self.of_offset_storage.items() if name not in own}
+
+    def seals(self) -> Seals:
+        try:
+            return Seals(self.seal_secrets)
+        except ValueError as error:
+            raise SettingError(SECRETS, str(error)) from None
 
     def restart_pauses(self) -> Iterator[float]:
         for retries in count() if self.restart else ():

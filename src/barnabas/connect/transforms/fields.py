@@ -113,6 +113,7 @@ def _each_once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 class MaskFieldSettings(DefaultsSettings):
     fields: list[str] = setting("The fields to mask.")
     replacement: str | None = setting("The value for masked texts and numbers. By default empty or 0.", default=None)
+    mask_defaults: bool = setting("Whether to mask the fields' defaults in the schema too.", default=True)
 
 
 _log: Final = get_logger("barnabas.connect")
@@ -132,13 +133,19 @@ class MaskField(Reshape[MaskFieldSettings]):
         return self.settings.fields
 
     def new_schema(self, schema: Schema) -> Schema:
-        """A default is the value of many rows. A key keeps its schema, since other bytes would move it."""
+        """A default is the value of many rows."""
         masked = {
             name: field.replace(default=None if field.type == "struct" else self._masked(name, field.default))
             for name, field in schema.fields.items()
-            if name in self.settings.fields and field.default
+            if name in self.settings.fields and field.default and self.settings.mask_defaults
         }
-        return schema.replace(fields={**schema.fields, **masked}) if masked and not self.on_key else schema
+        if masked and self.on_key:
+            _log.warning(
+                "MaskField masks defaults in the key's schema, so keys may differ from those of an earlier release",
+                fields=sorted(masked),
+                cure="mask.defaults=false keeps the keys, and shows the defaults",
+            )
+        return schema.replace(fields={**schema.fields, **masked}) if masked else schema
 
     def new_value(self, value: Any, schema: Schema | None, record: Record) -> Any:
         fields = fields_of(value, schema, with_defaults=self.settings.replace_null_with_default)

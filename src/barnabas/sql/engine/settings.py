@@ -12,6 +12,7 @@ from barnabas.client.cluster import Bootstrap
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.security import SecuritySettings
 from barnabas.java import regexes
+from barnabas.schemas.notes import NO_SECRET, Seals
 from barnabas.service.settings import parse
 from barnabas.sql.errors import SqlError, did_you_mean
 
@@ -296,6 +297,7 @@ class Connections:
     security: SecuritySettings = field(default_factory=SecuritySettings, repr=False)
     registry: Mapping[str, Any] | None = field(default=None, repr=False)
     connect: Mapping[str, Any] | None = field(default=None, repr=False)
+    seals: Seals = NO_SECRET
 
 
 class EngineSettings:

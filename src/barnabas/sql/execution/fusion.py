@@ -22,7 +22,14 @@ from barnabas.sql.types import BIGINT, Field
 from barnabas.streams.serdes import Windowed
 from barnabas.streams.steps.batch import Headers
 
-Stateless = Read | Aggregate | Filter | Select | Explode | Expose | Rekey | Stamp
+
+class Check(msgspec.Struct, frozen=True):
+    """Leaves out a row if the function for one of its columns raises EvaluationError. No plan stores this step."""
+
+    of_column: Callable[[Field], Callable[[Any], object] | None]
+
+
+Stateless = Read | Aggregate | Filter | Select | Explode | Expose | Rekey | Stamp | Check
 """`Read` and `Aggregate` can only come first. They say how to find the columns in what a source or a store gives."""
 Failures = list[tuple[int, Exception]]
 
@@ -162,6 +169,10 @@ class _Path:
                 self._rekey(step)
             case Stamp():
                 self._stamp(step)
+            case Check():
+                for name, variable in self._variables.items():
+                    if check := step.of_column(Field(name, variable.type)):
+                        self._attempt(f"{self._source.constant(check)}({variable.text})", otherwise="continue")
 
     def _read(self, step: Read) -> None:
         source, constant = step.source, self._source.constant

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, Final, cast
 
-from barnabas.sql.catalog.plans import Aggregate, Keep, Step
-from barnabas.sql.execution.fusion import Failures, Program, Shape, Stateless, fuse
+from barnabas.sql.catalog.plans import Aggregate, Expose, Keep, Step
+from barnabas.sql.execution.fusion import Check, Failures, Program, Shape, Stateless, fuse
+from barnabas.sql.execution.review import placeholder_check
+from barnabas.sql.execution.uses import Uses
+from barnabas.sql.planning.pipeline import expressions_of
+from barnabas.sql.planning.scope import columns_in
 
 
 class Rows:
@@ -25,7 +29,10 @@ class Rows:
 
 @lru_cache(maxsize=256)
 def pull_rows(steps: tuple[Step, ...]) -> Rows:
-    first, stateless = steps[0], cast("tuple[Stateless, ...]", steps)
+    own = max(number for number, step in enumerate(steps) if isinstance(step, Expose))
+    names = {name for step in steps[own:] for each in expressions_of(step) for name in columns_in(each)}
+    check = partial(placeholder_check, Uses([(name, name) for name in names], steps[own:]))
+    first, stateless = steps[0], cast("list[Stateless]", [*steps[:own], Check(check), *steps[own:]])
     if isinstance(first, Aggregate):
         program = fuse(stateless, Shape((), first.key, first.windows is not None), drops_empty=True)
     else:

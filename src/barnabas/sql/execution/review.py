@@ -2,30 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from base64 import b64encode
+from collections.abc import Callable, Mapping
 from functools import lru_cache
 from itertools import chain
 from typing import Any, Final, NamedTuple
+from zlib import crc32
 
 from barnabas.schemas import notes
 from barnabas.schemas.logical import named
+from barnabas.schemas.times import DAY, MICRO, MILLI, NANO
 from barnabas.sql.catalog import Source
 from barnabas.sql.errors import EvaluationError
-from barnabas.sql.execution.uses import Uses
+from barnabas.sql.execution.uses import PLACEHOLDER, Uses
 from barnabas.sql.formats import layouts
 from barnabas.sql.formats.conversions import converter, matching
 from barnabas.sql.formats.format import Row
 from barnabas.sql.formats.layouts import Path
 from barnabas.sql.formats.resolved import UNITS
-from barnabas.sql.types import DOUBLE, STRING
+from barnabas.sql.types import BYTES, DOUBLE, STRING, Field
 from barnabas.streams.steps.batch import Batch, RawColumns
 from barnabas.streams.steps.step import Context, Step
 
-_TEXT: Final = "__debezium_unavailable_value"
-_BYTES: Final = _TEXT.encode()
-_PLACEHOLDERS: Final = (_TEXT, _BYTES, [_TEXT], [_BYTES], {_TEXT: _TEXT})
+_BYTES: Final = PLACEHOLDER.encode()
+_PLACEHOLDERS: Final = (PLACEHOLDER, _BYTES, [PLACEHOLDER], [_BYTES], {PLACEHOLDER: PLACEHOLDER})
 _UNAVAILABLE: Final = "is a large value that the update has left out. Give the table REPLICA IDENTITY FULL"
 _PLACES_OF_ROWS: Final = (("PAYLOAD", "AFTER"), ("AFTER",), ("PAYLOAD",), ())
+_MARKED_UNITS: Final = (DAY, MILLI, MICRO, NANO)
+_MOST_MARKS: Final = 64
+"""A broker limits the metadata of an offset."""
 
 
 class _Table(NamedTuple):
@@ -37,8 +42,17 @@ class _Table(NamedTuple):
 
 
 class Review(Step):
-    def __init__(self, context: Context, source: Source, uses: Uses, remarks: Mapping[bytes, dict[Path, str]]) -> None:
-        """`remarks` are those of the value's codec."""
+    def __init__(
+        self,
+        context: Context,
+        *,
+        source: Source,
+        uses: Uses,
+        remarks: Mapping[bytes, dict[Path, str]],
+        seals: notes.Seals,
+        first_units: layouts.Layout,
+    ) -> None:
+        """`remarks` are those of the value's codec. The tasks of a process share `first_units`."""
         super().__init__(context)
         self._columns: Final = source.value_columns
         self._names: Final = [column.name for column in self._columns]
@@ -48,7 +62,15 @@ class Review(Step):
         self._uses: Final = uses
         self._remarks: Final = remarks
         self._table: Final = lru_cache(64)(self._read_table)
-        self._first_units: Final[layouts.Layout] = {}
+        self._topic: Final = source.topic
+        self._seals: Final = seals
+        self._was_locked = False
+        has_bytes = any(layouts.innermost(self._types[path]) == BYTES for path in self._used)
+        self._signs: Final = [_BYTES, b64encode(_BYTES)] if has_bytes else [_BYTES]
+        self._first_units: Final = first_units
+        for path in self._used:
+            if (number := context.marks.get(self._mark(path))) is not None:
+                first_units.setdefault(path, _MARKED_UNITS[number])
         self._said: Final[set[tuple[Path, str]]] = set()
         self._raw: RawColumns | None = None
         self._doubtful: dict[int, int] = {}
@@ -73,7 +95,7 @@ class Review(Step):
         self.forward(batch.with_values(rows, batch.olds).where(kept))
 
     def _has_doubts(self, raw: RawColumns) -> bool:
-        if self._remarks or _BYTES in b"".join(filter(None, raw.values)):
+        if self._remarks or self._has_sign(b"".join(filter(None, raw.values))):
             return True
         return any(
             name == notes.ROW or (name == notes.COLUMNS and ((table := self._table(data)).remarks or table.steps))
@@ -85,10 +107,10 @@ class Review(Step):
     ) -> Row:
         assert data is not None
         remarks = [it for head, found in [*self._remarks.items()] if data.startswith(head) for it in found.items()]
-        missing = [path for path in self._used if self._at(row, path) in _PLACEHOLDERS] if _BYTES in data else []
+        missing = [path for path in self._used if self._at(row, path) in _PLACEHOLDERS] if self._has_sign(data) else []
         table = self._table(headers.get(notes.COLUMNS))
         has_news = table.remarks or table.steps or notes.ROW in headers
-        if has_news and (values := notes.opened(headers.items(), key, data)):
+        if has_news and (values := self._opened(headers, key, data, reports)):
             remarks += table.remarks.items()
             missing += filter(None, map(table.paths.get, notes.missing_in(headers.get(notes.ROW))))
             row = layouts.rescaled(row, self._columns, table.steps, cuts=True) if table.steps else row
@@ -104,12 +126,26 @@ class Review(Step):
         for path in missing:
             if self._uses.computes_on(path) or self._at(row, path) not in _PLACEHOLDERS:
                 raise ValueError(f"{'->'.join(path)} {_UNAVAILABLE}")
-            remarks.append((path, f"keeps the placeholder {_TEXT}: it {_UNAVAILABLE}"))
+            remarks.append((path, f"keeps the placeholder {PLACEHOLDER}: it {_UNAVAILABLE}"))
         for remark in remarks:
             if remark not in self._said and remark[0] in self._used:
                 self._said.add(remark)
                 reports.append(f"{'->'.join(remark[0])} {remark[1]}")
         return row
+
+    def _has_sign(self, data: bytes) -> bool:
+        return any(sign in data for sign in self._signs)
+
+    def _opened(
+        self, headers: dict[str, bytes | None], key: bytes | None, data: bytes, reports: list[str]
+    ) -> notes.Values | None:
+        try:
+            return self._seals.open(headers.items(), key, data)
+        except notes.Locked as error:
+            if notes.ROW in headers or not self._was_locked:
+                reports.append(f"the row's headers are not checked, and a value such as NaN may be lost: {error}")
+            self._was_locked = True
+            return notes.Values()
 
     def _read_table(self, header: bytes | None) -> _Table:
         table, columns = _Table({}, {}, {}), notes.columns_in(header)
@@ -131,21 +167,47 @@ class Review(Step):
 
     def _note_unit(self, table: _Table, path: Path, unit: int) -> None:
         if (wanted := UNITS.get(layouts.innermost(self._types[path]).kind)) is None:
-            if (first := self._first_units.setdefault(path, unit)) != unit:
+            marks, mark = self.context.marks, self._mark(path)
+            firsts = [self._first_units.setdefault(path, unit)]
+            if mark in marks or len(marks) < _MOST_MARKS:
+                firsts.append(_MARKED_UNITS[marks.setdefault(mark, _MARKED_UNITS.index(unit))])
+            else:
+                table.remarks[path] = f"is one of too many times to notice a change of its unit. {layouts.AS_TIME}"
+            if first := next((it for it in firsts if it != unit), None):
                 table.remarks[path] = layouts.mixed(unit, first)
         elif wanted != unit:
             table.steps[path] = unit, wanted
             if unit < wanted:
                 table.remarks[path] = f"is cut to {layouts.UNIT_NAMES[wanted]}"
 
+    def _mark(self, path: Path) -> str:
+        """Under this name, the task commits the first unit that it has seen."""
+        return f"u{crc32('/'.join((self._topic, *path)).encode()):x}"
+
     def _at(self, row: Row, path: Path) -> Any:
-        value = row[self._names.index(path[0])]
-        for name in path[1:]:
-            value = value.get(name) if isinstance(value, dict) else None
-        return value
+        return _inside(row[self._names.index(path[0])], path)
 
     def _with(self, row: Row, path: Path, value: Any) -> Row:
         return tuple(_replaced(dict(zip(self._names, row, strict=True)), path, value).values())
+
+
+def placeholder_check(uses: Uses, column: Field) -> Callable[[Any], None] | None:
+    """For a column of stored rows. The function raises EvaluationError."""
+    types = layouts.types_in([column])
+    paths = [path for path, type in types if uses.computes_on(path) and layouts.innermost(type) in (STRING, BYTES)]
+
+    def check(value: Any) -> None:
+        for path in paths:
+            if _inside(value, path) in _PLACEHOLDERS:
+                raise EvaluationError(f"the row is left out: {'->'.join(path)} {_UNAVAILABLE}")
+
+    return check if paths else None
+
+
+def _inside(value: Any, path: Path) -> Any:
+    for name in path[1:]:
+        value = value.get(name) if isinstance(value, dict) else None
+    return value
 
 
 def _replaced(old: Any, path: Path, new: Any) -> Any:

@@ -12,6 +12,7 @@ from itertools import dropwhile
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.client.partitioner import partition_for_key
+from barnabas.schemas.notes import NO_SECRET, Seals
 from barnabas.sql.catalog import QueryPlan, plans
 from barnabas.sql.execution.aggregates import aggregated, latest_per_commit, regrouped
 from barnabas.sql.execution.codecs import codecs_of, event_time, stored_keys, stored_rows
@@ -36,19 +37,25 @@ if TYPE_CHECKING:
     from barnabas.sql.formats.schemas import Registry
 
 
-def build(plan: QueryPlan, app: App, registry: Registry | None = None, *, per_commit: bool = False) -> None:
+def build(
+    plan: QueryPlan, app: App, registry: Registry | None = None, seals: Seals = NO_SECRET, *, per_commit: bool = False
+) -> None:
     """Adds a persistent query. An expression that fails is reported to the policy `on_error`, and gives NULL.
 
     With `per_commit`, an aggregate writes only each key's latest update in a commit. The state is the same either way.
     """
     after = dropwhile(lambda step: not isinstance(step, plans.Aggregate), plan.steps)
     has_having = any(isinstance(step, plans.Filter) for step in after)  # `COUNT(*) = 5` must see every count
-    _Chain(app._graph, plan.steps, registry, per_commit=per_commit and not has_having and not plan.keeps_versions)
+    _Chain(
+        app._graph, plan.steps, registry, seals, per_commit=per_commit and not has_having and not plan.keeps_versions
+    )
 
 
-def build_push(query: PushQuery, app: App, deliver: Receiver, registry: Registry | None = None) -> None:
+def build_push(
+    query: PushQuery, app: App, deliver: Receiver, registry: Registry | None = None, seals: Seals = NO_SECRET
+) -> None:
     """Adds a query whose rows go to `deliver`, with a flag for each that says whether it is a deletion."""
-    chain = _Chain(app._graph, query.plan.steps, registry)
+    chain = _Chain(app._graph, query.plan.steps, registry, seals)
     chain.settle(drops_empty=not query.is_table)
     chain.flow.then("deliver", partial(Deliver, receiver=deliver, key_positions=query.key_positions), "deliver")
 
@@ -61,6 +68,7 @@ class _Chain:
         graph: Graph,
         steps: Sequence[plans.Step],
         registry: Registry | None,
+        seals: Seals,
         *,
         per_commit: bool = False,
         query: Sequence[plans.Step] = (),
@@ -69,9 +77,10 @@ class _Chain:
         assert isinstance(read, plans.Read)
         source = read.source
         self._registry: Final = registry
+        self._seals: Final = seals
         self._per_commit: Final = per_commit
         self._query: Final = query or steps
-        self.flow = _read(graph, read, Uses(read, self._query), registry)
+        self.flow = _read(graph, read, Uses(read.columns, self._query), registry, seals)
         self._key = source.key_columns
         self._window = source.window
         self._is_table = source.kind == "TABLE"
@@ -145,7 +154,7 @@ class _Chain:
         self._waiting = [step]
 
     def _join(self, step: plans.Join) -> None:
-        right = _Chain(self.flow.graph, step.right, self._registry, query=self._query)
+        right = _Chain(self.flow.graph, step.right, self._registry, self._seals, query=self._query)
         if step.within is None and not self._is_table:
             self._pass_decoded_rows()
         result = joined(self._side(), right._side(), step, right._placing(step.right))
@@ -194,7 +203,7 @@ def _by_inner_key(window_bytes: int) -> Callable[[bytes | None, Any, int], int]:
     return lambda key, _, count: partition_for_key(key[:-window_bytes] if key else b"", count)
 
 
-def _read(graph: Graph, read: plans.Read, uses: Uses, registry: Registry | None) -> Flow:
+def _read(graph: Graph, read: plans.Read, uses: Uses, registry: Registry | None, seals: Seals) -> Flow:
     source = read.source
     needed = {name for _, name in read.columns} | ({source.timestamp.column} if source.timestamp else set())
     key, value = codecs_of(source, registry, needed)
@@ -202,5 +211,5 @@ def _read(graph: Graph, read: plans.Read, uses: Uses, registry: Registry | None)
     node = graph.add_source(
         nodes.Source(source.topic, key, value, timestamp, source.kind == "TABLE", is_timestamp_in_key=is_in_key)
     )
-    review = partial(Review, source=source, uses=uses, remarks=value.remarks)
+    review = partial(Review, source=source, uses=uses, remarks=value.remarks, seals=seals, first_units={})
     return Flow(graph, node, source.topic, None, None).then("filter", review, "review")

@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from barnabas.sql.catalog import plans
 from barnabas.sql.formats.layouts import Path
-from barnabas.sql.language.expressions import ColumnReference, Expression, FieldAccess, IsNull, children
+from barnabas.sql.language.expressions import ColumnReference, Expression, FieldAccess, IsNull, StringLiteral, children
 from barnabas.sql.planning.pipeline import expressions_of
 
+PLACEHOLDER: Final = "__debezium_unavailable_value"
 _PRESENCE: Final = ""
 """Ends the path of IS NULL, which looks at no field of a struct."""
 
 
 class Uses:
-    def __init__(self, read: plans.Read, query: Sequence[plans.Step]) -> None:
-        self._origins: Final[dict[str, Path]] = {in_row: (name,) for in_row, name in read.columns}
+    def __init__(self, columns: Iterable[tuple[str, str]], query: Sequence[plans.Step]) -> None:
+        """`columns` are as in `plans.Read`."""
+        self._origins: Final[dict[str, Path]] = {in_row: (name,) for in_row, name in columns}
         self._computed: Final[set[Path]] = set()
+        self._tested: Final[set[Path]] = set()
+        """The query itself compares these with the placeholder."""
         last = next((step for step in reversed(query) if isinstance(step, plans.Select)), None)
         copied = set(self._origins.values())
         for step in plans.all_steps(tuple(query)):
@@ -41,7 +45,7 @@ class Uses:
         return any(path[: len(it)] == it[: len(path)] for it in self._used)
 
     def computes_on(self, path: Path) -> bool:
-        return any(path[: len(it)] == it for it in self._computed)
+        return path not in self._tested and any(path[: len(it)] == it for it in self._computed)
 
     def _note(self, expressions: list[Expression]) -> None:
         self._computed.update(self._paths(expressions))
@@ -54,7 +58,9 @@ class Uses:
             elif path := self._path(node):
                 yield path
             else:
-                waiting += children(node)
+                waiting += (parts := list(children(node)))
+                if any(isinstance(it, StringLiteral) and it.value == PLACEHOLDER for it in parts):
+                    self._tested.update(filter(None, map(self._path, parts)))
 
     def _path(self, node: Expression) -> Path | None:
         if isinstance(node, FieldAccess):

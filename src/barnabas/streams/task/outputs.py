@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import chain, repeat
 from types import NoneType
 from typing import Any, Final
 
-from barnabas.schemas.notes import NOTES, is_stale, without_notes
+from barnabas.schemas.notes import NOTES, SEAL, without_notes
 from barnabas.streams.errors import SchemaNotLookedUp
 from barnabas.streams.serdes import BYTES, JSON, LONG, PYTHON, PYTHON_KEY, TEXT, TEXT_OR_JSON, Serde
 from barnabas.streams.serdes.defaults import warn_of_filled
-from barnabas.streams.steps.batch import Batch, Headers
+from barnabas.streams.steps.batch import Batch, Headers, RawColumns
 from barnabas.streams.steps.step import Context, Step, each_present
 from barnabas.streams.task.ready import Output
 from barnabas.streams.topology.nodes import Routing, Sink
@@ -29,6 +29,8 @@ class Write(Step):
         self._partitions: Final = partitions
         self._send: Final = send
         self._waiting: Final[deque[Batch]] = deque()
+        self._input: RawColumns | None = None
+        self._as_read: set[object] = set()
 
     def process(self, batch: Batch) -> None:
         self._waiting.append(batch)
@@ -75,8 +77,12 @@ class Write(Step):
         """A change source's notes stay only on bytes that pass through untouched."""
         if not any(batch.headers) or NOTES.isdisjoint(dict(chain.from_iterable(batch.headers))):
             return batch.headers
-        rows = zip(batch.headers, batch.keys, batch.values, strict=True)
-        return [row[0] if self._sink.value is BYTES and not is_stale(*row) else without_notes(row[0]) for row in rows]
+        if (raw := batch.source) is None or self._sink.value is not BYTES:
+            return list(map(without_notes, batch.headers))
+        if raw is not self._input:
+            self._input, self._as_read = raw, set(_sealed(raw))
+        rows = zip(batch.headers, _sealed(batch), strict=True)
+        return [headers if record in self._as_read else without_notes(headers) for headers, record in rows]
 
 
 class Route(Step):
@@ -101,6 +107,10 @@ class Route(Step):
                 sink = self._sinks[topic] = self._routing.sink(topic)
                 self._writers[topic] = Write(self.context, sink, 0, self._send)
             self._writers[topic].process(batch.take(its_rows))
+
+
+def _sealed(records: Batch | RawColumns) -> Iterator[object]:
+    return zip(records.keys, records.values, (dict(each).get(SEAL) for each in records.headers), strict=True)
 
 
 def _encoded(serde: Serde[Any], column: list[Any]) -> tuple[list[Any], dict[int, Exception]]:

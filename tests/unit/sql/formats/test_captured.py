@@ -1,6 +1,8 @@
 """Queries over a captured table, whose records do not always mean what they seem to."""
 
 import json
+import sys
+from base64 import b64encode
 
 import pytest
 
@@ -8,12 +10,15 @@ from barnabas.client.schemas import Schema
 from barnabas.client.schemas.framing import prefix
 from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowNotes, SourceColumn
 from barnabas.protocol.types import encode_varint
-from barnabas.schemas.notes import SEAL, Values, seal_of
+from barnabas.schemas.notes import NO_SECRET, SEAL, SECRETS, Seals, Values
 from barnabas.sql.engine.cautions import about_formats
-from barnabas.sql.execution import build
+from barnabas.sql.execution import build, pull_rows
+from barnabas.sql.language.parser import parse
 from barnabas.sql.language.scripts import split
+from barnabas.sql.planning import Facts, plan
 from barnabas.sql.runner.script import Script
 from barnabas.streams import App
+from barnabas.streams.task.checkpoint import Checkpoint
 from tests.unit.sql.formats.topics import record
 
 MILLIS, MICROS = "io.debezium.time.Timestamp", "io.debezium.time.MicroTimestamp"
@@ -21,7 +26,7 @@ LARGE = "__debezium_unavailable_value"
 
 
 class Query:
-    def __init__(self, columns, select, format="JSON", script=None):
+    def __init__(self, columns, select, format="JSON", script=None, seals=NO_SECRET):
         self.script = script or Script([])
         for piece in split(
             f"CREATE STREAM s {columns} WITH (kafka_topic='t', value_format='{format}', partitions=1);"
@@ -29,17 +34,17 @@ class Query:
         ):
             self.script.execute(piece)
         app = App("test", on_error="skip")
-        build(*self.script.catalog.queries.values(), app, self.script.registry)
+        build(*self.script.catalog.queries.values(), app, self.script.registry, seals)
         self.driver = app.test()
 
     def send(self, data, headers=()):
         self.driver.send("t", data, headers=headers)
         return [list(json.loads(it.value).values()) for it in self.driver.read("O", key=bytes, value=bytes)]
 
-    def change(self, row, columns, missing=(), texts=None):
+    def change(self, row, columns, missing=(), texts=None, seals=NO_SECRET):
         data = json.dumps({"after": row}).encode()
         headers = [COLUMNS.header(columns), *([ROW.header(RowNotes(missing))] if missing or texts else [])]
-        seal = SEAL, seal_of(None, data, Values(texts or {}))
+        seal = SEAL, seals.make(None, data, Values(texts or {}))
         return self.send(data, [(it[0], it[1].encode()) for it in (*headers, seal)])
 
     @property
@@ -135,3 +140,50 @@ def test_a_statement_says_which_nulls_its_format_loses(format, said):
     query = Query("(n INT, t STRING, d DATE, a ARRAY<INT>)", "* FROM s", format)
     found = about_formats(query.script.catalog.sources["S"])
     assert all(part in text for part, text in zip(said, found, strict=True))
+
+
+def test_a_seal_is_opened_or_reported(monkeypatch):
+    secret, columns = Seals(["s" * 32]), {"n": SourceColumn("numeric")}
+    for own, value in (NO_SECRET, None), (secret, "NaN"):
+        query = Query("(after STRUCT<n DOUBLE>)", "after->n FROM s", seals=own)
+        assert query.change({"n": None}, columns, texts={"n": "NaN"}, seals=secret) == [[value]]
+        assert (SECRETS in query.log) == (value is None)
+    seal = secret.make(None, b"{}", Values({"n": "NaN"}))
+    monkeypatch.setitem(sys.modules, "cryptography.hazmat.primitives.ciphers.aead", None)
+    assert query.send(b"{}", [(ROW.key, b"v1 {}"), (SEAL, seal.encode())]) == [[None]]
+    assert "pip install cryptography" in query.log
+
+
+def test_a_placeholder_is_found_in_base64():
+    query = Query("(b BYTES)", "LEN(b) FROM s")
+    assert query.send(b'{"b": "%b"}' % b64encode(LARGE.encode())) == []
+
+
+@pytest.mark.parametrize(
+    ("select", "rows", "failed"),
+    [
+        ("LEN(after->bio) FROM t", [(1,)], [0]),
+        ("id FROM t WHERE after->bio LIKE '%a%'", [(2,)], [0]),
+        ("after->bio FROM t WHERE after IS NOT NULL", [(LARGE,), ("a",)], []),
+        (f"NULLIF(after->bio, '{LARGE}') FROM t", [(None,), ("a",)], []),
+    ],
+)
+def test_no_pull_query_computes_on_a_placeholder(select, rows, failed):
+    create, pull = split(
+        "CREATE SOURCE TABLE t (id INT PRIMARY KEY, after STRUCT<bio STRING>) WITH (kafka_topic='t', format='JSON');"
+        f"SELECT {select};"
+    )
+    script, failures = Script([]), []
+    script.execute(create)
+    read = pull_rows(plan(parse(pull), script.catalog, Facts()).steps)
+    assert read([(1,), (2,)], [({"BIO": LARGE},), ({"BIO": "a"},)], [0, 0], failures) == rows
+    assert [index for index, error in failures if "AFTER->BIO" in str(error)] == failed
+
+
+def test_another_unit_is_noticed_after_a_restart(monkeypatch):
+    for name in MILLIS, MILLIS, MICROS:
+        query = Query("(after STRUCT<t BIGINT>)", "after->t FROM s")
+        query.change({"t": 7}, {"t": SourceColumn("timestamp", Form("int64", name))})
+        assert ("AFTER->T now counts" in query.log) == (name == MICROS)
+        committed = query.driver._tasks[0]._shared.checkpoint.text()
+        monkeypatch.setattr(Checkpoint, "newest", lambda _, text=committed: Checkpoint.of(text))

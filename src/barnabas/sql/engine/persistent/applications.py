@@ -9,6 +9,7 @@ from typing import Final
 from msgspec.structs import asdict, replace
 
 from barnabas.client.schemas.rest import SchemaRegistry
+from barnabas.schemas.notes import NO_SECRET, Seals
 from barnabas.sql.catalog import QueryPlan
 from barnabas.sql.engine.commands.state import Origin
 from barnabas.sql.engine.processing_log import ProcessingLog
@@ -35,6 +36,7 @@ def application_of(
     registry: SchemaRegistry | None,
     processing_log: ProcessingLog,
     *,
+    seals: Seals = NO_SECRET,
     state_dir: str = "",
     replicas: int | None = None,
     topic_configs: dict[str, str] | None = None,
@@ -66,7 +68,7 @@ def application_of(
         close_timeout=session,
         status_interval=_STATUS_INTERVAL,
     )
-    build(plan, app, registry, per_commit=properties["ksql.streams.statestore.cache.max.bytes"] > 0)
+    build(plan, app, registry, seals, per_commit=properties["ksql.streams.statestore.cache.max.bytes"] > 0)
     return app
 
 

@@ -200,6 +200,7 @@ class Supervisor:
             properties,
             self._own.registry,
             self._processing_log,
+            seals=settings.connections.seals,
             state_dir=self._state_dir,
             replicas=settings.properties["ksql.internal.topic.replicas"] or min(brokers, _USUAL_REPLICAS) or None,
             topic_configs=query.launch.topic_configs,

@@ -224,7 +224,7 @@ class _Push:
         )
         bad, skipped = self._counting(on_undecodable), self._counting(on_error)
         app = App("push", on_undecodable=bad, on_future=bad, on_error=skipped, on_late=skipped, on_null=skipped)
-        build_push(query, app, self._deliver, request.link.registry)
+        build_push(query, app, self._deliver, request.link.registry, request.context.settings.connections.seals)
         return app
 
     def _build(self, app: App, partitions: Mapping[str, int], derived: Mapping[str, Origin]) -> Pipeline:
