@@ -32,14 +32,19 @@ from bench.scenarios.platform import PLATFORM_TABLE
 from bench.scenarios.queues import QUEUE_TABLE
 from bench.scenarios.registry import registry
 from bench.scenarios.tiered import TIERED_TABLE
-from bench.servers import contenders, tls
+from bench.servers import contenders, security
 from bench.servers.contenders import PURE, ROOT, Contender
-from bench.workloads.catalog import LOADS, Load
+from bench.workloads.catalog import JAVA_LOADS, LIBRDKAFKA_LOADS, LOADS, Load
 
-DEFAULT = ("start", *LOADS, "kill", CLIENT_TABLE)
-GROUPS = {"latency": ("one-at-a-time", "small-fetches"), "produce": ("100b", "1kb", "1kb-lz4"), "loads": tuple(LOADS)}
+DEFAULT = ("start", *LIBRDKAFKA_LOADS, "kill", CLIENT_TABLE)
+GROUPS = {
+    "latency": ("one-at-a-time", "small-fetches"),
+    "produce": ("100b", "1kb", "1kb-lz4"),
+    "loads": LIBRDKAFKA_LOADS,
+    "java": JAVA_LOADS,
+}
 OVER_TLS = ("start", *LOADS, "kill", "idle", "connections", "partitions", "more-brokers", "memory")
-"""All clients of these are librdkafka's, which `--tls` tells how to connect."""
+"""Only their clients learn from `--tls` how to connect."""
 
 
 def scenarios(seconds: float = 0.0, gigabytes: float = 0.0) -> dict[str, Scenario]:
@@ -67,13 +72,14 @@ def parse() -> argparse.Namespace:
         "python -m bench", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parts = (QUEUE_TABLE, TIERED_TABLE, STREAMS_TABLE, SQL_TABLE, CONNECT_TABLE, MIRROR_TABLE, PLATFORM_TABLE)
-    names = (*DEFAULT, *GROUPS, *parts, *scenarios())
+    names = (*DEFAULT, *JAVA_LOADS, *GROUPS, *parts, *scenarios())
     add = parser.add_argument
     add("--only", nargs="+", choices=names, default=DEFAULT, metavar="NAME", help=", ".join(names))
     add("--nodes", type=int, choices=(1, 3), help="run all chosen loads on this many nodes, and on no other cluster")
     add("--barnabas", action="store_true", help="without Apache Kafka")
     add("--against", nargs="+", default=[], metavar="COMMIT", help="other commits of Barnabas, as contenders")
     add("--tls", action="store_true", help="encrypt all connections, also those between nodes")
+    add("--secure", action="store_true", help="--tls with SCRAM, ACLs and a quota; only for the loads")
     add("--minutes", type=float, default=19.0, help="cut Kafka's warm-ups short, if need be, to end in this time")
     add("--json", type=Path, default=ROOT / ".barnabas" / "bench.json", metavar="FILE", help="where the figures go")
     add("--add", action="store_true", help="keep the other figures that the file has")
@@ -84,6 +90,9 @@ def parse() -> argparse.Namespace:
     add("--publish", type=Path, metavar="FILE", help="write this file's tables into the README and the manual")
     options = parser.parse_args()
     options.only = [name for each in options.only for name in GROUPS.get(each, (each,))]
+    if options.secure and not {*options.only} <= {*LOADS}:
+        parser.error("--secure needs --only with loads, such as `--only loads java`")
+    options.tls |= options.secure
     if options.tls and not {*options.only} <= {*OVER_TLS}:
         parser.error(f"--tls needs --only with some of {', '.join(OVER_TLS)}")
     return options
@@ -101,7 +110,7 @@ def chosen_contenders(options: argparse.Namespace) -> list[Contender]:
     found = [ours]
     if pure.version == ours.version:
         print("Barnabas runs without its compiled module, so it has only one column", file=sys.stderr)
-    else:
+    elif not options.secure:
         found.append(pure)
     found += map(contenders.barnabas_at, options.against)
     if not options.barnabas:
@@ -115,14 +124,16 @@ def chosen_contenders(options: argparse.Namespace) -> list[Contender]:
 def measure(options: argparse.Namespace) -> None:
     players = chosen_contenders(options)
     results = Results.read(options.json) if options.add else Results()
-    results.machine = (
-        this_machine() + (", with TLS" if options.tls else "") + (", in a small run" if options.small else "")
-    )
+    if results.loads and results.secure != options.secure:
+        sys.exit("--add cannot mix runs with and without --secure")
+    results.secure = options.secure
+    guards = ", with TLS, SCRAM, ACLs and a quota" if options.secure else ", with TLS" if options.tls else ""
+    results.machine = this_machine() + guards + (", in a small run" if options.small else "")
     results.versions |= {each.name: each.version for each in players}
     results.versions["client"] = f"librdkafka {confluent_kafka.libversion()[0]}"
     run = Run(players, results, options.json, options.minutes * 60, options.small)
     try:
-        with tls.encrypted() if options.tls else contextlib.nullcontext():
+        with security.encrypted(logins=options.secure) if options.tls else contextlib.nullcontext():
             loads = chosen_loads(options.only, options.nodes)
             run.measure(options.only, loads, scenarios(options.seconds, options.gigabytes))
     finally:

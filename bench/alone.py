@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from bench.servers import contenders
+from bench.servers import contenders, security
 from bench.servers.cluster import Cluster, started
 from bench.servers.processes import cpu_of
 from bench.workloads.catalog import LOADS, Load
@@ -92,6 +92,7 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, choices=(1, 3), default=1)
     parser.add_argument("--seconds", type=float, default=3.0, help="for each load")
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a setting of the nodes")
+    parser.add_argument("--secure", action="store_true", help="with TLS, SCRAM, ACLs and a quota")
     parser.add_argument("--commit", help="run this commit of Barnabas instead of the working tree")
     parser.add_argument("--sample", type=Path, metavar="FILE", help="needs py-spy on the PATH")
     parser.add_argument("--calls", type=Path, metavar="FILE", help="for one load")
@@ -103,7 +104,8 @@ def main() -> None:
         hook = {"PYTHONPATH": str(PROFILED), "BENCH_PROFILE_FILE": str(options.calls.absolute())}
         contender = replace(contender, environment=hook)
     settings = {**SETTINGS, **dict(each.split("=", 1) for each in options.set)}
-    with started(contender, options.nodes, settings) as cluster:
+    guards = security.encrypted(logins=True) if options.secure else contextlib.nullcontext()
+    with guards, started(contender, options.nodes, settings) as cluster:
         for name in options.loads:
             run(cluster, LOADS[name], options)
 

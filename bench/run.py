@@ -23,7 +23,7 @@ from bench.sql import comparison as sql
 from bench.streams import comparison as streams
 from bench.warmup import MOST_SECONDS
 from bench.workloads.catalog import Load
-from bench.workloads.driver import ClientFailure
+from bench.workloads.clients import ClientFailure
 from bench.workloads.topics import TooSlow
 
 Scenario = Callable[[Contender, Figures], None]

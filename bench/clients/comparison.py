@@ -19,9 +19,10 @@ from bench.report.results import Figures
 from bench.report.tables import OUR_CLIENT, RIVAL_CLIENT
 from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import PURE, Contender
-from bench.servers.tls import client
+from bench.servers.security import client
 from bench.workloads import topics
-from bench.workloads.driver import SETTINGS, ClientFailure
+from bench.workloads.clients import ClientFailure
+from bench.workloads.driver import SETTINGS
 from bench.workloads.records import HEADERS
 
 STORED = 150_000

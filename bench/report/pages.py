@@ -8,7 +8,7 @@ from pathlib import Path
 
 from bench.report import tables
 from bench.report.results import Results
-from bench.servers.contenders import KAFKA, PURE, ROOT
+from bench.servers.contenders import BARNABAS, KAFKA, ROOT
 
 PAGES = (ROOT / "README.md", ROOT / "docs" / "reference" / "performance.md")
 """All their tables come from one run."""
@@ -40,7 +40,7 @@ def publish(results: Results, pages: tuple[Path, ...] = PAGES, parts: Path = PAR
     """Rewrite the tables that the run has measured, or none. Raises Incomplete."""
     if KAFKA not in results.versions:
         raise Incomplete("the run was made without Apache Kafka")
-    if PURE not in results.versions:
+    if "with the compiled module" not in results.versions[BARNABAS]:
         raise Incomplete("the run was made without the compiled module")
     if results.failures:
         raise Incomplete(f"these steps failed: {', '.join(results.failures)}; repeat them with --add")
@@ -48,7 +48,7 @@ def publish(results: Results, pages: tuple[Path, ...] = PAGES, parts: Path = PAR
     shown = parts.read_text(encoding="utf-8")
     alone = {name: f"{blocks[name]}\n\n{blocks['setting']}" for name in _BLOCK.findall(shown) if name in blocks}
     texts = {parts: _replaced(shown, alone)}
-    if results.loads or not alone:
+    if (results.loads and not results.secure) or not alone:
         texts |= {page: filled(page.read_text(encoding="utf-8"), blocks) for page in pages}
     for page, text in texts.items():
         page.write_text(text, encoding="utf-8")

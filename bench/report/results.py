@@ -63,6 +63,8 @@ class Results(msgspec.Struct):
     """By the table and the contender."""
     failures: dict[str, str] = {}
     """Why a step has no figures."""
+    secure: bool = False
+    """Whether the loads ran with TLS, SCRAM, ACLs and a quota."""
 
     def column(self, table: str, contender: str) -> Figures:
         """The figures of a contender in a table, to add to."""

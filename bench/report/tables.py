@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from bench.report.results import Figures, Outcome, Results
 from bench.servers.contenders import BARNABAS, KAFKA, LIMIT, PURE
-from bench.workloads.catalog import LOADS, Load
+from bench.workloads.catalog import LOADS, PARITY, Load
 
 NODE_TABLE, CLIENT_TABLE = "nodes", "python-clients"
 OUR_CLIENT, RIVAL_CLIENT = "barnabas.client", "aiokafka"
@@ -110,7 +110,8 @@ def _rate_row(load: Load, outcomes: Mapping[str, Outcome]) -> Row:
 
 
 def cpu(results: Results, nodes: int) -> str:
-    rows = [_cpu_row(load, outcomes, load.goal if nodes == 1 else None) for load, outcomes in _measured(results, nodes)]
+    is_plain = nodes == 1 and not results.secure
+    rows = [_cpu_row(load, outcomes, load.goal if is_plain else PARITY) for load, outcomes in _measured(results, nodes)]
     return comparison("server CPU", rows)
 
 
@@ -191,6 +192,8 @@ def blocks(results: Results) -> dict[str, str]:
     found = {"setting": setting(results), "headline": headline(results), "warm-up": warm_ups(results)}
     for nodes in SHAPES:
         found[f"loads-{nodes}"] = _joined(table(results, nodes) for table in (cpu, rates, latencies))
+    if results.secure:
+        found["secure"] = cpu(results, 1)
     found |= {table: figures(results, table) for table in results.figures}
     return {name: text for name, text in found.items() if text}
 

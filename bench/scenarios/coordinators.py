@@ -30,7 +30,7 @@ from bench.scenarios.warm import SOON_DELETED, warm_with
 from bench.servers.cluster import Cluster as Nodes
 from bench.servers.cluster import started
 from bench.servers.contenders import Contender
-from bench.servers.tls import client
+from bench.servers.security import client
 from bench.workloads import topics
 from bench.workloads.clients import OneAtATime
 from bench.workloads.topics import TIMEOUT

@@ -19,7 +19,7 @@ from bench.report.tables import FAILOVER, START
 from bench.scenarios.warm import warm_with_load
 from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import Contender
-from bench.servers.tls import client
+from bench.servers.security import client
 from bench.workloads import topics
 from bench.workloads.catalog import LOADS
 from bench.workloads.clients import OneAtATime

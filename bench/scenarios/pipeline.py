@@ -21,7 +21,7 @@ from unittest import mock
 from bench.report.results import Figures
 from bench.servers.contenders import Contender
 from bench.servers.processes import cpu_of, family_of, pss_of
-from bench.workloads.driver import ClientFailure
+from bench.workloads.clients import ClientFailure
 from bench.workloads.topics import wait_until
 
 RATES = {"usual load": 100, "ten times": 1000}

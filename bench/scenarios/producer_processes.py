@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from bench.servers.tls import client
+from bench.servers.security import client
 
 PROCESSES = 2
 SIZE = 1024

@@ -26,7 +26,7 @@ from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import Contender
 from bench.warmup import Window, measure, warm_up
 from bench.workloads import topics
-from bench.workloads.driver import ClientFailure
+from bench.workloads.clients import ClientFailure
 from bench.workloads.share_consumers import PARTITIONS, VALUES, Pool, holding_a_record, share_consumer
 from tests.support.clusters.wire import Wire, leader_address
 

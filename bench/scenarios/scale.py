@@ -17,7 +17,7 @@ from bench.scenarios.producer_processes import Producers, producers
 from bench.scenarios.warm import SOON_DELETED, steady_rate, warm_with
 from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import Contender
-from bench.servers.tls import client
+from bench.servers.security import client
 from bench.workloads import topics
 from bench.workloads.catalog import LOADS, Load, stream
 from bench.workloads.driver import SETTINGS, driving

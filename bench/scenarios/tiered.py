@@ -29,8 +29,8 @@ from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import KAFKA, Contender
 from bench.warmup import Window, measure, warm_up
 from bench.workloads import topics
-from bench.workloads.clients import Stream
-from bench.workloads.driver import SETTINGS, ClientFailure
+from bench.workloads.clients import ClientFailure, Stream
+from bench.workloads.driver import SETTINGS
 from tests.support.kafka import tiered as tiered_kafka
 
 TIERED_TABLE: Final = "tiered"

@@ -23,7 +23,7 @@ from confluent_kafka.admin import AdminClient
 
 from barnabas.protocol.types import uuid_text
 from barnabas.testing.ports import claimed
-from bench.servers import tls
+from bench.servers import security
 from bench.servers.contenders import Contender
 from bench.servers.processes import compiler_cpu_of, cpu_of, rss_of
 
@@ -141,11 +141,12 @@ class Cluster:
             own = {
                 name: text.replace("{node}", str(node)).replace("{listeners}", usual) for name, text in settings.items()
             }
-            properties = {**self._properties(node), **self.contender.settings, **tls.nodes(), **own}
+            properties = {**self._properties(node), **self.contender.settings, **security.nodes(), **own}
             self._config(node).write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
             if self.contender.format:
                 command = [*self.contender.format, "--cluster-id", cluster_id, "--config", self._config(node)]
-                command += ["--initial-controllers", ",".join(voters)] if node <= self.replicas else []
+                if node <= self.replicas:
+                    command += ["--initial-controllers", ",".join(voters), *security.format_options()]
                 subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
     def wait_ready(self, login: Mapping[str, Any]) -> None:
@@ -174,7 +175,7 @@ class Cluster:
 
     def _brokers_seen(self, login: Mapping[str, Any]) -> int:
         try:
-            return len(AdminClient({**tls.client(self.bootstrap), **login}).list_topics(timeout=5).brokers)
+            return len(AdminClient({**security.client(self.bootstrap), **login}).list_topics(timeout=5).brokers)
         except KafkaException:
             return 0
 
@@ -224,6 +225,7 @@ def started(
             for node in cluster.nodes:
                 cluster.start(node)
             cluster.wait_ready(login)
+            security.admit(cluster.bootstrap)
             yield cluster
         finally:
             for node in list(cluster.processes):

@@ -23,7 +23,7 @@ from bench.streams import libraries, orders
 from bench.streams.libraries import Library
 from bench.streams.trial import Trial
 from bench.warmup import measure
-from bench.workloads.driver import ClientFailure
+from bench.workloads.clients import ClientFailure
 
 _USERS: Final = range(1000)
 _QUERIES: Final = 20

@@ -12,7 +12,7 @@ from bench.servers.cluster import HOST, Cluster
 from bench.streams.libraries import Library
 from bench.streams.trial import Trial
 from bench.workloads import topics
-from bench.workloads.driver import ClientFailure
+from bench.workloads.clients import ClientFailure
 
 _ORDERS: Final = (
     "CREATE STREAM orders (k VARCHAR KEY, id BIGINT, user VARCHAR, amount INT, country VARCHAR, item VARCHAR, "

@@ -28,7 +28,7 @@ from bench.streams.orders import WINDOW_MS, Block, key_of, user_of
 from bench.streams.with_barnabas import Sale, Sum
 from bench.warmup import Window, measure
 from bench.workloads import topics
-from bench.workloads.driver import ClientFailure
+from bench.workloads.clients import ClientFailure
 
 PARTITIONS: Final = 4
 _PAST_MS: Final = 12 * 3_600_000

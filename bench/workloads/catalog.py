@@ -6,7 +6,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
-from bench.workloads import clients
+from bench.workloads import clients, java_clients
+
+PARITY = 1.0
+"""The goal with three replicas, with logins, and with Java's client."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +29,7 @@ class Load:
     bulk: bool = False
     """Whether it writes so much that its topic must be replaced between turns."""
     partitions: int = clients.PARTITIONS
-    goal: float | None = None
+    goal: float = 0.9
     """The most CPU that one broker of Barnabas should need, in relation to Kafka's."""
 
     @property
@@ -45,25 +48,29 @@ def stream(size: int, window: int, **settings: object) -> Callable[[str], client
     return partial(clients.Stream, size=size, window=window, settings=dotted)
 
 
+def java(name: str, title: str, unit: str, *, records: int, consumers: int = 0) -> Load:
+    client = partial(java_clients.Rounds, records=records, consumers=consumers)
+    partitions = java_clients.PARTITIONS
+    return Load(name, title, unit, client, bulk=records > partitions, partitions=partitions, goal=PARITY)
+
+
 COMPACTION = Load(
     "compaction",
     "compaction, records of 200 B",
     "GB",
     partial(clients.Updates, size=200, keys=50_000, times=8),
     paced=True,
-    goal=1.0,
 )
-_ALL = (
+_LIBRDKAFKA = (
     Load(
         "pipelined",
         "one record a request, pipelined",
         "request",
         stream(100, 400, linger_ms=0, batch_num_messages=1),
-        goal=0.7,
         small=True,
         replicated=True,
     ),
-    Load("one-at-a-time", "one record at a time", "request", clients.OneAtATime, goal=1.0, small=True, replicated=True),
+    Load("one-at-a-time", "one record at a time", "request", clients.OneAtATime, goal=0.8, small=True, replicated=True),
     Load(
         "many-producers",
         "100 producers, 20 records a second each",
@@ -77,7 +84,7 @@ _ALL = (
         "100 B, idempotent, batches of 16 KB",
         "record",
         stream(100, 20_000, enable_idempotence=True, linger_ms=5, batch_size=1 << 14),
-        goal=0.6,
+        goal=0.7,
         replicated=True,
         bulk=True,
     ),
@@ -86,7 +93,6 @@ _ALL = (
         "1 KB, batches of 128 KB",
         "record",
         stream(1024, 10_000, linger_ms=5, batch_size=1 << 17),
-        goal=0.45,
         replicated=True,
         bulk=True,
     ),
@@ -95,14 +101,25 @@ _ALL = (
         "1 KB, lz4",
         "record",
         stream(1024, 10_000, linger_ms=5, batch_size=1 << 17, compression_type="lz4"),
-        goal=0.6,
         bulk=True,
     ),
     Load(
-        "small-fetches", "fetches of one record, 8 consumers", "fetch", partial(clients.Tail, consumers=8), small=True
+        "small-fetches",
+        "fetches of one record, 8 consumers",
+        "fetch",
+        partial(clients.Tail, consumers=8),
+        goal=0.6,
+        small=True,
     ),
-    Load("consume", "consume 1 KB", "record", partial(clients.Backlog, size=1024, count=200_000), goal=0.7),
-    Load("commits", "offset commits, 8 groups", "request", partial(clients.Commits, groups=8), small=True),
+    Load("consume", "consume 1 KB", "record", partial(clients.Backlog, size=1024, count=200_000)),
+    Load("commits", "offset commits, 8 groups", "request", partial(clients.Commits, groups=8), goal=0.8, small=True),
     COMPACTION,
 )
-LOADS = {load.name: load for load in _ALL}
+_JAVA = (
+    java("java-small", "Java: one record for each of 12 partitions", "record", records=12),
+    java("java-batches", "Java: 100 records for each of 12 partitions", "record", records=1200),
+    java("java-fetches", "Java: fetches of one record, 8 sessions of 12 partitions", "fetch", records=1, consumers=8),
+)
+LOADS = {load.name: load for load in (*_LIBRDKAFKA, *_JAVA)}
+LIBRDKAFKA_LOADS = tuple(load.name for load in _LIBRDKAFKA)
+JAVA_LOADS = tuple(load.name for load in _JAVA)

@@ -13,7 +13,7 @@ from typing import Any, Protocol
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
-from bench.servers.tls import client
+from bench.servers.security import client
 from bench.workloads import records
 from bench.workloads.topics import TIMEOUT, TooSlow
 
@@ -29,6 +29,10 @@ class Work:
 
     count: int
     latencies_ms: list[float] = field(default_factory=list)
+
+
+class ClientFailure(Exception):
+    """A client got an error, so its figures mean nothing."""
 
 
 class Client(Protocol):

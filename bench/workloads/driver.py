@@ -19,11 +19,11 @@ from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, C
 
 from bench.servers.cluster import Cluster
 from bench.servers.contenders import LIMIT
-from bench.servers.tls import client
+from bench.servers.security import client
 from bench.warmup import Window, measure
 from bench.workloads import topics
 from bench.workloads.catalog import COMPACTION, Load
-from bench.workloads.clients import Client, Work
+from bench.workloads.clients import Client, ClientFailure, Work
 
 SETTINGS = {
     "auto.create.topics.enable": "false",
@@ -39,10 +39,6 @@ COMPACTED = {"segment.bytes": str(16 << 20), "min.cleanable.dirty.ratio": "0.01"
 _numbers = itertools.count()
 _clients: dict[str, Client] = {}
 """Filled only in the clients' process."""
-
-
-class ClientFailure(Exception):
-    """A client got an error, so its figures mean nothing."""
 
 
 def _run(load: Load, bootstrap: str, topic: str, seconds: float) -> Work:

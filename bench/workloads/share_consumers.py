@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from confluent_kafka import ShareConsumer
 
-from bench.workloads.driver import ClientFailure
+from bench.workloads.clients import ClientFailure
 from bench.workloads.topics import TIMEOUT, TooSlow
 
 PARTITIONS: Final = 3

@@ -9,7 +9,7 @@ from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from bench.servers.cluster import NOTHING, Cluster
-from bench.servers.tls import client
+from bench.servers.security import client
 
 TIMEOUT = 120.0
 

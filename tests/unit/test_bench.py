@@ -114,7 +114,11 @@ def results():
     clients = {"barnabas.client": {"produce, records/s": 100.0}, "aiokafka": {"produce, records/s": 200.0}}
     return Results(
         "2 cores",
-        {"Barnabas": "barnabas 1", "without C": "barnabas 1 in Python", "Kafka": "Apache Kafka 4"},
+        {
+            "Barnabas": "barnabas 1 (with the compiled module)",
+            "without C": "barnabas 1 in Python",
+            "Kafka": "Apache Kafka 4",
+        },
         {1: {"compaction": compaction, "pipelined": pipelined}, 3: {"pipelined": pipelined}},
         {tables.NODE_TABLE: ours_and_theirs, tables.CLIENT_TABLE: clients},
     )
@@ -124,8 +128,8 @@ def test_the_cpu_table_marks_losses_and_unsteady_figures(results):
     assert tables.cpu(results, 1).splitlines() == [
         "| server CPU | Barnabas | without C | Kafka | limit | ours ÷ Kafka | without C ÷ Kafka | goal |",
         "|---|---:|---:|---:|---:|---:|---:|---:|",
-        "| one record a request, pipelined, µs a request | 30.0 | 90.0 | 60.0 | 5.00 | 0.50 | **1.50** | 0.70 |",
-        "| compaction, records of 200 B, s a GB | 3.00 |  | 2.00† |  | **1.50**† |  | 1.00 |",
+        "| one record a request, pipelined, µs a request | 30.0 | 90.0 | 60.0 | 5.00 | 0.50 | **1.50** | 0.90 |",
+        "| compaction, records of 200 B, s a GB | 3.00 |  | 2.00† |  | **1.50**† |  | 0.90 |",
         "",
         "† Not yet steady when its time to warm up ran out.",
     ]
@@ -189,6 +193,13 @@ def test_a_run_of_one_part_changes_only_its_own_table(results, copies, parts):
     assert f"| records/s | 1,230 |\n\n{tables.setting(results)}" in changed
 
 
+def test_a_secure_run_leaves_the_plain_tables_alone(results, copies, parts):
+    results.secure = True
+    pages.publish(results, copies, parts)
+    assert [page.read_bytes() for page in copies] == [page.read_bytes() for page in pages.PAGES]
+    assert f"<!-- bench: secure -->\n\n{tables.cpu(results, 1)}" in parts.read_text(encoding="utf-8")
+
+
 def test_publishing_fills_the_real_pages_and_changes_nothing_else(results, copies, parts):
     pages.publish(results, copies, parts)
     readme, manual = (page.read_text(encoding="utf-8") for page in copies)
@@ -205,7 +216,7 @@ def test_publishing_fills_the_real_pages_and_changes_nothing_else(results, copie
     [
         pytest.param(lambda results: results.loads.pop(3), id="a table is missing"),
         pytest.param(lambda results: results.versions.pop("Kafka"), id="without Kafka"),
-        pytest.param(lambda results: results.versions.pop("without C"), id="without the compiled module"),
+        pytest.param(lambda results: results.versions.update(Barnabas="barnabas 1"), id="without the compiled module"),
         pytest.param(lambda results: results.failures.update(kill="no leader"), id="a step failed"),
     ],
 )
