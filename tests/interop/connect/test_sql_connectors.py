@@ -2,7 +2,6 @@
 
 import contextlib
 import socket
-import sqlite3
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 
@@ -17,27 +16,13 @@ from barnabas.connect.converters.json import JsonConverter
 from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.driver import SinkDriver, SourceDriver
 from tests.support.connect import mariadb_server
+from tests.support.connect.sqlite_file import Sqlite
 
 pytestmark = pytest.mark.xdist_group("sql connectors")
 
 KEYED = {"insert.mode": "upsert", "pk.mode": "record_key", "pk.fields": "id", "delete.enabled": True}
 GROWING = {"auto.create": True, "auto.evolve": True}
 AUTOMATIC = {"postgresql": "SERIAL PRIMARY KEY", "mariadb": "INT AUTO_INCREMENT PRIMARY KEY"}
-
-
-class Sqlite:
-    user = password = ""
-
-    def __init__(self, file):
-        self.file, self.jdbc_url = file, f"jdbc:sqlite:{file}"
-        self.sql("PRAGMA journal_mode=WAL")
-
-    def connect(self, *, autocommit=True):
-        return sqlite3.connect(self.file, isolation_level=None if autocommit else "IMMEDIATE")
-
-    def sql(self, statement):
-        with contextlib.closing(self.connect()) as connection:
-            return connection.execute(statement).fetchall()
 
 
 @pytest.fixture(scope="module")

@@ -1,15 +1,18 @@
-"""The SQL source on servers whose zone is not that of `db.timezone`."""
+"""The SQL source misses nothing in silence, whatever the server's zone and defaults are."""
 
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 from zoneinfo import ZoneInfo
 
 import pytest
 
-from barnabas.connect.api import FatalError, Offsets
-from barnabas.connect.connectors.sql import feed, transactions
+from barnabas.connect.api import ConnectError, FatalError, Offsets
+from barnabas.connect.changes.headers import ROW
+from barnabas.connect.connectors.sql import census, transactions
 from barnabas.connect.connectors.sql.source import SqlSource
 from barnabas.connect.driver import SourceDriver
 from tests.support.connect import mariadb_server
+from tests.support.connect.sqlite_file import Sqlite
+from tests.support.logs import capture_logs
 
 pytestmark = pytest.mark.xdist_group("sql polling")
 
@@ -35,8 +38,8 @@ def mariadb():
 
 @pytest.fixture(autouse=True)
 def counting_at_each_pass(monkeypatch):
-    monkeypatch.setattr(feed, "_COUNT_EVERY_SECONDS", 0)
-    monkeypatch.setattr(feed, "_REST_AFTER_COUNT", 0)
+    monkeypatch.setattr(census, "_COUNT_EVERY_SECONDS", 0)
+    monkeypatch.setattr(census, "_REST_AFTER_COUNT", 0)
 
 
 def database(request, kind, zone):
@@ -128,3 +131,176 @@ def test_a_row_behind_the_offset_is_not_missed_in_silence(request, monkeypatch, 
     offsets.set({"protocol": "1", "table": f"{'public' if kind == 'postgres' else db.name}.t"}, None)
     with source(db, config, offsets=offsets) as driver:
         assert [each.value["id"] for each in driver.poll() + driver.poll()] == [1, 2]
+
+
+BY_NUMBER = {"mode": "incrementing", "incrementing.column.name": "id"}
+BULK = {"mode": "bulk"}
+
+
+@pytest.fixture
+def sqlite(tmp_path):
+    return Sqlite(tmp_path / "shop.db")
+
+
+@pytest.fixture(params=["postgres", "DATETIME", "sqlite"])
+def db(request, sqlite):
+    sqlite.sql("CREATE TABLE t (id INT NOT NULL, at DATETIME NOT NULL)")
+    return sqlite if request.param == "sqlite" else database(request, request.param, "UTC")
+
+
+def warnings_of(db, config, text, **options):
+    with capture_logs(every_thread=True) as logs, source(db, config, **options) as driver:
+        driver.poll()
+        driver.poll()
+    return [each for each in logs if text in each["event"]]
+
+
+@pytest.mark.parametrize("config", [{}, BY_NUMBER, BY_NUMBER | {"mode": "timestamp+incrementing"}])
+@pytest.mark.parametrize("late", ["-5, '2001-01-01 00:00:07'", "900002, '2025-01-01 00:00:02'"])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_neither_its_age_nor_a_delete_hides_a_late_row(db, config, late, restarts):
+    db.sql("INSERT INTO t VALUES (900001, '2025-01-01 00:00:01'), (900003, '2025-01-01 00:00:03')")
+    with source(db, config) as driver:
+        driver.take(2)
+        db.sql("DELETE FROM t WHERE id = 900001")
+        db.sql(f"INSERT INTO t VALUES ({late})")
+        if restarts:
+            driver.restart()
+        with pytest.raises(FatalError, match="behind the offset"):
+            driver.poll()
+
+
+def test_a_purge_does_not_hide_a_recent_late_row(db):
+    db.sql("INSERT INTO t VALUES " + ", ".join(f"({n}, '2025-01-01')" for n in range(200) if n != 198))
+    with source(db, BY_NUMBER) as driver:
+        driver.take(199)
+        db.sql("DELETE FROM t")
+        db.sql("INSERT INTO t VALUES (198, '2025-01-01')")
+        with pytest.raises(FatalError, match="behind the offset"):
+            driver.poll()
+
+
+@pytest.mark.parametrize("config", [{}, BY_NUMBER])
+def test_ordinary_changes_of_a_large_table_are_not_late(db, config, monkeypatch):
+    monkeypatch.setattr(census, "MOST_ROWS", 2)
+    with source(db, config) as driver:
+        for n in range(1, 9):
+            db.sql(f"INSERT INTO t VALUES ({n}, '2025-01-0{n} 00:00:0{n}')")
+            db.sql(f"UPDATE t SET at = '2025-01-0{n} 00:00:30' WHERE id = {n - 2}")
+            assert n in [each.value["id"] for each in driver.poll()]
+            if n % 3 == 0:
+                db.sql(f"DELETE FROM t WHERE id = {n - 1}")
+                driver.restart()
+
+
+def test_a_row_before_the_initial_time_is_not_late(db):
+    with source(db, {"timestamp.initial": 10**12}) as driver:
+        driver.poll()
+        db.sql("INSERT INTO t VALUES (1, '1999-01-01')")
+        assert driver.poll() == []
+
+
+def test_a_late_row_and_numbers_that_begin_anew_are_warned_of_once(db):
+    offsets, config = Offsets(), BY_NUMBER | {"behavior.on.late.rows": "warn"}
+    db.sql("INSERT INTO t VALUES (5, '2025-01-01')")
+    assert not warnings_of(db, config, "have appeared", offsets=offsets)
+    db.sql("UPDATE t SET id = 1")
+    for text in "have appeared", "begun anew":
+        assert len(warnings_of(db, config, text, offsets=offsets)) == 1
+
+
+@pytest.mark.parametrize(
+    ("config", "said", "unsaid"),
+    [
+        (BULK, "deletes", "updates"),
+        (BY_NUMBER, "deletes; updates;", "null"),
+        ({}, "updates that do not advance at", "null"),
+        ({"validate.non.null": False, "behavior.on.late.rows": "ignore"}, "null", "count"),
+    ],
+)
+def test_the_start_says_what_the_mode_cannot_see(sqlite, config, said, unsaid):
+    [warning] = warnings_of(sqlite, config, "cannot see")
+    assert (said in warning["event"], unsaid in warning["event"]) == (True, False)
+
+
+@pytest.mark.parametrize("config", [{}, BULK, BULK | {"query": "SELECT * FROM t", "topic.prefix": "q"}])
+def test_the_first_start_names_the_columns_that_an_older_copy_has_wrong(request, monkeypatch, config):
+    db, offsets = database(request, "TIMESTAMP", BERLIN), Offsets()
+    db.sql("ALTER TABLE t ADD x FLOAT")
+    monkeypatch.setattr(transactions, "now", lambda _: AUTUMN + timedelta(days=30))
+    for columns in ["at", "x"], []:  # the two zones differ only in summer
+        found = warnings_of(db, config | {"db.timezone": "Africa/Lagos"}, "anew", offsets=offsets)
+        assert [each["column"] for each in found] == columns
+
+
+def test_the_log_names_a_column_in_another_zone_and_one_with_microseconds(request, monkeypatch):
+    db = database(request, "postgres", BERLIN)
+    monkeypatch.setattr(transactions, "now", lambda _: datetime(2025, 1, 1, tzinfo=UTC))
+    db.sql("INSERT INTO t VALUES (1, '2025-01-01 00:59:00.000001')")
+    for text in "set db.timezone", "only in a header":
+        assert [each["column"] for each in warnings_of(db, {}, text)] == ["at"]
+
+
+def test_the_log_names_hidden_rows_and_idle_patterns(postgres):
+    role = f"{postgres.name}_reader"
+    postgres.sql(f"""CREATE TABLE "T" (id int); ALTER TABLE "T" ENABLE ROW LEVEL SECURITY;
+        CREATE ROLE {role} LOGIN PASSWORD '{postgres.password}'; GRANT SELECT ON "T" TO {role}""")
+    assert not warnings_of(postgres, BULK, "BYPASSRLS")
+    assert len(warnings_of(postgres, BULK | {"connection.user": role}, "BYPASSRLS")) == 1
+    [warning] = warnings_of(postgres, BULK | {"table.include.list": "T,public.T"}, "matches no")
+    assert warning["field"] == "T"
+
+
+def test_two_tables_do_not_share_a_topic(sqlite):
+    for name in "äö":
+        sqlite.sql(f"CREATE TABLE {name} (id INT)")
+    with source(sqlite, BULK) as driver, pytest.raises(ConnectError, match="share a topic"):
+        driver.poll()
+
+
+def test_mariadbs_defaults_neither_hide_rows_nor_show_uncommitted_ones(request):
+    db = database(request, "DATETIME", "UTC")
+    db.sql("INSERT INTO t VALUES (1, NOW()), (2, NOW())")
+    db.sql("SET GLOBAL sql_select_limit = 1, GLOBAL tx_isolation = 'READ-UNCOMMITTED'")
+    try:
+        with db.connect(autocommit=False) as other, source(db, BULK) as driver:
+            other.cursor().execute("INSERT INTO t VALUES (3, NOW())")
+            assert [each.value["id"] for each in driver.poll()] == [1, 2]
+    finally:
+        db.sql("SET GLOBAL sql_select_limit = DEFAULT, GLOBAL tx_isolation = DEFAULT")
+
+
+@pytest.mark.parametrize("kind", ["DATE", "DATETIME", "TIMESTAMP"])
+def test_the_url_can_make_a_zero_date_null(request, kind):
+    db = database(request, kind, "UTC")
+    db.sql("SET STATEMENT sql_mode = '' FOR INSERT INTO t VALUES (0, 0)")
+    with source(db, BULK | {"connection.url": f"{db.jdbc_url}?zeroDateTimeBehavior=CONVERT_TO_NULL"}) as driver:
+        [record] = driver.poll()
+    assert (record.value, record.value_schema.fields["at"].optional) == ({"id": 0, "at": None}, True)
+
+
+@pytest.mark.parametrize(
+    ("kind", "stored", "value", "text"),
+    [
+        ("BOOLEAN", "'false'", False, None),
+        ("NUMERIC", 2**53 + 1, 2.0**53, str(2**53 + 1)),
+        ("DATE", "'2020-01-01 12:00'", date(2020, 1, 1), "2020-01-01T12:00:00"),
+        ("DATE", 1_577_833_200_000, date(2020, 1, 1), None),
+        ("DATE", 1_577_836_800_000, date(2020, 1, 1), None),
+    ],
+)
+def test_sqlites_values_are_not_cut_to_their_declared_types(sqlite, kind, stored, value, text):
+    sqlite.sql(f"CREATE TABLE t (x {kind})")
+    sqlite.sql(f"INSERT INTO t VALUES ({stored})")
+    with source(sqlite, BULK | {"db.timezone": BERLIN}) as driver:
+        [record] = driver.poll()
+    assert (record.value["x"], (notes := ROW.read(record)) and notes.texts["x"]) == (value, text)
+
+
+def test_times_that_sqlite_misreads_are_named(sqlite):
+    sqlite.sql("CREATE TABLE t (at DATETIME NOT NULL)")
+    sqlite.sql("INSERT INTO t VALUES (1700000000)")
+    assert [each["column"] for each in warnings_of(sqlite, {}, "count seconds")] == ["at"]
+    sqlite.sql("INSERT INTO t VALUES ('2020-01-01 00:00:00+0200')")
+    with source(sqlite, {}) as driver, pytest.raises(FatalError, match="SQLite cannot read"):
+        driver.poll()

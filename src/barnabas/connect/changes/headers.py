@@ -65,6 +65,8 @@ class SourceColumn(Struct, frozen=True, array_like=True):
     """What the older rows got when the column was added: the value in plain JSON, and its text as in `RowNotes`."""
     is_text: bool = False
     """Whether the bytes are those of the value's text, as for `include.unknown.datatypes`."""
+    was_float32: bool = False
+    """Whether the column was widened from that type, so that an older 0.1 is now 0.10000000149."""
 
 
 class RowNotes(Struct, frozen=True, omit_defaults=True):

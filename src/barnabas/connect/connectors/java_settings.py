@@ -65,8 +65,24 @@ _JDBC: Final = (
     *refused("dates are Gregorian in all years", "date.calendar.system=PROLEPTIC_GREGORIAN"),
 )
 
+SQL_SOURCE: Final = (
+    *_JDBC,
+    *harmless(_TUNING, "max.buffer.size poll.linger.ms table.monitoring.startup.polling.limit.ms"),
+    *refused(
+        "a pass reads the committed rows of one moment",
+        "transaction.isolation.mode=DEFAULT|READ_COMMITTED|REPEATABLE_READ",
+    ),
+    *refused("put conditions into query, and a limit into batch.max.rows", "query.suffix"),
+    *refused("use query with a config provider", "query.masked"),
+    *refused(
+        "use timestamp.column.name and incrementing.column.name, with a connector for each set of names",
+        "timestamp.columns.mapping incrementing.column.mapping",
+    ),
+)
+
 SQL_SINK: Final = (
     *_JDBC,
+    *refused("use the transform HoistField", "string.output.value.column.name"),
     *harmless("the sink finds its table by name, also a partitioned one", "table.types"),
     *harmless("it is for SQL Server", "mssql.use.merge.holdlock"),
     *refused("the database's errors may quote values", "trim.sensitive.log=false"),

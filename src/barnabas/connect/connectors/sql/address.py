@@ -23,6 +23,14 @@ _SERVER: Final = re.compile(
 _SQLITE: Final = "jdbc:sqlite:"
 _FILES: Final = ("sslrootcert", "sslcert", "sslkey", "serverSslCert")
 ZONE_OPTIONS: Final = ("serverTimezone", "connectionTimeZone")
+_VERSION_OPTIONS: Final = ("tlsVersions", "enabledTLSProtocols", "enabledSslProtocolSuites")
+_TUNING: Final = (
+    "cachePrepStmts",
+    "prepStmtCacheSize",
+    "prepStmtCacheSqlLimit",
+    "useServerPrepStmts",
+    "defaultFetchSize",
+)
 _ANY: Final = ()
 _BOOLEAN: Final = ("true", "false")
 _MARIADB_MODES: Final = {
@@ -46,8 +54,13 @@ _OPTIONS: Final[Mapping[Dialect, Mapping[str, tuple[str, ...]]]] = {
         "tcpKeepAlive": ("true",),
     },
     "mariadb": {
-        **dict.fromkeys(("user", "password", "serverSslCert", *ZONE_OPTIONS), _ANY),
+        **dict.fromkeys(
+            ("user", "password", "serverSslCert", "connectTimeout", *ZONE_OPTIONS, *_VERSION_OPTIONS, *_TUNING), _ANY
+        ),
         **dict.fromkeys(("useSSL", "requireSSL", "verifyServerCertificate"), _BOOLEAN),
+        **dict.fromkeys(("useSsl", "trustServerCertificate", "disableSslHostnameVerification"), _BOOLEAN),
+        **dict.fromkeys(("useLegacyDatetimeCode", "tinyInt1isBit"), ("false",)),
+        "zeroDateTimeBehavior": ("exception", "convert_to_null", "converttonull"),
         **dict.fromkeys(("autoReconnect", "tcpKeepAlive", "useCursorFetch", "nullCatalogMeansCurrent"), ("true",)),
         "sslMode": tuple(_MARIADB_MODES),
         "characterEncoding": ("utf8", "utf-8", "utf8mb4"),
@@ -65,11 +78,23 @@ def _implied_mode(kind: str, options: Mapping[str, str]) -> str:
     uses, requires, verifies = (
         options.get(name, "").lower() for name in ("useSSL", "requireSSL", "verifyServerCertificate")
     )
+    uses = uses or options.get("useSsl", "").lower()
     if uses == "false":
         return "disabled"
     if "true" in (uses, requires, verifies):
-        return "required" if verifies == "false" else "verify_identity"
+        if verifies == "false" or (not verifies and options.get("trustServerCertificate", "").lower() == "true"):
+            return "preferred" if (kind, requires) == ("mysql", "false") else "required"
+        return "verify_ca" if options.get("disableSslHostnameVerification", "").lower() == "true" else "verify_identity"
     return "preferred" if kind == "mysql" else "disabled"
+
+
+def _tls_versions(options: Mapping[str, str]) -> list[str]:
+    """Python's names for those that the URL allows, the oldest first. Raises ValueError."""
+    versions = ["TLSv1.2", "TLSv1.3"]
+    for name in filter(options.get, _VERSION_OPTIONS):
+        if not (versions := [each for each in versions if each in re.split(r"[,;\s]+", options[name])]):
+            raise ValueError(f"the option {name} must have TLSv1.2 or TLSv1.3")
+    return [each.replace(".", "_") for each in versions]
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,6 +129,9 @@ class Address:
                 raise ValueError(f"the option {name} must be {' or '.join(choices)}")
         if dialect == "mariadb":
             options.setdefault("sslMode", _implied_mode(found["kind"], options))
+            _tls_versions(options)
+            if not re.fullmatch(r"\d{1,9}", options.get("connectTimeout", "0")):
+                raise ValueError("the option connectTimeout must be a number of milliseconds")
         port = int(found["port"] or (5432 if dialect == "postgresql" else 3306))
         of_user = user or options.get("user") if dialect == "postgresql" else None
         if not (database := unquote(found["database"]) or of_user):
@@ -175,7 +203,7 @@ class Address:
         from pymysql.constants import CLIENT  # noqa: PLC0415
 
         mode = _MARIADB_MODES[self.options["sslMode"].lower()]
-        context = None
+        context, seconds = None, int(self.options.get("connectTimeout", 0)) / 1000 or _CONNECT_SECONDS
         if mode not in ("off", "if offered"):
             context = ssl.create_default_context(cafile=self.options.get("serverSslCert"))
             context.check_hostname = mode == "host"
@@ -190,9 +218,14 @@ class Address:
             ssl=context,
             ssl_disabled=mode == "off",
             client_flag=CLIENT.FOUND_ROWS,
-            connect_timeout=_CONNECT_SECONDS,
-            read_timeout=_CONNECT_SECONDS,
+            connect_timeout=seconds,
+            read_timeout=seconds,
+            defer_connect=True,
         )
+        if mode != "off":  # TLS is optional only with a context that the driver has made itself
+            versions = [ssl.TLSVersion[each] for each in _tls_versions(self.options)]
+            connection.ctx.minimum_version, connection.ctx.maximum_version = versions[0], versions[-1]
+        connection.connect()
         # PyMySQL has no public way to limit only the login, or to notice within hours that the server's host is gone.
         connection._read_timeout = None
         for name, value in ("TCP_KEEPIDLE", 30), ("TCP_KEEPINTVL", 10), ("TCP_KEEPCNT", 3):

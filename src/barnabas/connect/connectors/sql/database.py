@@ -27,6 +27,9 @@ _PASSING_IN_SQLITE: Final = ("SQLITE_BUSY", "SQLITE_LOCKED", "SQLITE_FULL", "SQL
 _ROW_STATES: Final = ("22", "23", "42804", "42846", "42883", "428C9", "54000", "P0001")
 _ROW_CODES: Final = {1292, 1364, 1644, 1906, 3140, 3819, 4025}
 """MariaDB's errors about a row that the driver does not class as such."""
+_STRICT: Final = "SET sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION'"
+"""Or else MariaDB may cut a value, and replace the key 0."""
+_ONLY_COMMITTED: Final = "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"
 
 
 class ConnectionSettings(Settings):
@@ -124,15 +127,21 @@ class Database:
             raise RetriableError(problem, after=self._settings.connection_backoff_ms / 1000) from None
         self._failed_attempts = 0
         if self.dialect == "postgresql":
-            session = {"TimeZone": self._settings.db_timezone, "DateStyle": "ISO"}
+            session = {
+                "TimeZone": self._settings.db_timezone,
+                "DateStyle": "ISO",
+                "extra_float_digits": "3",
+                "bytea_output": "hex",
+            }
+            if not self._writes and connection.scalar(sql.text("SHOW IntervalStyle")) == "sql_standard":
+                session["IntervalStyle"] = "postgres"  # other servers would read -1 2:00 as minus 22 hours
             session["idle_in_transaction_session_timeout"] = "5min"  # a paused task must not hold back VACUUM
             for name, value in session.items():
                 connection.execute(sql.select(sql.func.set_config(name, value, False)))
             connection.commit()
-        elif self.dialect == "mariadb" and self._writes:  # or else it may cut a value, and replace the key 0
-            connection.exec_driver_sql(
-                "SET sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION'"
-            )
+        elif self.dialect == "mariadb":
+            connection.exec_driver_sql(f"SET sql_select_limit = {2**64 - 1}")
+            connection.exec_driver_sql(_STRICT if self._writes else _ONLY_COMMITTED)
             connection.commit()
         return connection
 

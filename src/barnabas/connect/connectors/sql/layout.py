@@ -66,6 +66,11 @@ def ask(database: Database, query: str, *parameters: object) -> list[Any]:
     return list(database.connection.exec_driver_sql(query, parameters))
 
 
+def hides_rows(database: Database, table: TableName) -> bool:
+    query = "SELECT row_security_active(to_regclass(%s))"
+    return database.dialect == "postgresql" and bool(ask(database, query, quoted(database, *table) % ())[0][0])
+
+
 def read_layout(database: Database, table: TableName) -> Layout:
     """In the open transaction."""
     return {"postgresql": _postgresql, "mariadb": _mariadb, "sqlite": _sqlite}[database.dialect](database, table)

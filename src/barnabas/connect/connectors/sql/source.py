@@ -14,14 +14,19 @@ import sqlalchemy as sql
 from sqlalchemy import exc
 
 from barnabas.connect.api import PRIVATE, ConnectError, Offsets, RetriableError, Source
+from barnabas.connect.connectors.sql.cautions import blind_spots
 from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database
-from barnabas.connect.connectors.sql.feed import Feed, Position
+from barnabas.connect.connectors.sql.feed import Feed
+from barnabas.connect.connectors.sql.order import Position
 from barnabas.connect.connectors.sql.source_settings import SourceSettings
 from barnabas.connect.data import SourceRecord
 from barnabas.java import regexes
+from barnabas.runtime.logging import FieldWarning, get_logger
 
 _SYSTEM_SCHEMAS: Final = ("information_schema",)
+
+_log: Final = get_logger("barnabas.connect.sql")
 
 
 class SqlSource(Source[SourceSettings]):
@@ -53,6 +58,11 @@ class SqlSource(Source[SourceSettings]):
         self._feeds: dict[TableName | None, Feed] = {}
         self._present: list[Feed] = []
         self._list_at = 0.0
+        self._warn_of_pattern = FieldWarning(
+            _log, "a pattern for tables matches no SCHEMA.TABLE", connector=self.context.connector
+        )
+        if self.context.task == 0:
+            _log.warning(blind_spots(self.settings), connector=self.context.connector)
 
     def stop(self) -> None:
         if self._pass is not None:
@@ -86,7 +96,7 @@ class SqlSource(Source[SourceSettings]):
             try:
                 if feed.begin_at_initial_time():
                     self.context.advance(feed.partition, feed.position.offset())
-                rows = feed.rows(self.context.report, self.context.advance)
+                rows = feed.rows(self.context.report, self.context.advance, len(self._present))
                 if feed.ready() and (first := next(rows, None)) is not None:
                     yield first
                     yield from rows
@@ -104,7 +114,11 @@ class SqlSource(Source[SourceSettings]):
         if self.settings.query:
             return [None]
         number, count = self.context.share
-        tables = _chosen(self.settings, _tables(database, self.settings))
+        present = list(_tables(database, self.settings))
+        for pattern in (*self.settings.table_include_list, *self.settings.table_exclude_list):
+            if not any(_matches(pattern, table) for table in present):
+                self._warn_of_pattern(pattern)
+        tables = _chosen(self.settings, present)
         named = [name.rpartition(".")[2].lower() for name in self.settings.table_whitelist]
 
         def place(table: TableName) -> int:
@@ -127,16 +141,18 @@ def _tables(database: Database, settings: SourceSettings) -> Iterator[TableName]
             yield from (TableName(schema, name) for name in names)
 
 
-def _chosen(settings: SourceSettings, tables: Iterator[TableName]) -> list[TableName]:
+def _matches(pattern: str, table: TableName) -> bool:
+    return regexes.compiled(pattern, wide=True).fullmatch(str(table)) is not None
+
+
+def _chosen(settings: SourceSettings, tables: Sequence[TableName]) -> list[TableName]:
     database = settings.address.database
 
     def is_named(table: TableName, name: str) -> bool:
         return settings.folded(name) in (table.name, str(table), f"{database}.{table}")
 
     def is_listed(table: TableName, names: list[str], patterns: list[str]) -> bool:
-        return any(is_named(table, name) for name in names) or any(
-            regexes.compiled(p, wide=True).fullmatch(str(table)) for p in patterns
-        )
+        return any(is_named(table, name) for name in names) or any(_matches(each, table) for each in patterns)
 
     wanted = settings.table_whitelist, settings.table_include_list
     chosen = [table for table in tables if not any(wanted) or is_listed(table, *wanted)]
@@ -145,6 +161,8 @@ def _chosen(settings: SourceSettings, tables: Iterator[TableName]) -> list[Table
     chosen = [table for table in chosen if not is_listed(table, settings.table_blacklist, settings.table_exclude_list)]
     seen: dict[str, TableName] = {}
     for table in chosen:
-        if (other := seen.setdefault(table.name, table)) != table:
-            raise ConnectError(f"{other} and {table} would share a topic: choose one with schema.pattern")
+        if (other := seen.setdefault(settings.topic_of(table.name), table)) != table:
+            raise ConnectError(
+                f"{other} and {table} would share a topic: choose one with schema.pattern or table.whitelist"
+            )
     return chosen

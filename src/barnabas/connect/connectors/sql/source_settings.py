@@ -6,6 +6,7 @@ import re
 from typing import Final, Literal
 
 from barnabas.connect.api import SettingError, setting
+from barnabas.connect.connectors import java_settings
 from barnabas.connect.connectors.sql.database import ConnectionSettings
 from barnabas.java import regexes
 
@@ -14,6 +15,8 @@ _LIMIT: Final = re.compile(r" (limit \d|fetch (first|next) )", re.IGNORECASE)
 
 
 class SourceSettings(ConnectionSettings):
+    _lacks = java_settings.SQL_SOURCE
+
     mode: Literal["bulk", "incrementing", "timestamp", "timestamp+incrementing"] = setting(
         "How the source tells new rows from old ones.", group="Mode"
     )
@@ -84,6 +87,9 @@ class SourceSettings(ConnectionSettings):
     @property
     def by_number(self) -> bool:
         return "incrementing" in self.mode
+
+    def topic_of(self, table: str) -> str:
+        return self.topic_prefix + re.sub(r"[^a-zA-Z0-9._-]", "_", table)
 
     def check(self) -> None:
         super().check()

@@ -32,7 +32,7 @@ def offsets(database: Database, moments: Sequence[datetime]) -> list[timedelta]:
 
 
 def has_seasons(database: Database, now: datetime) -> bool:
-    return len(set(offsets(database, [now - timedelta(days) for days in range(0, 366, 28)]))) > 1
+    return len(set(offsets(database, _past_year(now)))) > 1
 
 
 def by_servers_clock(database: Database, moment: datetime) -> datetime:
@@ -54,5 +54,16 @@ def latest_shown(database: Database, now: datetime) -> list[datetime]:
 
 def is_the_same(database: Database, moment: datetime) -> bool:
     """Whether the server's zone and `db.timezone` agree for the next hour."""
-    moments = [moment, moment + _HOUR]
+    return _agree(database, [moment, moment + _HOUR])
+
+
+def was_the_same(database: Database, now: datetime) -> bool:
+    return _agree(database, _past_year(now))
+
+
+def _past_year(now: datetime) -> list[datetime]:
+    return [now - timedelta(days) for days in range(0, 366, 28)]
+
+
+def _agree(database: Database, moments: Sequence[datetime]) -> bool:
     return offsets(database, moments) == [each.astimezone(database.zone).utcoffset() for each in moments]

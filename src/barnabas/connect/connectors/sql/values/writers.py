@@ -276,7 +276,8 @@ class Writer:
         elif isinstance(value, str):
             if field.schema is None and value:
                 raise ValueError("takes a text only with a schema, because it may be base64")
-            value = value.encode()
+            is_literal = field.source_type == "bytea" and value.startswith(r"\x")
+            value = bytes.fromhex(value[2:]) if is_literal else value.encode()
         if not isinstance(value, bytes):
             raise ValueError(_OTHER_KIND)
         if self._kind.size is not None and len(value) > self._kind.size:
