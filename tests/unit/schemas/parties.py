@@ -63,8 +63,8 @@ class Parties:
         serde = make(self.url, None, **options).for_topic(self.name, is_key=False)
         return partial(looked_up, serde.encode), partial(looked_up, serde.decode)
 
-    def connect(self):
-        converter = self.converter(LATEST)
+    def connect(self, config=None):
+        converter = self.converter(LATEST | (config or {}))
         return partial(converter.encode, self.name, None), lambda data: converter.decode(self.name, data)[1]
 
     def sql(self, columns=None):

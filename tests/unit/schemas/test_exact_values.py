@@ -45,7 +45,7 @@ def test_a_bare_decimal_means_the_same_to_all(url):
     all = Parties(url, "AVRO", PRICE)
     (write, read), (as_java, connect_reads), (write_plain, read_plain) = (
         all.client(),
-        all.connect(),
+        all.connect({"bare.bytes": "plain"}),
         all.client(bare_bytes="plain"),
     )
     for price in map(Decimal, ("0.00", "6.00", "-1.29", "19.90", "2627.44")):
@@ -54,6 +54,23 @@ def test_a_bare_decimal_means_the_same_to_all(url):
         with pytest.raises(SerializationError, match="bare_bytes"):
             write(price)
     assert read(as_java(Decimal("19.90"))) == Decimal("19.90")
+
+
+def test_connect_does_not_guess_at_another_programs_bare_decimal(url):
+    all = Parties(url, "AVRO", PRICE)
+    stored, (write, read) = prefix(all.id) + b"\x04\x02\x58", all.connect({"bare.bytes": "with_length"})
+    assert (read(stored), write(Decimal(6))) == (6, stored)
+    write, read = all.connect()
+    assert read(write(Decimal(20))) == 20
+    with pytest.raises(DataError, match=r"bare\.bytes"):
+        read(stored)
+
+
+def test_connect_reads_its_own_bare_decimals(url, logs):
+    all = Parties(url, "AVRO")
+    converter = all.converter()
+    assert converter.decode(all.name, converter.encode(all.name, Schema.decimal(2), Decimal(6)))[1] == 6
+    assert "bare.bytes" in str(logs)
 
 
 def test_the_console_shows_both_readings_of_a_bare_decimal(url):

@@ -10,35 +10,58 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from barnabas.protocol.types import decode_varint, encode_varint
+from barnabas.runtime.logging import get_logger
 from barnabas.schemas.avro.resolving import without_parts
 from barnabas.schemas.avro.types import AvroType
 
 Form = Literal["plain", "with_length"]
 FORMS: Final[tuple[Form, ...]] = ("plain", "with_length")
-_CURE: Final = (
-    'set bare_bytes (--bare-bytes) to "with_length" if Barnabas\' client up to 83a94840 has written or reads the '
-    'topic, or else to "plain"'
-)
+_CHOICE: Final = '"with_length" if Barnabas\' client up to 83a94840 has written or reads the topic, or else to "plain"'
+_log: Final = get_logger("barnabas.schemas")
+
+
+def is_in_doubt(type: AvroType) -> bool:
+    """Whether that client may have registered the schema. Only converters, which write no length, add `connect.*`."""
+    return (
+        type.kind == "bytes" and bool(type.properties) and not any(it.startswith("connect.") for it in type.properties)
+    )
+
+
+def without_length(data: bytes) -> bytes:
+    return data[decode_varint(data, 0)[1] :]
 
 
 class BareBytes:
     """Converts between the bytes in a topic and Avro's usual ones. Both ways raise ValueError."""
 
-    def __init__(self, type: AvroType, form: Form | None) -> None:
+    def __init__(self, type: AvroType, form: Form | None, setting: str = "bare_bytes (--bare-bytes)") -> None:
+        self._cure: Final = f"set {setting} to {_CHOICE}"
+        self._has_warned = False
         self._form: Final = form if type.properties else "plain"
         self._is_decimal: Final = without_parts(type).scale is not None
 
-    def from_topic(self, data: bytes) -> bytes:
+    def content(self, data: bytes, *, is_likely_plain: bool = False) -> bytes:
+        """The value's own bytes."""
         if self.is_ambiguous(data):
-            raise ValueError(f"the first byte of this bare value may be a length: {_CURE}")
-        if self._form == "with_length" and self._has_length(data):
-            return data
-        return encode_varint(len(data)) + data
+            if not is_likely_plain:
+                raise ValueError(f"the first byte of this bare value may be a length: {self._cure}")
+            if not self._has_warned:
+                self._has_warned = True
+                _log.warning("the first byte of a bare Avro value is read as data, not as a length", cure=self._cure)
+        return without_length(data) if self._form == "with_length" and self._has_length(data) else data
+
+    def stored(self, content: bytes) -> bytes:
+        """For the writers that have always been plain by default."""
+        return encode_varint(len(content)) + content if self._form == "with_length" else content
+
+    def from_topic(self, data: bytes) -> bytes:
+        content = self.content(data)
+        return encode_varint(len(content)) + content
 
     def to_topic(self, data: bytes) -> bytes:
         if self._form is None:
-            raise ValueError(f"the whole schema is a decimal or other bytes, which have two forms: {_CURE}")
-        return data if self._form == "with_length" else data[decode_varint(data, 0)[1] :]
+            raise ValueError(f"the whole schema is a decimal or other bytes, which have two forms: {self._cure}")
+        return data if self._form == "with_length" else without_length(data)
 
     def is_ambiguous(self, data: bytes) -> bool:
         return self._form is None and self._has_length(data)

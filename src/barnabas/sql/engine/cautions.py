@@ -31,6 +31,15 @@ def _about_versions(table: str, before: list[QueryPlan]) -> Iterator[str]:
         )
 
 
+def about_bare_bytes(source: Source) -> Iterator[str]:
+    for side, format in ("KEY", source.key_format), ("VALUE", source.value_format):
+        if format.bare_bytes == "unknown":
+            yield (
+                f"Some {side.lower()}s of this schema have two readings, and queries will refuse those. Declare "
+                f"{side}_AVRO_BARE_BYTES='plain', or 'with_length' if Barnabas' client up to 83a94840 has written them."
+            )
+
+
 def about_formats(source: Source) -> Iterator[str]:
     """Which values would be read back as others. The defaults are ksqlDB's, whose consumers rely on them."""
     sides = ("KEY", source.key_format, source.key_columns), ("VALUE", source.value_format, source.value_columns)

@@ -57,6 +57,7 @@ from barnabas.sql.language.masking import masked_statement
 from barnabas.sql.language.parser import Limits, parse, substitute
 from barnabas.sql.language.scripts import Piece
 from barnabas.sql.planning import Facts, PullQuery, PushQuery, plan
+from barnabas.sql.types.inexact import INEXACT, inexact_results
 from barnabas.streams.runtime.environment import Environment
 
 T = TypeVar("T")
@@ -221,6 +222,7 @@ class Engine:
 
     async def _open(self, stack: AsyncExitStack) -> None:
         settings, environment = self.settings, self._environment
+        stack.enter_context(inexact_results(settings.properties[INEXACT]))
         for name in FUNCTION_LIMITS.keys() & settings.properties.given.keys():
             stack.callback(setattr, LIMITS, FUNCTION_LIMITS[name], getattr(LIMITS, FUNCTION_LIMITS[name]))
             setattr(LIMITS, FUNCTION_LIMITS[name], settings.properties[name])

@@ -15,6 +15,7 @@ from barnabas.java import regexes
 from barnabas.schemas.notes import NO_SECRET, Seals
 from barnabas.service.settings import parse
 from barnabas.sql.errors import SqlError, did_you_mean
+from barnabas.sql.types.inexact import INEXACT
 
 _STREAMS: Final = "ksql.streams."
 WAITS_FOR_INPUT: Final = "barnabas.sql.pull.wait.for.input"
@@ -182,6 +183,9 @@ SETTINGS: Final = {
     ),
     "barnabas.sql.statement.max.characters": Setting("262144", _number(1), "The longest statement."),
     "barnabas.sql.statement.max.depth": Setting("100", _number(1, 150), "The deepest nesting in a statement."),
+    INEXACT: Setting(
+        "refuse", _one_of("refuse", "ksqldb"), 'With `ksqldb`, integers wrap around, and a NULL map key is `"null"`.'
+    ),
     "ksql.functions.value.max.bytes": Setting(str(16 << 20), _number(1), "The largest value that a function may make."),
     "ksql.functions.lambda.timeout.ms": Setting("10000", _seconds(1), "How long the lambdas of one call may run."),
     "ksql.functions.regex.timeout.ms": Setting(

@@ -19,6 +19,7 @@ from barnabas.sql.execution.codecs import time_reader
 from barnabas.sql.expressions import Aggregates, Source, Variable, compile_aggregates, compile_table_functions
 from barnabas.sql.language.expressions import Call, ColumnReference, Expression, walk
 from barnabas.sql.types import BIGINT, Field
+from barnabas.sql.types.casts import fit_bigint, fit_integer
 from barnabas.streams.serdes import Windowed
 from barnabas.streams.steps.batch import Headers
 
@@ -201,7 +202,9 @@ class _Path:
             return
         (total,) = step.calls
         if half := {"INTEGER": 1 << 31, "BIGINT": 1 << 63}.get(total.type.kind):  # the store's total never overflows
-            self._write(f"if not {-half} <= row < {half}:", f"    row = (row + {half}) % {2 * half} - {half}")
+            fit = self._source.constant(fit_bigint if total.type == BIGINT else fit_integer)
+            lines = self._source.out.attempted(f"row = {fit}(row)", total.expression, "row = None")
+            self._write(f"if not {-half} <= row < {half}:", *_indented(lines, 1))
         self._variables = {total.name: Variable("row", total.type)}
 
     def _filter(self, step: Filter) -> None:

@@ -12,6 +12,7 @@ from barnabas.sql.execution.review import placeholder_check
 from barnabas.sql.execution.uses import Uses
 from barnabas.sql.planning.pipeline import expressions_of
 from barnabas.sql.planning.scope import columns_in
+from barnabas.sql.types.inexact import null_key_check
 
 
 class Rows:
@@ -32,7 +33,10 @@ def pull_rows(steps: tuple[Step, ...]) -> Rows:
     own = max(number for number, step in enumerate(steps) if isinstance(step, Expose))
     names = {name for step in steps[own:] for each in expressions_of(step) for name in columns_in(each)}
     check = partial(placeholder_check, Uses([(name, name) for name in names], steps[own:]))
-    first, stateless = steps[0], cast("list[Stateless]", [*steps[:own], Check(check), *steps[own:]])
+    first, stateless = (
+        steps[0],
+        cast("list[Stateless]", [*steps[:own], Check(check), *steps[own:], Check(null_key_check)]),
+    )
     if isinstance(first, Aggregate):
         program = fuse(stateless, Shape((), first.key, first.windows is not None), drops_empty=True)
     else:

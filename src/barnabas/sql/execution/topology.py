@@ -16,7 +16,7 @@ from barnabas.schemas.notes import NO_SECRET, Seals
 from barnabas.sql.catalog import QueryPlan, plans
 from barnabas.sql.execution.aggregates import aggregated, latest_per_commit, regrouped
 from barnabas.sql.execution.codecs import codecs_of, event_time, stored_keys, stored_rows
-from barnabas.sql.execution.fusion import Shape, Stateless, fuse
+from barnabas.sql.execution.fusion import Check, Shape, Stateless, fuse
 from barnabas.sql.execution.joins import Side, joined
 from barnabas.sql.execution.review import Review
 from barnabas.sql.execution.steps import Deliver, DropAbsent, DropEmpty, Fused, Receiver
@@ -25,6 +25,7 @@ from barnabas.sql.formats import codec
 from barnabas.sql.formats.codecs import grown_rows
 from barnabas.sql.planning import PushQuery
 from barnabas.sql.types import Field
+from barnabas.sql.types.inexact import null_key_check
 from barnabas.streams import App
 from barnabas.streams.dsl.flow import Flow
 from barnabas.streams.dsl.table import materialized
@@ -56,6 +57,8 @@ def build_push(
 ) -> None:
     """Adds a query whose rows go to `deliver`, with a flag for each that says whether it is a deletion."""
     chain = _Chain(app._graph, query.plan.steps, registry, seals)
+    if any(map(null_key_check, query.columns)):
+        chain._waiting.append(Check(null_key_check))
     chain.settle(drops_empty=not query.is_table)
     chain.flow.then("deliver", partial(Deliver, receiver=deliver, key_positions=query.key_positions), "deliver")
 

@@ -1,4 +1,4 @@
-"""The operators + - * / and %. Integers wrap around and divide towards zero, and doubles never fail, as in Java."""
+"""The operators + - * / and %. Integers divide towards zero, and doubles never fail, as in Java."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from barnabas.sql.errors import EvaluationError, SqlError
 from barnabas.sql.expressions.conversions import converted
 from barnabas.sql.expressions.emitter import Code, Emitter, any_null, guards_of
 from barnabas.sql.types import DOUBLE, INTEGER, NULL, STRING, DecimalType, is_numeric
-from barnabas.sql.types.casts import wrap_bigint, wrap_integer
+from barnabas.sql.types.casts import fit_bigint, fit_integer
 from barnabas.sql.types.coercion import common_type
 from barnabas.sql.types.decimals import EXACT, as_decimal_type, fitter, result_type
 
@@ -36,29 +36,29 @@ def binary(out: Emitter, operator: str, left: Code, right: Code) -> tuple[Code, 
     if type == STRING:
         return Code(type, f"({_spelled(out, left)} + {_spelled(out, right)})"), False
     if operator in "+-*":
-        return _wrapped(out, Code(type, f"{left.text} {operator} {right.text}", guards)), False
+        return _fitted(out, Code(type, f"{left.text} {operator} {right.text}", guards)), True
     if right.is_literal and right.value > 0:
         name, by = out.new_name(), f"{'//' if operator == '/' else '%'} {right.text}"
         return Code(type, f"({name} {by} if ({name} := {left.text}) >= 0 else -(-{name} {by}))", guards), False
-    return _wrapped(out, out.apply(type, _quotient if operator == "/" else _remainder, left, right)), may_fail
+    return _fitted(out, out.apply(type, _quotient if operator == "/" else _remainder, left, right)), True
 
 
 def negated(out: Emitter, operand: Code) -> Code:
     if isinstance(operand.type, DecimalType):
         return out.apply(operand.type, EXACT.minus, operand)
     code = Code(operand.type, f"(-{operand.text})", operand.guards)
-    return code if operand.type == DOUBLE else _wrapped(out, code)
+    return code if operand.type == DOUBLE else _fitted(out, code)
 
 
 def _spelled(out: Emitter, code: Code) -> str:
     return f"({out.constant('null')} if {any_null(code.guards)} else {code.text})" if code.guards else code.text
 
 
-def _wrapped(out: Emitter, code: Code) -> Code:
-    # Python compares numbers below 2**30 most quickly, and `wrap` leaves alone what needs no wrapping.
-    end, wrap = (2**30 - 1, wrap_integer) if code.type == INTEGER else (2**63, wrap_bigint)
+def _fitted(out: Emitter, code: Code) -> Code:
+    # Python compares numbers below 2**30 most quickly, and `fit` checks the others.
+    end, fit = (2**30 - 1, fit_integer) if code.type == INTEGER else (2**63, fit_bigint)
     name = out.new_name()
-    text = f"({name} if {-end} <= ({name} := {code.text}) < {end} else {out.constant(wrap)}({name}))"
+    text = f"({name} if {-end} <= ({name} := {code.text}) < {end} else {out.constant(fit)}({name}))"
     return Code(code.type, text, code.guards)
 
 

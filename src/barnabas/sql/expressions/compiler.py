@@ -158,13 +158,31 @@ class Compiler:
         operand = self.code(node.operand)
         if not is_numeric(operand.type):
             raise SqlError(f"The sign {node.operator} does not work on {operand.type}.")
-        return self._present(arithmetic.negated(self._out, operand) if node.operator == "-" else operand)
+        if node.operator == "+":
+            return self._present(operand)
+        code = self._present(arithmetic.negated(self._out, operand))
+        return self._attempt(code, node) if code.type in (INTEGER, BIGINT) else code
 
     def _arithmetic(self, node: tree.Arithmetic) -> Code:
-        code, may_fail = arithmetic.binary(self._out, node.operator, self.code(node.left), self.code(node.right))
+        code, may_fail = self._operation(node)
+        return self._attempt(code, node) if may_fail else code
+
+    def _operation(self, node: tree.Arithmetic) -> tuple[Code, bool]:
+        (left, left_fails), (right, right_fails) = self._operand(node.left), self._operand(node.right)
+        code, may_fail = arithmetic.binary(self._out, node.operator, left, right)
         if code.type == STRING and self._out.deadline:
             code, may_fail = self._out.apply(STRING, bounded, code), True
-        return self._attempt(self._present(code), node) if may_fail else self._present(code)
+        return self._present(code), may_fail or left_fails or right_fails
+
+    def _operand(self, node: Expression) -> tuple[Code, bool]:
+        """Nested sums and products share one attempt, which saves a test for null after each."""
+        if not isinstance(node, tree.Arithmetic) or node.operator in "/%":
+            return self.code(node), False
+        with located(node):
+            code, may_fail = self._operation(node)
+        if len(code.nullable) <= _LONGEST_TEXT and not (may_fail and code.type == STRING):
+            return code, may_fail
+        return self._attempt(code, node) if may_fail else self._out.named(code), False
 
     def _present(self, code: Code) -> Code:
         if not self._fails_lambda or not code.guards:

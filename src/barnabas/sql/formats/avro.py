@@ -11,8 +11,12 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from barnabas.client.schemas.schema import Schema, WithReferences
+from barnabas.runtime.logging import FieldWarning, get_logger
 from barnabas.schemas.avro import reading, writing
+from barnabas.schemas.avro.bare import BareBytes, is_in_doubt
 from barnabas.schemas.avro.defaults import Defaults
 from barnabas.schemas.avro.parser import parse_avro
 from barnabas.schemas.avro.resolving import default_as_read, logical_of, resolve, without_parts
@@ -169,6 +173,19 @@ def reader(written: WithReferences, type: SqlType, expected: WithReferences | No
     if avro.kind == "bytes":
         return convert  # other clients write bare bytes, and so a bare decimal, without a length
     return _converting(avro, convert)
+
+
+def bare_bytes(written: WithReferences, format: Format, *, is_key: bool) -> BareBytes | None:
+    if written.schema.type != "AVRO" or (avro := _parse(written)).kind != "bytes":
+        return None
+    form = None if format.bare_bytes == "unknown" else format.bare_bytes
+    return BareBytes(avro, form, f"{'KEY' if is_key else 'VALUE'}_AVRO_BARE_BYTES")
+
+
+def with_doubt(format: Format, written: WithReferences) -> Format:
+    """The format for a topic that another program has written."""
+    is_unknown = written.schema.type == "AVRO" and is_in_doubt(_parse(written))
+    return replace(format, bare_bytes="unknown") if is_unknown else format
 
 
 def row_reader(
@@ -382,6 +399,7 @@ def _fields_writer(avro: AvroType, type: StructType) -> Convert:
         if each.default is not None and Defaults().fits(each.default, each.type)
     }
     absent = {name: defaults.get(name) for name in left}
+    warn = FieldWarning(get_logger("barnabas.sql"), "the schema allows no NULL, so its default is written instead")
 
     def write(values: Any) -> Any:
         record = dict(zip(converters, values, strict=True))
@@ -395,6 +413,7 @@ def _fields_writer(avro: AvroType, type: StructType) -> Convert:
                 if name in absent:
                     raise ValueError(f"the schema requires the field {name}, which no column fills")
                 record[name] = defaults[name] if name in defaults else _refuse_null(name)
+                warn(name)
         return record
 
     return write

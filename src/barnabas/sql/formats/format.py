@@ -25,6 +25,7 @@ _OPTIONS: Final = {
     "SCHEMA_ID": tuple(SCHEMA_TYPES),
     "SCHEMA_FULL_NAME": ("AVRO", "JSON_SR", *_PROTOBUF),
     "PROTOBUF_NULLABLE_REPRESENTATION": _PROTOBUF,
+    "AVRO_BARE_BYTES": ("AVRO",),
 }
 """What may follow `KEY_` or `VALUE_`, and for which formats."""
 _OLD_FULL_NAME: Final = "VALUE_AVRO_SCHEMA_FULL_NAME"
@@ -47,6 +48,8 @@ class Format(msgspec.Struct, frozen=True, omit_defaults=True):
     schema_id: int | None = None
     schema_name: str | None = None
     nullable: Literal["OPTIONAL", "WRAPPER"] | None = None
+    bare_bytes: Literal["plain", "with_length", "unknown"] | None = None
+    """It is unknown if the statement did not choose, and another program had registered the schema."""
 
     @property
     def needs_registry(self) -> bool:
@@ -145,11 +148,18 @@ def _nullable(name: str, given: object) -> str:
     return str(given).upper()
 
 
+def _bare_bytes(name: str, given: object) -> str:
+    if str(given).lower() not in ("plain", "with_length"):
+        raise SqlError(f"{name} must be 'plain' or 'with_length'.")
+    return str(given).lower()
+
+
 _READERS: Final[dict[str, tuple[str, Callable[[str, object], object]]]] = {
     "DELIMITER": ("delimiter", _delimiter),
     "SCHEMA_ID": ("schema_id", _schema_id),
     "SCHEMA_FULL_NAME": ("schema_name", _full_name),
     "PROTOBUF_NULLABLE_REPRESENTATION": ("nullable", _nullable),
+    "AVRO_BARE_BYTES": ("bare_bytes", _bare_bytes),
 }
 
 

@@ -19,6 +19,7 @@ import msgspec
 from barnabas.sql.formats.conversions import RANGES, Convert, converter, fields_converter, finite, matching
 from barnabas.sql.types import ArrayType, Field, MapType, SqlType, StructType, contains
 from barnabas.sql.types.decimals import decimal_text
+from barnabas.sql.types.inexact import without_null_key
 
 _MOST_NAMES: Final = 500
 _NO_NAME_FOR_A_STRUCT: Final = re.compile(r'["\\\x00-\x1f]')
@@ -155,17 +156,21 @@ def _changer(changes: dict[int, Any]) -> Callable[[Sequence[Any]], list[Any]]:
     return change
 
 
-def writer(type: SqlType) -> Convert | None:
+def writer(type: SqlType, prefix: str = "") -> Convert | None:
     """What makes a value of this type fit for msgspec's JSON, if it needs anything. The value is not null."""
     match type:
-        case ArrayType(item) if of_item := writer(item):
+        case ArrayType(item) if of_item := writer(item, prefix):
             return _or_null_each(of_item)
-        case MapType(_, value) if of_value := writer(value):
+        case MapType(_, value) if of_value := writer(value, prefix):
             of_values = _or_null_each(of_value)
-            return lambda entries: without_null_key(dict(zip(entries, of_values(entries.values()), strict=True)))
+            return lambda entries: without_null_key(
+                dict(zip(entries, of_values(entries.values()), strict=True)), prefix
+            )
         case MapType():
-            return without_null_key
-        case StructType(fields) if inners := {field.name: found for field in fields if (found := writer(field.type))}:
+            return lambda entries: without_null_key(entries, prefix) if None in entries else entries
+        case StructType(fields) if inners := {
+            field.name: found for field in fields if (found := writer(field.type, prefix))
+        }:
             return lambda row: row | {name: write(row[name]) for name, write in inners.items() if row[name] is not None}
         case _ if type.kind == "DECIMAL":
             return lambda number: msgspec.Raw(decimal_text(number))
@@ -178,7 +183,9 @@ def _or_null_each(write: Convert) -> Convert:
 
 
 def encoder(columns: Sequence[Field], is_bare: bool) -> Callable[[Sequence[Any]], bytes | None]:
-    change = _changer({index: write for index, column in enumerate(columns) if (write := writer(column.type))})
+    change = _changer(
+        {index: write for index, column in enumerate(columns) if (write := writer(column.type, f"{column.name}: "))}
+    )
     names = [column.name for column in columns]
     if is_bare:
         return lambda row: None if row[0] is None else write_json(change(row)[0])
@@ -200,8 +207,3 @@ def encoder(columns: Sequence[Field], is_bare: bool) -> Callable[[Sequence[Any]]
         return data if data.find(b"null") < 0 else write_json(record(*change(row)))  # msgspec writes NaN as null
 
     return encode
-
-
-def without_null_key(entries: dict[Any, Any]) -> dict[Any, Any]:
-    """JSON's keys are strings, so a map's NULL key is written as "null"."""
-    return {"null" if key is None else key: each for key, each in entries.items()} if None in entries else entries

@@ -19,6 +19,7 @@ from barnabas.sql.formats.conversions import Convert, converter, fields_converte
 from barnabas.sql.formats.format import Format
 from barnabas.sql.formats.resolved import WHOLE_VALUE, interpreter, sql_type, unchanged
 from barnabas.sql.types import ArrayType, DecimalType, MapType, SqlType, StructType
+from barnabas.sql.types.inexact import without_null_key
 
 _LOGICAL: Final = "org.apache.kafka.connect.data."
 _DESCRIPTIONS: Final[dict[SqlType, dict[str, Any]]] = {
@@ -138,7 +139,7 @@ def _writer(node: Node, type: SqlType) -> Convert:
             return lambda entries: [{"key": of_key(key), "value": inner(each)} for key, each in entries.items()]
         case MapType(_, value):
             inner = _item_writer(node.values or _ANY, value)
-            return lambda entries: {key: inner(each) for key, each in json_rows.without_null_key(entries).items()}
+            return lambda entries: {key: inner(each) for key, each in without_null_key(entries).items()}
         case _ if isinstance(symbols := node.source.get("enum"), list):
             return lambda value: value if value in symbols else _refuse(f"the schema allows only {symbols}")
         case _ if type == types.DOUBLE:

@@ -11,8 +11,9 @@ import msgspec
 from barnabas.client.schemas.formats import format_of
 from barnabas.client.schemas.framing import split
 from barnabas.client.schemas.schema import WithReferences
-from barnabas.sql.formats import schemas
-from barnabas.sql.formats.format import SCHEMA_TYPES
+from barnabas.schemas.avro.bare import without_length
+from barnabas.sql.formats import avro, schemas
+from barnabas.sql.formats.format import SCHEMA_TYPES, Format
 from barnabas.sql.formats.json_rows import read_json
 from barnabas.sql.formats.samples import is_text
 from barnabas.sql.types import DecimalType
@@ -68,12 +69,20 @@ class Printer:
 
 
 def _reader_of(written: WithReferences) -> Callable[[bytes], Any]:
+    read = _plain_reader_of(written)
+    if (bare := avro.bare_bytes(written, Format("AVRO"), is_key=False)) is None:
+        return read
+    return lambda data: (
+        {"plain": read(data), "with_length": read(without_length(data))} if bare.is_ambiguous(data) else read(data)
+    )
+
+
+def _plain_reader_of(written: WithReferences) -> Callable[[bytes], Any]:
     if written.schema.type == "AVRO":
-        avro = schemas.language("AVRO")
         with suppress(ValueError):  # a schema that has no SQL type can still be printed
             if isinstance(type := avro.type_of(written, None), DecimalType):
                 return avro.reader(written, type)
-    return read_json if written.schema.type == "JSON" else format_of(written).decode_json
+    return read_json if written.schema.type == "JSON" else format_of(written, bare_bytes="plain").decode_json
 
 
 def _time_at_end(data: bytes) -> int | None:

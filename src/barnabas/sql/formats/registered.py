@@ -132,6 +132,9 @@ class _Reading:
         if shape.wanted is not None and (read_row := avro.row_reader(written, shape.wanted, expected)):
             return read_row
         read = avro.reader(written, shape.type, expected)
+        if bare := avro.bare_bytes(written, self._format, is_key=self._evolution.is_key):
+            content = partial(bare.content, is_likely_plain=self._format.bare_bytes is None)
+            return lambda data: shape.row(read(content(data)))
         return lambda data: shape.row(read(data))
 
 
@@ -190,6 +193,8 @@ class _Writing:
         if names and language == "AVRO" and (write_row := avro.row_writer(written, StructType(tuple(self._columns)))):
             return write_row
         write = schemas.language(language).writer(written, self._type, self._format.schema_name)
+        if bare := avro.bare_bytes(written, self._format, is_key=self._is_key):
+            return lambda row: bare.stored(write(row[0]))
         return lambda row: write(row[0] if names is None else dict(zip(names, row, strict=True)))
 
     async def _choose(self) -> int:

@@ -14,7 +14,7 @@ from barnabas.client.schemas.framing import split
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.sql import types
 from barnabas.sql.errors import SqlError
-from barnabas.sql.formats import schemas
+from barnabas.sql.formats import avro, schemas
 from barnabas.sql.formats.conversions import RANGES
 from barnabas.sql.formats.format import SCHEMA_TYPES, Format, check_columns
 from barnabas.sql.formats.json_rows import read_json
@@ -87,7 +87,7 @@ async def _registered(registry: schemas.Registry, topic: str, column: Column, *,
         with suppress(SqlError):
             columns = schemas.columns_of(format, written, is_key=is_key)
             check_columns(format, columns, is_key=is_key)
-            return format, columns
+            return avro.with_doubt(format, written), columns
     return None
 
 

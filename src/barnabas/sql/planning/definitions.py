@@ -97,6 +97,8 @@ def create_source(statement: tree.CreateSource, catalog: Catalog, facts: Facts) 
     units = {path: unit for wanted in schemas for path, unit in _units(source, wanted, facts)}
     existing = catalog.sources.get(source.name)
     source = replace(source, units=tuple((units | dict(existing.units if existing else ())).items()))
+    for wanted in schemas:
+        source = _with_bare_bytes(source, wanted, catalog, facts)
     if existing:
         check_source_upgrade(existing, source)
         if query := catalog.own_query(source.name):
@@ -133,6 +135,20 @@ def _inferred(wanted: SchemaWanted, facts: Facts) -> list[Column]:
 
     fields = columns_of(wanted.format, schema_for(wanted, facts), is_key=wanted.is_key)
     return [Column(field.name, field.type, "KEY" if wanted.is_key else "VALUE") for field in fields]
+
+
+def _with_bare_bytes(source: Source, wanted: SchemaWanted, catalog: Catalog, facts: Facts) -> Source:
+    """Unless the statement chooses, a topic is read as its other sources read it."""
+    from barnabas.sql.formats.avro import with_doubt  # noqa: PLC0415 - it loads the registry's parsers
+
+    side = "key_format" if wanted.is_key else "value_format"
+    format, written = getattr(source, side), facts.schemas.get(wanted)
+    if format.name != "AVRO" or format.bare_bytes or written is None:
+        return source
+    for other in catalog.sources.get(source.name), *catalog.sources.values():
+        if other and other.topic == source.topic and (its := getattr(other, side)).name == "AVRO":
+            return replace(source, **{side: replace(format, bare_bytes=its.bare_bytes)})
+    return replace(source, **{side: with_doubt(format, written)})
 
 
 def _units(source: Source, wanted: SchemaWanted, facts: Facts) -> Units:

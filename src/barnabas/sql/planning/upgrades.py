@@ -38,7 +38,7 @@ def check_source_upgrade(old: Source, new: Source) -> None:
         ("kind", old.kind, new.kind),
         ("topic", old.topic, new.topic),
         ("key columns", old.key_columns, new.key_columns),
-        ("key format", old.key_format, new.key_format),
+        ("key format", replace(old.key_format, bare_bytes=None), replace(new.key_format, bare_bytes=None)),
         ("value format", old.value_format.name, new.value_format.name),
         ("wrapping", old.value_format.wrap is False, new.value_format.wrap is False),
         ("delimiter", old.value_format.delimiter, new.value_format.delimiter),

@@ -37,6 +37,11 @@ def run(statements: str, inputs: Inputs) -> Result:
     script = Script(inputs.topics)
     for piece in split(statements):
         script.execute(piece)
+    with script.as_set():
+        return _run(script, inputs)
+
+
+def _run(script: Script, inputs: Inputs) -> Result:
     records = [*_inserted(script), *_given(script, inputs.inputs)]
     try:
         queries = [_Query(plan, script) for plan in script.catalog.queries.values() if plan.target]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import AbstractContextManager
 from typing import Any, Final
 
 from barnabas.client.schemas.schema import Schema
@@ -18,6 +19,7 @@ from barnabas.sql.planning.facts import Topic
 from barnabas.sql.planning.upgrades import warnings_about
 from barnabas.sql.runner.files import FileError, TopicDescription, as_json
 from barnabas.sql.runner.records import at_once
+from barnabas.sql.types.inexact import INEXACT, inexact_results
 
 _SUBSTITUTION: Final = "ksql.variable.substitution.enable"
 
@@ -48,12 +50,17 @@ class Script:
         except ValueError as error:
             raise FileError(f"the schema of {subject} is refused: {error}") from None
 
+    def as_set(self) -> AbstractContextManager[None]:
+        """A test has no server's file, so SET stands in for it."""
+        return inexact_results(str(self._properties.get(INEXACT)).lower())
+
     def execute(self, piece: Piece) -> None:
         """Raises SqlError if the statement is refused."""
         substitutes = str(self._properties.get(_SUBSTITUTION)).lower() != "false"
         statement = parse(piece, self._variables if substitutes else None)
         try:
-            self._execute(statement, piece.text)
+            with self.as_set():
+                self._execute(statement, piece.text)
         except SqlError as error:
             error.position = error.position or statement.position
             raise
@@ -61,7 +68,7 @@ class Script:
     def _execute(self, statement: tree.Statement, text: str) -> None:
         match statement:
             case tree.SetProperty(name, value):
-                if name not in (*PROPERTIES, _SUBSTITUTION) and value != "earliest":
+                if name not in (*PROPERTIES, _SUBSTITUTION, INEXACT) and value != "earliest":
                     self.warnings.append(f"The property {name} has no effect in a test.")
                 self._properties[name] = value
             case tree.UnsetProperty(name):

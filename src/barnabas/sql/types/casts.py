@@ -12,28 +12,38 @@ from barnabas.java.times import DAY
 from barnabas.sql.errors import EvaluationError, SqlError
 from barnabas.sql.types import text
 from barnabas.sql.types.decimals import fitter
+from barnabas.sql.types.inexact import maybe_refuse
 from barnabas.sql.types.model import BYTES, DOUBLE, NULL, STRING, ArrayType, DecimalType, MapType, SqlType, StructType
 
 Convert = Callable[[Any], Any]
+_TOO_LARGE = {bits: f"the result does not fit into {bits} bits: CAST to a wider type" for bits in (32, 64)}
 
 
 def unchanged(value: Any) -> Any:
     return value
 
 
-def wrap_integer(value: int) -> int:
-    """Keeps the low 32 bits, as Java's int does."""
-    return (value + 0x8000_0000) % 0x1_0000_0000 - 0x8000_0000
+def fit_integer(value: int) -> int:
+    return value if -0x8000_0000 <= value < 0x8000_0000 else _wrapped(value, 32)
 
 
-def wrap_bigint(value: int) -> int:
-    return (value + 0x8000_0000_0000_0000) % 0x1_0000_0000_0000_0000 - 0x8000_0000_0000_0000
+def fit_bigint(value: int) -> int:
+    return value if -(2**63) <= value < 2**63 else _wrapped(value, 64)
+
+
+def _wrapped(value: int, bits: int) -> int:
+    maybe_refuse(_TOO_LARGE[bits])
+    end = 1 << bits - 1
+    return (value + end) % (2 * end) - end
 
 
 def truncate(value: float, bits: int) -> int:
-    """Drops the fraction. A number beyond the range becomes the range's end, and NaN becomes 0."""
+    """Drops the fraction. In ksqlDB, a number beyond the range becomes the range's end, and NaN becomes 0."""
     end = 1 << bits - 1
-    return 0 if math.isnan(value) else int(min(max(value, -end), end - 1))
+    if -end - 1 < value < end:
+        return int(value)
+    maybe_refuse(_TOO_LARGE[bits])
+    return 0 if math.isnan(value) else -end if value < 0 else end - 1
 
 
 def exact_decimal(value: float) -> Decimal:
@@ -46,11 +56,11 @@ _SIMPLE: dict[tuple[str, str], Convert] = {
     ("INTEGER", "BIGINT"): unchanged,
     ("INTEGER", "DECIMAL"): Decimal,
     ("INTEGER", "DOUBLE"): float,
-    ("BIGINT", "INTEGER"): wrap_integer,
+    ("BIGINT", "INTEGER"): fit_integer,
     ("BIGINT", "DECIMAL"): Decimal,
     ("BIGINT", "DOUBLE"): float,
-    ("DECIMAL", "INTEGER"): lambda value: wrap_integer(int(value)),
-    ("DECIMAL", "BIGINT"): lambda value: wrap_bigint(int(value)),
+    ("DECIMAL", "INTEGER"): lambda value: fit_integer(int(value)),
+    ("DECIMAL", "BIGINT"): lambda value: fit_bigint(int(value)),
     ("DECIMAL", "DECIMAL"): unchanged,
     ("DECIMAL", "DOUBLE"): float,
     ("DOUBLE", "INTEGER"): lambda value: truncate(value, 32),
@@ -66,7 +76,7 @@ _SIMPLE: dict[tuple[str, str], Convert] = {
     ("STRING", "TIMESTAMP"): text.parse_timestamp,
     ("TIMESTAMP", "TIME"): lambda value: value % DAY,
     ("TIMESTAMP", "DATE"): lambda value: value // DAY,
-    ("DATE", "TIMESTAMP"): lambda value: wrap_bigint(value * DAY),
+    ("DATE", "TIMESTAMP"): lambda value: fit_bigint(value * DAY),
 }
 
 

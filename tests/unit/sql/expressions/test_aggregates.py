@@ -13,6 +13,7 @@ from barnabas.sql.expressions import compile_aggregates
 from barnabas.sql.functions import LIMITS
 from barnabas.sql.functions.library import CATEGORIES
 from barnabas.sql.language.parser import parse_expression
+from barnabas.sql.types.inexact import inexact_results
 from tests.unit.sql.expressions.evaluating import aggregates, columns_of
 
 DECLARED = "n INT, x DOUBLE, m DECIMAL(9, 1), s STRING, a ARRAY<INT>"
@@ -120,6 +121,7 @@ def test_stored_states_keep_their_bytes():
     assert functions.encode(state).hex() == "9501c70301312e35920104919200a161920191cfbae4c337b5e78d68"
 
 
+@inexact_results("ksqldb")
 def test_a_sum_that_overflows_comes_back_when_the_row_leaves():
     reports = []
     for type, big, overflowed in (

@@ -12,6 +12,7 @@ from barnabas.sql.errors import EvaluationError
 from barnabas.sql.expressions import compile_filter, compile_value, type_of
 from barnabas.sql.language.parser import parse_expression
 from barnabas.sql.types import DecimalType
+from barnabas.sql.types.inexact import inexact_results
 from tests.support.tiers import sample
 from tests.unit.sql.expressions.evaluating import columns_of
 from tests.unit.sql.expressions.interpreter import COLUMNS, DECLARED, Terms, random_row
@@ -24,6 +25,7 @@ def expect_only_bad_values(error, text, row):
 
 
 @pytest.mark.parametrize("seed", sample(range(6), every=6, rest=pytest.mark.proof))
+@inexact_results("ksqldb")
 def test_the_compiler_agrees_with_the_interpreter(seed):
     random, columns = Random(seed), columns_of(DECLARED)
     rows = [random_row(random) for _ in range(20)]
@@ -52,3 +54,16 @@ def test_the_compiler_agrees_with_the_interpreter(seed):
             if passes:
                 assert passes(tuple(row.values())) is bool(wanted), (term.sql, row)
     assert 0.05 < nulls / results < 0.5
+
+
+def test_by_default_each_other_result_is_reported():
+    random, columns, reports = Random(0), columns_of(DECLARED), []
+    rows = [tuple(random_row(random).values()) for _ in range(20)]
+    for _ in range(EXPRESSIONS):
+        sql = Terms(random).term(random.choice(list(COLUMNS)), 2).sql
+        evaluate = compile_value(parse_expression(sql), columns, lambda *report: reports.append(report))
+        for row in rows:
+            with inexact_results("ksqldb"):
+                wrapped = evaluate(row)
+            reports.clear()
+            assert repr(evaluate(row)) == repr(wrapped) or reports, (sql, row)

@@ -205,8 +205,8 @@ def test_print_shows_the_window_of_a_key(topic):
 
 @pytest.mark.parametrize("format", [AVRO, JSON_SR], ids=str)
 def test_print_shows_a_bare_decimal_as_its_number(topic, format):
-    key = topic.write(format, columns("price DECIMAL(6, 2)"), (Decimal("5.50"),), is_key=True)
-    assert trio.run(Printer(topic.name, True, topic.registry).show, key) == (format.name, "5.50")
+    key = topic.write(format, columns("price DECIMAL(6, 2)"), (Decimal("9.50"),), is_key=True)
+    assert trio.run(Printer(topic.name, True, topic.registry).show, key) == (format.name, "9.50")
 
 
 def test_avro_records_get_the_aliases_and_defaults_of_the_version_that_has_the_columns(topic):

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import Format, check_columns, codec, formats_of, store_codec
 from barnabas.sql.formats.samples import infer
+from barnabas.sql.types.inexact import inexact_results
 from tests.unit.sql.formats.columns import EVERY_ROW, EVERY_TYPE, SCALAR_ROW, SCALARS, columns
 
 JSON, DELIMITED, KAFKA = Format("JSON"), Format("DELIMITED"), Format("KAFKA")
@@ -112,6 +113,7 @@ def test_json_has_strings_for_numbers_that_are_not_finite_and_no_exponent_in_dec
     assert values(JSON, "a DECIMAL(9, 9)").encode((Decimal("0E-9"),)) == b'{"A":0.000000000}'
 
 
+@inexact_results("ksqldb")
 def test_json_writes_the_null_key_of_a_map_as_a_string():
     assert values(JSON, "m MAP<STRING, INT>").encode(({None: 1},)) == b'{"M":{"null":1}}'
 

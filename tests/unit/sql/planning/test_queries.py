@@ -12,6 +12,7 @@ from barnabas.sql.formats import Format
 from barnabas.sql.language.parser import parse
 from barnabas.sql.planning import Needs, Sample, Topic, explain, needs
 from barnabas.sql.types import INTEGER, STRING, Field
+from barnabas.sql.types.inexact import inexact_results
 from barnabas.streams import StepFailed, UndecodableInput
 from tests.support.sql.session import Session
 
@@ -50,6 +51,7 @@ def test_having_deletes_only_groups_that_it_had():
 
 
 @pytest.mark.parametrize("others", ["", ", COUNT(*)"])
+@inexact_results("ksqldb")
 def test_a_sum_of_ints_overflows_whether_or_not_it_is_the_only_call(others):
     query = f"CREATE TABLE out AS SELECT shop, SUM(cents){others} FROM sales GROUP BY shop;"
     session = selling(query, (0, "a", None), (0, "a", 2**31 - 1), (0, "a", 1))

@@ -34,6 +34,7 @@ from barnabas.connect.data import DECIMAL, DataError, Schema
 from barnabas.connect.data.checks import checker
 from barnabas.connect.data.logical import PRECISION, decimal_to_bytes
 from barnabas.schemas.avro import reading, writing
+from barnabas.schemas.avro.bare import BareBytes, Form, is_in_doubt
 from barnabas.schemas.avro.defaults import Defaults
 from barnabas.schemas.avro.parser import parse_avro
 from barnabas.schemas.avro.resolving import default_as_read, resolve
@@ -43,14 +44,23 @@ from barnabas.schemas.tree import Node
 
 class AvroCodec:
     def __init__(
-        self, text: str, references: Iterable[str] = (), *, replaces_nulls: bool = False, full_names: bool = False
+        self,
+        text: str,
+        references: Iterable[str] = (),
+        *,
+        replaces_nulls: bool = False,
+        full_names: bool = False,
+        bare_bytes: Form | None = None,
     ) -> None:
         type = parse_avro(text, list(references)).type
         self._bridge = _Bridges(replaces_nulls, str if full_names else simple_name).of(resolve(type))
         self._check = checker(self._bridge.schema)
         self._write_row = writing.writer(type)
-        self._write = bytes if type.kind == "bytes" else self._write_row
-        self._read = bytes if type.kind == "bytes" else reading.reader(type)
+        self._write: Callable[[Any], bytes] = self._write_row
+        self._read: Callable[[bytes], Any] = reading.reader(type)
+        if type.kind == "bytes":
+            bare = BareBytes(type, bare_bytes, "the converter's bare.bytes")
+            self._write, self._read = bare.stored, partial(bare.content, is_likely_plain=not is_in_doubt(type))
 
     def encode(self, value: Any) -> bytes:
         return self._encode(value, self._write)
@@ -152,6 +162,9 @@ class AvroSettings(RegistrySettings):
         "Whether enums are written as enums, and the fields for a union's branches have full names.", default=False
     )
     connect_meta_data: bool = setting("Whether written schemas have properties such as connect.name.", default=True)
+    bare_bytes: Form | None = setting(
+        "Whether a decimal that is a whole key or value has its length in front.", default=None
+    )
 
 
 class AvroConverter(RegistryConverter[AvroSettings]):
@@ -171,4 +184,5 @@ class AvroConverter(RegistryConverter[AvroSettings]):
             references,
             replaces_nulls=not self.settings.ignore_default_for_nullables,
             full_names=self.settings.enhanced_avro_schema_support,
+            bare_bytes=self.settings.bare_bytes,
         )

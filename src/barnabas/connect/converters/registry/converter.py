@@ -219,6 +219,6 @@ def _asking() -> Iterator[None]:
         if error.retriable:
             raise RetriableError(str(error)) from None
         if isinstance(error, SchemaRegistryError) and error.status in _ABOUT_THE_SCHEMA:
-            cure = ". To go on, set the subject's compatibility to NONE until this version is registered"
-            raise DataError(f"{error}{cure if error.status == HTTPStatus.CONFLICT else ''}") from None
+            cure = "the schema has changed. To go on, set its subject's compatibility to NONE until it is registered: "
+            raise DataError(f"{cure if error.status == HTTPStatus.CONFLICT else ''}{error}") from None
         raise ConnectError(str(error)) from None

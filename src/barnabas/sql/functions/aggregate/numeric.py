@@ -14,7 +14,7 @@ from barnabas.sql.functions.model import Category
 from barnabas.sql.functions.scalar.numbers import refuse_booleans
 from barnabas.sql.functions.values import packer, signed
 from barnabas.sql.types import BYTES, DOUBLE, INTEGER, ArrayType, DecimalType, SqlType
-from barnabas.sql.types.casts import exact_decimal, unchanged, wrap_bigint, wrap_integer
+from barnabas.sql.types.casts import exact_decimal, fit_bigint, fit_integer, unchanged
 from barnabas.sql.types.decimals import EXACT, fitter
 
 define = Category("Aggregates of numbers", "aggregate")
@@ -42,14 +42,14 @@ class Count(Undoable):
 
 @define("SUM", "value NUMBER -> NUMBER")
 class Sum(Undoable):
-    """The sum of the values, or 0. It has their type: an integer wraps around, and a decimal that does not fit is NULL.
+    """The sum of the values, or 0. It has their type, and is NULL while it does not fit.
 
     Cast the value to a wider type if the sum may be large.
     """
 
     def __init__(self, types: Sequence[SqlType]) -> None:
         self.type = type = types[0]
-        self.fit: Callable[[Any], Any] = {INTEGER: wrap_integer, DOUBLE: unchanged}.get(type, wrap_bigint)  # type: ignore[arg-type]
+        self.fit: Callable[[Any], Any] = {INTEGER: fit_integer, DOUBLE: unchanged}.get(type, fit_bigint)  # type: ignore[arg-type]
         self.exact = isinstance(type, DecimalType)
         if isinstance(type, DecimalType):
             self.fit = fitter(type)

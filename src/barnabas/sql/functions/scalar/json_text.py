@@ -15,6 +15,7 @@ from barnabas.sql.errors import EvaluationError
 from barnabas.sql.functions.limits import bounded, check_size, size_of
 from barnabas.sql.functions.model import Category
 from barnabas.sql.types import DOUBLE, ArrayType, MapType, SqlType, StructType, is_numeric
+from barnabas.sql.types.inexact import without_null_key
 from barnabas.sql.types.text import nullable_writer, writer
 
 define = Category("JSON")
@@ -202,7 +203,12 @@ def _present_writer(type: SqlType) -> Callable[[Any], str]:
             return lambda items: f"[{','.join(map(item, items))}]"
         case MapType():
             key, value = nullable_writer(type.key), _json_writer(type.value)
-            return lambda entries: _object([(key(k), value(v)) for k, v in entries.items()])
+
+            def write_map(entries: dict[Any, Any]) -> str:
+                without_null_key(entries)
+                return _object([(key(k), value(v)) for k, v in entries.items()])
+
+            return write_map
         case StructType():
             fields = [(field.name, _json_writer(field.type)) for field in type.fields]
             return lambda row: _object([(name, write(row[name])) for name, write in fields])

@@ -13,7 +13,7 @@ from barnabas.sql.errors import EvaluationError, SqlError
 from barnabas.sql.functions.model import Category
 from barnabas.sql.functions.values import sort_key
 from barnabas.sql.types import BOOLEAN, DOUBLE, INTEGER, NULL, DecimalType, SqlType, is_numeric
-from barnabas.sql.types.casts import truncate, unchanged, wrap_bigint, wrap_integer
+from barnabas.sql.types.casts import fit_bigint, fit_integer, truncate, unchanged
 from barnabas.sql.types.decimals import EXACT, fitter
 from barnabas.sql.types.model import MAX_PRECISION
 
@@ -122,8 +122,8 @@ def absolute(types: Sequence[SqlType]) -> Callable[[Any], Any]:
     """
     if isinstance(types[0], DecimalType):
         return Decimal.copy_abs
-    wrap = wrap_integer if types[0] == INTEGER else wrap_bigint
-    return abs if types[0] == DOUBLE else lambda x: x if x >= 0 else wrap(-x)
+    fit = fit_integer if types[0] == INTEGER else fit_bigint
+    return abs if types[0] == DOUBLE else lambda x: x if x >= 0 else fit(-x)
 
 
 @define("SIGN", "x NUMBER -> INTEGER")

@@ -9,7 +9,7 @@ from barnabas.java import times
 from barnabas.java.dates import date_pattern, loose_date_pattern
 from barnabas.java.times import DAY
 from barnabas.sql.functions.model import Category
-from barnabas.sql.types.casts import unchanged, wrap_bigint, wrap_integer
+from barnabas.sql.types.casts import fit_bigint, fit_integer, unchanged
 
 define = Category("Dates and times")
 UNITS = {"MILLISECONDS": 1, "SECONDS": 1000, "MINUTES": 60_000, "HOURS": 3_600_000, "DAYS": DAY}
@@ -77,11 +77,11 @@ def convert_tz(millis: int, source: str, target: str) -> int:
 
     CONVERT_TZ('2024-01-15T09:00', 'America/New_York', '+01:00') => CAST('2024-01-15T15:00' AS TIMESTAMP)
     """
-    return wrap_bigint(times.to_local(times.from_local(millis, times.zone(source)), times.zone(target)))
+    return fit_bigint(times.to_local(times.from_local(millis, times.zone(source)), times.zone(target)))
 
 
 def _add_to_date(days: int, millis: int) -> int:
-    return wrap_integer((days * DAY + millis) // DAY)
+    return fit_integer((days * DAY + millis) // DAY)
 
 
 def _define_shifts(type: str, shift: Callable[[int, int], int], note: str, count: str, early: str, late: str) -> None:
@@ -99,7 +99,7 @@ def _define_shifts(type: str, shift: Callable[[int, int], int], note: str, count
 _define_shifts("DATE", _add_to_date, "It counts from the date's midnight.", "DAYS, 2", "2024-02-28", "2024-03-01")
 _define_shifts("TIME", lambda at, more: (at + more) % DAY, "It wraps at midnight.", "HOURS, 3", "23:00:00", "02:00:00")
 _define_shifts(
-    "TIMESTAMP", lambda at, more: wrap_bigint(at + more), "", "MINUTES, 90", "2024-12-31T23:00", "2025-01-01T00:30"
+    "TIMESTAMP", lambda at, more: fit_bigint(at + more), "", "MINUTES, 90", "2024-12-31T23:00", "2025-01-01T00:30"
 )
 
 define(
