@@ -320,3 +320,8 @@ def test_a_key_that_the_client_leaves_out_is_named_once(url, caplog):
     write, _ = Parties(url, "AVRO", record("R", a="int")).client()
     assert write({"a": 1, "b": 2}) == write({"a": 1, "b": 3})
     assert caplog.messages.count("the schema R leaves out {'b'}") == 1
+
+
+def test_older_class_names_keep_their_meaning():
+    assert plugin("UnwrapFromEnvelope", {}).settings.handling() == ("drop", False)
+    assert plugin("replicator.util.ByteArrayConverter", {}).decode("t", b"a")[1] == b"a"

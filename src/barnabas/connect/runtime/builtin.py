@@ -74,6 +74,9 @@ _ALSO_FOR_HEADERS: Final = {
 }
 CONVERTERS: Final[tuple[Entry, ...]] = (
     *(Entry("converter", name, target) for name, target in _ALSO_FOR_HEADERS.items()),
+    Entry(
+        "converter", "io.confluent.connect.replicator.util.ByteArrayConverter", ".converters.plain:ByteArrayConverter"
+    ),
     *(Entry("header_converter", name, target) for name, target in _ALSO_FOR_HEADERS.items()),
     Entry("header_converter", f"{_KAFKA}.storage.SimpleHeaderConverter", ".converters.plain:SimpleHeaderConverter"),
     *(
@@ -114,7 +117,7 @@ TRANSFORMS: Final[tuple[Entry, ...]] = (
     ),
     *(
         Entry("transformation", f"io.debezium.transforms.{name}", f".transforms.debezium:{name}")
-        for name in ("ExtractNewRecordState", "ByLogicalTableRouter", "ToLogicalTopicRouter")
+        for name in ("ExtractNewRecordState", "UnwrapFromEnvelope", "ByLogicalTableRouter", "ToLogicalTopicRouter")
     ),
     Entry("transformation", "io.debezium.transforms.outbox.EventRouter", ".transforms.outbox:EventRouter"),
     Entry("transformation", "io.confluent.connect.transforms.TombstoneHandler", ".transforms.routing:TombstoneHandler"),

@@ -147,6 +147,16 @@ def _with_headers(record: R, additions: list[_Addition], event: dict[str, Any]) 
     return record
 
 
+class OldUnwrapSettings(UnwrapSettings):
+    drop_tombstones: bool | None = setting("Whether to drop tombstones.", default=True)
+
+
+class UnwrapFromEnvelope(ExtractNewRecordState):
+    """The first name of ExtractNewRecordState. By default it drops deletes."""
+
+    settings_class = OldUnwrapSettings
+
+
 class TopicRouterSettings(Settings):
     topic_regex: str = setting("A regular expression that must match the whole topic.")
     topic_replacement: str = setting("The new topic. $1 stands for the first group.")

@@ -7,17 +7,16 @@ client also misreads bytes without a length, and all others misread those with o
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final, Literal
 
 from barnabas.protocol.types import decode_varint, encode_varint
-from barnabas.runtime.logging import get_logger
 from barnabas.schemas.avro.resolving import without_parts
 from barnabas.schemas.avro.types import AvroType
 
 Form = Literal["plain", "with_length"]
 FORMS: Final[tuple[Form, ...]] = ("plain", "with_length")
 _CHOICE: Final = '"with_length" if Barnabas\' client up to 83a94840 has written or reads the topic, or else to "plain"'
-_log: Final = get_logger("barnabas.schemas")
 
 
 def is_in_doubt(type: AvroType) -> bool:
@@ -40,14 +39,14 @@ class BareBytes:
         self._form: Final = form if type.properties else "plain"
         self._is_decimal: Final = without_parts(type).scale is not None
 
-    def content(self, data: bytes, *, is_likely_plain: bool = False) -> bytes:
-        """The value's own bytes."""
+    def content(self, data: bytes, warn: Callable[..., object] | None = None) -> bytes:
+        """The value's own bytes. With `warn`, ambiguous ones count as plain."""
         if self.is_ambiguous(data):
-            if not is_likely_plain:
+            if warn is None:
                 raise ValueError(f"the first byte of this bare value may be a length: {self._cure}")
             if not self._has_warned:
                 self._has_warned = True
-                _log.warning("the first byte of a bare Avro value is read as data, not as a length", cure=self._cure)
+                warn("the first byte of a bare Avro value is read as data, not as a length", cure=self._cure)
         return without_length(data) if self._form == "with_length" and self._has_length(data) else data
 
     def stored(self, content: bytes) -> bytes:

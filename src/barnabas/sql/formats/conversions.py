@@ -71,7 +71,7 @@ def converter(type: SqlType, column: str = "the value") -> Convert:
             values = fields_converter(names, [converter(field.type, field.name) for field in fields])
             return lambda value: None if value is None else dict(zip(names, values(value), strict=True))
         case DecimalType():
-            return _decimal(type)
+            return _decimal(type, column)
         case _:
             return _integer(type, column) if type.kind in RANGES else _SIMPLE[type.kind]
 
@@ -127,15 +127,24 @@ def _null(value: Any, type: SqlType | str) -> Any:
         raise misfit(value, type)
 
 
-def _decimal(type: DecimalType) -> Convert:
+def _too_narrow(why: object, column: str) -> ValueError:
+    return ValueError(f"{why}. Drop the source, and declare {column} with a wider type")
+
+
+def _decimal(type: DecimalType, column: str) -> Convert:
     fit = fitter(type, rounding=False)
 
     def convert(value: Any) -> Any:
         if value.__class__ in (Decimal, int):
-            return fit(Decimal(value))
-        if isinstance(value, str | float):
-            return fit(text.parse_decimal(str(value)))
-        return _null(value, type)
+            number = Decimal(value)
+        elif isinstance(value, str | float):
+            number = text.parse_decimal(str(value))
+        else:
+            return _null(value, type)
+        try:
+            return fit(number)
+        except ValueError as error:
+            raise _too_narrow(error, column) from None
 
     return convert
 
@@ -156,7 +165,7 @@ def _integer(type: SqlType, column: str) -> Convert:
         elif value.__class__ not in (int, Decimal, float):
             return _null(value, type)
         if not least <= value < beyond:
-            raise ValueError(f"{str(value)[:40]} does not fit into {type}")
+            raise _too_narrow(f"{str(value)[:40]} does not fit into {type}", column)
         if (whole := int(value)) != value:
             warn(column)
         return whole

@@ -19,6 +19,7 @@ from barnabas.client.errors import SchemaRegistryError
 from barnabas.client.schemas.framing import prefix, split
 from barnabas.client.schemas.schema import WithReferences
 from barnabas.client.schemas.serializers import check_rules
+from barnabas.runtime.logging import get_logger
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import avro, json_rows, json_schema, schemas
 from barnabas.sql.formats.evolution import Evolution
@@ -29,6 +30,7 @@ from barnabas.streams.errors import SchemaNotLookedUp
 if TYPE_CHECKING:
     from barnabas.sql.formats.schemas import Registry
 
+_log: Final = get_logger("barnabas.sql")
 _MOST_FAILURES: Final = 100_000
 
 
@@ -133,8 +135,8 @@ class _Reading:
             return read_row
         read = avro.reader(written, shape.type, expected)
         if bare := avro.bare_bytes(written, self._format, is_key=self._evolution.is_key):
-            content = partial(bare.content, is_likely_plain=self._format.bare_bytes is None)
-            return lambda data: shape.row(read(content(data)))
+            warn = None if self._format.bare_bytes else partial(_log.warning, subject=self._subject)
+            return lambda data: shape.row(read(bare.content(data, warn)))
         return lambda data: shape.row(read(data))
 
 

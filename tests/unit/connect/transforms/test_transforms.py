@@ -55,6 +55,7 @@ def test_every_transform_of_kafka_and_debezium_has_a_case():
         "TombstoneHandler",
         "GzipDecompress",
         "MessageTimestampRouter",
+        "UnwrapFromEnvelope",
     }
 
 

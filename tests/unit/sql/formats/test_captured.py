@@ -33,7 +33,7 @@ class Query:
             f"CREATE {'TABLE' if 'GROUP' in select else 'STREAM'} o WITH (format='JSON') AS SELECT {select};"
         ):
             self.script.execute(piece)
-        app = App("test", on_error="skip")
+        app = App("test", on_undecodable="skip", on_error="skip")
         build(*self.script.catalog.queries.values(), app, self.script.registry, seals)
         self.driver = app.test()
 
@@ -187,3 +187,10 @@ def test_another_unit_is_noticed_after_a_restart(monkeypatch):
         assert ("AFTER->T now counts" in query.log) == (name == MICROS)
         committed = query.driver._tasks[0]._shared.checkpoint.text()
         monkeypatch.setattr(Checkpoint, "newest", lambda _, text=committed: Checkpoint.of(text))
+
+
+@pytest.mark.parametrize("type", ["INT", "DECIMAL(8, 2)"])
+def test_a_widened_column_is_named(type):
+    query = Query(f"(after STRUCT<v {type}>)", "after->v FROM s", "AVRO")
+    assert query.send(version(query.script, "v", "number") + encode_varint(2**31)) == []
+    assert "declare V with a wider type" in query.log

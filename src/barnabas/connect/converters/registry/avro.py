@@ -33,6 +33,7 @@ from barnabas.connect.converters.registry.converter import RegistryConverter, Re
 from barnabas.connect.data import DECIMAL, DataError, Schema
 from barnabas.connect.data.checks import checker
 from barnabas.connect.data.logical import PRECISION, decimal_to_bytes
+from barnabas.runtime.logging import get_logger
 from barnabas.schemas.avro import reading, writing
 from barnabas.schemas.avro.bare import BareBytes, Form, is_in_doubt
 from barnabas.schemas.avro.defaults import Defaults
@@ -60,7 +61,8 @@ class AvroCodec:
         self._read: Callable[[bytes], Any] = reading.reader(type)
         if type.kind == "bytes":
             bare = BareBytes(type, bare_bytes, "the converter's bare.bytes")
-            self._write, self._read = bare.stored, partial(bare.content, is_likely_plain=not is_in_doubt(type))
+            warn = None if is_in_doubt(type) else get_logger("barnabas.connect").warning
+            self._write, self._read = bare.stored, partial(bare.content, warn=warn)
 
     def encode(self, value: Any) -> bytes:
         return self._encode(value, self._write)
