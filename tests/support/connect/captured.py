@@ -1,8 +1,14 @@
 """Rows as change capture gives them to a sink."""
 
+import re
+from contextlib import contextmanager
+from datetime import UTC, datetime
+
 from barnabas.connect import Schema, SinkRecord
 from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowNotes, SourceColumn
+from tests.support.logs import capture_logs
 
+BITS = Schema("bytes", name="io.debezium.data.Bits", parameters={"length": "4"}, optional=True)
 DAY = Schema("int32", name="io.debezium.time.Date", optional=True)
 MILLIS = Schema("int64", name="io.debezium.time.Timestamp", optional=True)
 MICROS = Schema("int64", name="io.debezium.time.MicroTimestamp", optional=True)
@@ -25,3 +31,20 @@ def refusals(driver, *records):
         driver.put(records)
         driver.flush()
         return {record.offset: str(error) for record, error in driver.reported}
+
+
+def polled(offset):
+    """Its microseconds are only in the header."""
+    second = Schema.timestamp(), datetime(1970, 1, 1, 0, 0, 1, tzinfo=UTC)
+    return captured(offset, notes={"texts": {"v": "1970-01-01T00:00:01.000002Z"}}, v=second)
+
+
+@contextmanager
+def warned_of(pattern):
+    """After the block, the list has the field, column, index or file of each matching warning."""
+    names = []
+    with capture_logs(every_thread=True) as logs:
+        yield names
+    for each in logs:
+        if re.search(pattern, each["event"]):
+            names.append(next(each[key] for key in ("field", "column", "index", "file") if key in each))

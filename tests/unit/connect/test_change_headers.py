@@ -51,9 +51,11 @@ def test_a_new_type_is_warned_of_once():
 
 def test_a_count_of_microseconds_holds_days_but_no_months():
     span = Schema("int64", name="io.debezium.time.MicroDuration"), 3 * 86_400 * 10**6
-    assert with_true_row(captured(0, notes={"texts": {"span": "P3D"}}, span=span), []).value == {"span": span[1]}
+    assert with_true_row(captured(0, notes={"texts": {"span": "P3D"}}, span=span), [], pytest.fail).value == {
+        "span": span[1]
+    }
     with pytest.raises(DataError, match="months have no fixed length"):
-        with_true_row(event(), [])
+        with_true_row(event(), [], pytest.fail)
 
 
 def test_an_audit_row_is_no_change_event():

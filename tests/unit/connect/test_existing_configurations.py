@@ -86,7 +86,12 @@ def test_a_row_with_a_new_key_does_not_silently_lose_its_large_value(tmp_path):
     with SinkDriver(Plugins().load("JdbcSink"), config) as driver, pytest.raises(DataError, match="value of body"):
         driver.put([record])
     with pytest.raises(DataError, match="value of body"):
-        bulk_lines(record, SearchSettings.parse({"connection.url": "http://127.0.0.1:1", "write.method": "upsert"}))
+        bulk_lines(
+            record,
+            SearchSettings.parse({"connection.url": "http://127.0.0.1:1", "write.method": "upsert"}),
+            None,
+            pytest.fail,
+        )
 
 
 @pytest.mark.parametrize(

@@ -8,9 +8,9 @@ import pytest
 
 from barnabas.connect import DataError, Schema, SinkRecord
 from barnabas.connect.changes.headers import COLUMNS, EPOCH, Epoch, SourceColumn
-from barnabas.connect.connectors.search.documents import bulk_lines
+from barnabas.connect.connectors.search import documents
 from barnabas.connect.connectors.search.settings import SearchSettings
-from tests.support.connect.captured import PRICE, captured
+from tests.support.connect.captured import BITS, PRICE, captured, polled
 
 TEXT = "__debezium_unavailable_value"
 PLACEHOLDERS = {
@@ -23,6 +23,10 @@ PLACEHOLDERS = {
     "hstore": f'{{"{TEXT}":"{TEXT}"}}',
     "hstore as a map": {TEXT: TEXT},
 }
+
+
+def bulk_lines(record, settings, index=None, warn=pytest.fail):
+    return documents.bulk_lines(record, settings, index, warn)
 
 
 def test_an_upsert_leaves_out_the_placeholder_of_each_type():
@@ -70,3 +74,21 @@ def test_a_polled_time_of_day_is_not_cut():
     settings = SearchSettings.parse({"connection.url": "http://127.0.0.1:9200"})
     with pytest.raises(DataError, match="column at: the value is finer"):
         bulk_lines(record, settings, {"properties": {"at": {"type": "date"}}})
+
+
+@pytest.mark.parametrize(
+    ("record", "type", "written", "warning"),
+    [
+        (captured(0, plain=True, v=(PRICE, "Alg=")), "keyword", 6, ""),
+        (captured(0, plain=True, v=(PRICE, "Alg=")), "text", "Alg=", "base64"),
+        (captured(0, plain=True, v=(BITS, "Ag==")), "keyword", "0010", ""),
+        (captured(0, v=(BITS, b"\2")), "binary", "Ag==", ""),
+        (captured(0, v=(PRICE, Decimal("1.5"))), "long", 1.5, "fraction"),
+        (polled(0), "long", 1000, "microseconds are cut"),
+    ],
+)
+def test_the_mapping_decides_and_its_losses_are_named(record, type, written, warning):
+    settings, said = SearchSettings.parse({"connection.url": "http://127.0.0.1:9200"}), {}
+    lines = bulk_lines(record, settings, {"properties": {"v": {"type": type}}}, said.__setitem__)
+    assert json.loads(lines.splitlines()[1]) == {"v": written}
+    assert [field for event, field in said.items() if warning in event] == ["v"] * bool(warning)

@@ -142,6 +142,10 @@ class SinkContext(Context, Protocol):
         Unless `tolerant`, this raises `error`, and the task fails.
         """
 
+    def topic_id(self, topic: str) -> bytes:
+        """It changes when the topic is created anew. Empty if it is unknown."""
+        ...
+
     def rewind(self, offsets: Mapping[Place, int]) -> None:
         """Read these partitions from these offsets, once the current method has returned."""
 

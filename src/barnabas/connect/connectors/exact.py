@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, time
+from decimal import MAX_PREC, ROUND_HALF_UP, Context, Decimal
 from functools import lru_cache
 from typing import Any, Final
 
@@ -13,10 +14,11 @@ from barnabas.connect.api import setting
 from barnabas.connect.changes.events import from_plain, is_change_event
 from barnabas.connect.changes.headers import COLUMNS, ROW, Form, schema_of
 from barnabas.connect.changes.literals import array_items
+from barnabas.connect.connectors.cautions import CUT, PLACEHOLDER, Warn
 from barnabas.connect.connectors.placeholders import forms_of
 from barnabas.connect.data import DataError, Record, Schema, SinkRecord
-from barnabas.connect.data.logical import logical_type, meaning
-from barnabas.connect.data.text import parse_number
+from barnabas.connect.data.logical import decimal_to_bytes, logical_type, meaning
+from barnabas.connect.data.text import parse_number, scalar_text
 from barnabas.schemas.logical import TEMPORAL, Logical
 from barnabas.schemas.times import DAY, MICRO, MILLI, NANO, UNITS, Infinity, Interval, Temporal
 
@@ -79,6 +81,25 @@ def values_at(value: Any, path: str) -> Iterator[Any]:
 def inner_schema(schema: Schema | None, name: str) -> Schema | None:
     """Of a struct's field, or of a map's value."""
     return schema and (schema.values or schema.fields.get(name))
+
+
+def below(path: str, name: str) -> str:
+    return f"{path}.{name}" if path else name
+
+
+def leaves(schema: Schema, path: str = "") -> Iterator[tuple[str, Schema]]:
+    """The scalars in a schema. Items have the path of their list or map."""
+    if schema.values is not None:
+        yield from leaves(schema.values, path)
+    elif schema.type != "struct":
+        yield path, schema
+    for name, field in schema.fields.items():
+        yield from leaves(field, below(path, name))
+
+
+def is_packed(schema: Schema | None) -> bool:
+    """Whether JSON without a schema has base64 for these digits."""
+    return schema is not None and schema.type == "bytes" and logical_type(schema) is not None
 
 
 def fitted_time(found: object, kind: str, unit: int, *, rounds: bool) -> Temporal:
@@ -150,6 +171,15 @@ def meant(schema: Schema | None, value: Any) -> Any:
     return meaning(schema, value)
 
 
+def rescaled(schema: Schema, value: Decimal | str, scale: int, *, rounds: bool) -> Decimal | str:
+    """For a target that has a decimal in base64, which shows no scale. Raises DataError."""
+    number = meant(schema, value)
+    fitted = Context(MAX_PREC, ROUND_HALF_UP).quantize(number, Decimal(1).scaleb(-scale))
+    if fitted != number and not rounds:
+        raise DataError(f"the older rows have only {scale} digits after the point")
+    return scalar_text(decimal_to_bytes(fitted, scale)) if isinstance(value, str) else fitted
+
+
 @dataclass(frozen=True, slots=True)
 class SourceText:
     """In place of a value that its field cannot hold: what the source's database prints for it."""
@@ -162,6 +192,7 @@ class SourceText:
 def with_true_row(
     record: SinkRecord,
     rounded: Collection[str],
+    warn: Warn,
     *,
     takes_text: bool = False,
     merges: bool = False,
@@ -183,20 +214,25 @@ def with_true_row(
     for name in () if merges else notes.missing:
         items = inner_schema(inner_schema(schema, name), "")
         is_marked = row.get(name) in UNAVAILABLE and not time_type(items)  # its bytes would pass for dates
-        if name in row and not is_marked and not may_round(prefix + name, rounded):
+        if name not in row or may_round(prefix + name, rounded):
+            continue
+        if not is_marked:
             raise DataError(
                 f"column {name}: the event lacks its large value; "
                 f"give the source's table REPLICA IDENTITY FULL and skip this record, {OR_ROUND}"
             )
+        warn(PLACEHOLDER, name)
     for name, text in notes.texts.items():
         if name in row and text is None:
             row[name] = None
         elif name in row and text is not None and not may_round(prefix + name, rounded):
             corrected = _corrected(record, name, inner_schema(schema, name), row[name], text)
-            if not (keeps_millis and isinstance(corrected, datetime | time)):
+            if keeps_millis and isinstance(corrected, datetime | time):
+                warn(CUT, name)
+            else:
                 row[name] = corrected
             if isinstance(corrected, SourceText) and not takes_text:
-                raise DataError(f"column {name}: {corrected.refusal}, {OR_ROUND}")
+                raise DataError(f"column {name}: {corrected.refusal}, set store.kafka.headers=true, {OR_ROUND}")
     record = record.copy()
     record.value_schema = record.value_schema and known_schema(record)
     record.value = record.value | {"after": row} if is_event else row

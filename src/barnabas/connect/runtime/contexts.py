@@ -6,7 +6,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import trio
 from msgspec import Struct, field
@@ -14,6 +14,9 @@ from msgspec import Struct, field
 from barnabas.connect.api import Json, Offsets, Place
 from barnabas.connect.data import SinkRecord, SourceRecord
 from barnabas.connect.runtime.threads import Runner
+
+if TYPE_CHECKING:
+    from barnabas.client.cluster import Cluster
 
 
 class Surroundings(Struct, frozen=True):
@@ -116,6 +119,11 @@ class SinkTaskContext(TaskContext):
         self.reports: Final[deque[tuple[SinkRecord, Exception]]] = deque()
         self.rewinds: Final[deque[tuple[Place, int]]] = deque()
         self.wants_commit = False
+        self.cluster: Cluster | None = None
+
+    def topic_id(self, topic: str) -> bytes:
+        found = b"" if self.cluster is None else self.cluster.view.topic_id(topic)
+        return found if any(found) else b""
 
     def report(self, record: SinkRecord, error: Exception) -> None:
         self.reports.append((record, error))

@@ -63,7 +63,7 @@ async def run_sink(attempt: Attempt, settings: SinkSettings) -> None:
         context = SinkTaskContext(attempt.surroundings())
         attempt.adopt(context)
         if await attempt.insist(attempt.plugin.start):
-            cluster = await stack.enter_async_context(attempt.cluster(plan.consumer, "consumer"))
+            cluster = context.cluster = await stack.enter_async_context(attempt.cluster(plan.consumer, "consumer"))
             if plan.consumer.client_id is None:
                 await _evict_predecessor(attempt, cluster)
             loop = SinkLoop(attempt, settings, context, cluster, letters, reporter)
@@ -245,6 +245,11 @@ class SinkLoop:
 
     async def _open(self) -> None:
         places = sorted(self._unopened)
+        if self._attempt.overrides("open", Sink):
+            try:
+                await self._consumer.cluster.refresh({topic for topic, _ in places})  # for `context.topic_id`
+            except ClientError as error:
+                raise RetriableError(f"the topics cannot be described: {error}") from None
         self._context.assignment |= set(places)
         await self._call(self._sink.open, places)
         self._unopened.difference_update(places)

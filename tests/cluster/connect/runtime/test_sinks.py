@@ -391,3 +391,25 @@ async def test_the_http_sink_reports_answers_and_refusals(bootstrap, topic, name
     assert error.value == b'"127.0.0.1 answered 400: no [hidden]"'
     assert {("input_record_offset", b"1"), ("payload", b"bad")} <= set(error.headers)
     assert dict(error.headers)["response_content"] == b"no [hidden]"
+
+
+@pytest.fixture
+def other():
+    with embedded() as running:
+        yield running
+
+
+@pytest.mark.long
+async def test_an_archive_skips_nothing_of_a_longer_topic_of_the_same_name(bootstrap, other, topic, config, tmp_path):
+    config |= {"connector.class": "S3Sink", "store.url": f"file://{tmp_path}", "s3.bucket.name": "bucket"}
+    config |= {"format.class": "io.confluent.connect.s3.format.json.JsonFormat", "flush.size": "1"}
+    (tmp_path / "bucket").mkdir()
+    settings = {"barnabas.connect.allowed.paths": str(tmp_path)}
+    await produce(bootstrap, topic, "a")
+    async with make_worker(bootstrap, settings=settings) as worker, running(worker, config):
+        await until_committed(bootstrap, config, 1)
+    async with make_worker(other, settings=settings) as worker:
+        await produce(other, topic, "b", "c")
+        async with running(worker, config) as task:
+            await until(lambda: task.heard.traces)
+    assert "created anew" in task.heard.traces[0]

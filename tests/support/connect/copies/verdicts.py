@@ -80,6 +80,8 @@ def compare(verdict, original, kind, sink, refused):
                 continue  # the WAL lacks it
             # A bare number of an archive must keep its unit when the column is widened.
             type = first_types[column.name] if column.type.kind in ("time", "timestamp") else column.type
+            if kind == "s3-json" and type.kind == "number":  # and base64 its scale
+                type = first_types.get(column.name, type)
             if case.source != "capture" and type.kind in ("time", "timestamp"):
                 type = replace(type, sql=f"{type.kind}(3)")  # Kafka's own types count milliseconds
             if same(type, value, cell, archive=sink.archive):

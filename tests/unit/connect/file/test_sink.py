@@ -12,7 +12,7 @@ from barnabas.connect import Schema
 from barnabas.connect.connectors.file.sink import FileSink
 from barnabas.connect.connectors.file.tables import Table
 from barnabas.connect.driver import SinkDriver
-from tests.support.connect.captured import DAY, PRICE, captured, refusals
+from tests.support.connect.captured import DAY, MILLIS, PRICE, captured, refusals, warned_of
 
 
 @pytest.fixture
@@ -100,3 +100,34 @@ def test_a_single_column_takes_no_null_for_empty_text(out):
     assert "column a" in refusals(SinkDriver(FileSink, {"file": out, "format": "csv"}, tolerant=True), *records)[1]
     header, *rows = out.read_text().splitlines(keepends=True)
     assert list(Table([header]).read(rows, is_all=True)) == [(1, {"a": ""})]
+
+
+def test_plain_lines_heed_the_sources_notes(out):
+    refusals(SinkDriver(FileSink, {"file": out}), captured(0, notes={"texts": {"v": "NaN"}}, v=(PRICE, None)))
+    assert out.read_text() == "Struct{v=NaN}\n"
+
+
+@pytest.mark.parametrize(("readable", "named"), [(False, ["at", "price"]), (True, [])])
+def test_values_without_their_unit_or_scale_are_named(out, readable, named):
+    record = captured(0, plain=True, day=(DAY, 1), at=(MILLIS, 1), price=(PRICE, "Alg="))
+    with warned_of("readable.values") as fields:
+        refusals(SinkDriver(FileSink, {"file": out, "format": "jsonl", "readable.values": readable}), record)
+    assert fields == named
+
+
+@pytest.mark.parametrize("row", [{"a": "x;y"}, {" a": 1, "": 2}])
+def test_the_sink_knows_its_own_header_again(out, row):
+    with SinkDriver(FileSink, {"file": out, "format": "csv"}) as driver:
+        driver.send("t", [row, row])
+        driver.restart()
+        driver.send("t", [row])
+    _, first, *others = out.read_text().splitlines()
+    assert others == [first, first]
+
+
+@pytest.mark.parametrize(("half", "end"), [('1,"ha\nlf', '"\n'), ('1,5" nail', "\n"), ('1,"whole"', "\n")])
+def test_half_a_row_swallows_no_others(out, half, end):
+    out.write_text(f"a,b\n{half}")
+    with warned_of("no line end") as files, SinkDriver(FileSink, {"file": out, "format": "csv"}) as driver:
+        driver.send("t", [{"a": 2, "b": 3}])
+    assert (out.read_text(), files) == (f"a,b\n{half}{end}2,3\n", [str(out)])

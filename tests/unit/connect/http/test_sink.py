@@ -6,11 +6,12 @@ import socket
 
 import pytest
 
-from barnabas.connect import ConnectError, DataError, RetriableError, SettingError, SinkRecord
+from barnabas.connect import ConnectError, DataError, RetriableError, Schema, SettingError, SinkRecord
 from barnabas.connect.connectors.http import sink as http_sink
 from barnabas.connect.connectors.http.endpoint import retry_after
 from barnabas.connect.connectors.http.sink import HttpSink
 from barnabas.connect.driver import SinkDriver
+from tests.support.connect.captured import PRICE, captured, refusals
 from tests.support.connect.http_server import http_server
 from tests.support.security.tls import authority
 
@@ -251,3 +252,11 @@ def test_a_key_in_a_header_of_any_name_is_masked(server):
     server.answer = lambda it: (401, {}, it.headers["X-Team"])
     with sink(server.url, headers="X-Team: a1b2c3d4") as driver, pytest.raises(ConnectError, match="hidden"):
         driver.send("t", ["1"])
+
+
+def test_no_value_becomes_null(server):
+    first = captured(0, notes={"texts": {"v": "NaN"}}, v=(PRICE, None), w=(Schema("float64"), float("inf")))
+    second = captured(1, notes={"missing": ("v",)}, v=(PRICE, None))
+    refused = refusals(sink(server.url, request_body_format="json", tolerant=True), first, second)
+    assert server.bodies() == ['[{"v":"NaN","w":"Infinity"}]']
+    assert "column v" in refused[1]

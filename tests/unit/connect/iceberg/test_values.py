@@ -6,7 +6,19 @@ from decimal import Decimal
 import pytest
 
 from barnabas.connect import ConnectError, Schema, SinkRecord
-from tests.support.connect.captured import DAY, MICROS, MILLIS, PRICE, ZONED, captured, refusals
+from barnabas.connect.changes.headers import COLUMNS, Form, SourceColumn
+from tests.support.connect.captured import (
+    BITS,
+    DAY,
+    MICROS,
+    MILLIS,
+    PRICE,
+    ZONED,
+    captured,
+    polled,
+    refusals,
+    warned_of,
+)
 from tests.support.connect.samples import INT64, STRING
 from tests.support.logs import capture_logs
 
@@ -59,7 +71,7 @@ def test_only_the_setting_rounds(schema, given, rounded):
 
     def made(*fields):
         columns = Types(all_optional=True).of(Schema.struct({"v": schema}))
-        return RowMaker(columns, {}, {}, fields, pytest.fail, Schema.struct({"v": given[0]})).make({"v": given[1]})
+        return RowMaker(columns, {}, None, fields, pytest.fail, Schema.struct({"v": given[0]})).make({"v": given[1]})
 
     with pytest.raises(ValueError, match=r"column v .*round\.fields"):
         made("other")
@@ -121,3 +133,75 @@ def test_the_first_commit_decides_between_two_units(lake):
         driver.flush()
     write(lake, slow)
     assert column(lake) == [1, 2, 3]
+
+
+def found(lake, condition):
+    return len(lake.catalog.load_table("shop.orders").scan(condition).to_arrow())
+
+
+def test_the_last_second_of_a_day_before_1970_is_in_that_days_partition(lake):
+    write(lake, captured(0, v=(MICROS, -86_400_500_000)), config={"iceberg.tables.default-partition-by": "day(v)"})
+    assert found(lake, "v < '1969-12-31T00:00:00'") == 1
+
+
+def test_a_long_text_hides_no_rows_from_a_filter(lake):
+    records = (captured(at, v=(STRING, text)) for at, text in enumerate(["a", "b", "c", "z" * 5000]))
+    write(lake, *records, config={"iceberg.tables.auto-create-props.write.parquet.row-group-limit": 2})
+    assert found(lake, "v >= 'c'") == 2
+
+
+@pytest.mark.parametrize("plain", [False, True])
+def test_bits_keep_their_length(lake, plain):
+    two = BITS, "Ag==" if plain else b"\2"
+    assert write(lake, captured(0, plain=plain, v=two, notes={"texts": {"v": "010"}})) == {}
+    write(lake, captured(1, plain=plain, v=two))
+    assert column(lake) == ["0010", "010"]
+
+
+@pytest.mark.parametrize(("older", "new", "named"), [("-1.5", "6.00", []), ("AA==", "Alg=", ["v"])])
+def test_a_text_column_gets_a_decimals_digits_unless_it_has_base64(lake, older, new, named):
+    write(lake, captured(0, v=(STRING, older)))
+    with warned_of("base64") as fields:
+        write(lake, captured(1, plain=True, v=(PRICE, "Alg=")))
+    assert (column(lake), fields) == ([older, new], named)
+
+
+def test_hex_is_not_taken_for_base64(lake):
+    record = captured(1, v=(STRING, "cafe"))
+    record.headers = [COLUMNS.header({"v": SourceColumn("bytea", Form("string"), encoding="hex")})]
+    write(lake, captured(0, v=(Schema("bytes"), b"")), record)
+    assert column(lake) == [b"", b"\xca\xfe"]
+
+
+def test_an_assumed_unit_and_cut_microseconds_are_named(lake):
+    write(lake, captured(0, v=(INT64, 1)))
+    with warned_of("do not show the unit|microseconds are cut") as fields:
+        write(lake, polled(1))
+    assert (column(lake), fields) == ([1, 1000], ["v", "v"])
+
+
+def test_records_that_reach_no_table_are_mentioned_once(lake):
+    routes = {"iceberg.tables.route-field": "v", "iceberg.table.shop.orders.route-regex": "a"}
+    records = [SinkRecord("orders", row, partition=0, offset=at) for at, row in enumerate([None, {"v": "b"}] * 2)]
+    with warned_of("are skipped") as fields:
+        write(lake, *records, config=routes)
+    assert fields == ["value", "v"]
+
+
+def test_a_column_that_became_text_keeps_its_spelling_or_is_refused(lake):
+    records = [captured(at, v=(STRING, text)) for at, text in enumerate(["8", "007"], 1)]
+    for record in records:
+        record.headers = [COLUMNS.header({"v": SourceColumn("text", Form("string"))})]
+    assert "column v" in write(lake, captured(0, v=(INT64, 1)), *records)[2]
+    assert column(lake) == [1, 8]
+    with warned_of("has their offsets") as fields:
+        write(lake, records[0])
+    assert fields == ["orders-0"]
+
+
+def test_a_column_of_base64_keeps_its_scale(lake):
+    write(lake, captured(0, v=(STRING, "Alg=")))
+    write(lake, captured(1, plain=True, v=(PRICE, "Alg=")))
+    finer = (captured(at, plain=True, v=(Schema.decimal(4), it)) for at, it in enumerate(["AOpg", "AOph"], 2))
+    assert "column v" in write(lake, *finer)[3]
+    assert column(lake) == ["Alg="] * 3

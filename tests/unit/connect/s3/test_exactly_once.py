@@ -200,3 +200,17 @@ def test_a_topic_that_begins_again_overwrites_nothing():
     run(world)
     with world.driver() as driver, pytest.raises(FatalError, match="created anew"):
         driver.put(numbered(0, 3))
+
+
+def test_a_copy_of_the_topic_goes_on_from_the_checkpoint():
+    world = World()
+    with world.driver() as driver:
+        driver.task.context.topic_id = lambda topic: b"first"
+        driver.put(numbered(0, 3))
+        driver.flush()
+        driver.restart()
+        driver.task.context.topic_id = lambda topic: b"copy"
+        driver.put(numbered(1, 6))
+        driver.put(numbered(driver.positions[PLACE], 6))
+        driver.flush()
+    assert world.numbers() == ALL[:6]

@@ -8,7 +8,7 @@ import pytest
 
 from barnabas.connect import Schema
 from barnabas.connect.changes.headers import COLUMNS, SourceColumn
-from tests.support.connect.captured import DAY, MICROS, MILLIS, PRICE, captured, refusals
+from tests.support.connect.captured import DAY, MICROS, MILLIS, PRICE, captured, polled, refusals, warned_of
 from tests.support.connect.s3_sinks import World, format_class, partitioner
 
 
@@ -97,3 +97,34 @@ def test_older_files_decide_the_unit(format):
     write(world, config, captured(0, at=(Schema("int64"), 10**12)))
     write(world, config, captured(1, at=(MICROS, 10**15)))
     assert rows(world, format) == [{"at": 10**12}] * 2
+
+
+@pytest.mark.parametrize("plain", [False, True])
+def test_base64_in_json_keeps_its_first_scale(plain):
+    def price(offset, scale, number, encoded):
+        return captured(offset, plain=plain, v=(Schema.decimal(scale), encoded if plain else Decimal(number)))
+
+    write(world := World(), {}, price(0, 2, "6", "Alg="))
+    assert "column v" in write(world, {}, price(1, 4, "6", "AOpg"), price(2, 4, "6.0001", "AOph"))[2]
+    write(world, {"round.fields": "v"}, price(3, 4, "6.0001", "AOph"))
+    assert rows(world, "Json") == [{"v": "Alg="}] * 3
+
+
+def test_numbers_in_json_may_change_their_scale():
+    records = captured(0, v=(PRICE, Decimal(6))), captured(1, v=(Schema.decimal(4), Decimal("6.0001")))
+    assert write(World(), {"json.decimal.format": "NUMERIC"}, *records) == {}
+
+
+@pytest.mark.parametrize("warning", ["do not show the unit", "microseconds are cut"])
+def test_an_older_folder_names_what_it_assumes_and_cuts(warning):
+    world = World()
+    world.bucket.put("orders/older", b"")
+    with warned_of(warning) as fields:
+        write(world, {}, polled(0), polled(1))
+    assert fields == ["v"]
+
+
+def test_a_placeholder_that_is_written_is_named():
+    with warned_of("placeholder") as fields:
+        write(World(), {}, captured(0, notes={"missing": ("v",)}, v=(Schema("string"), "__debezium_unavailable_value")))
+    assert fields == ["v"]

@@ -8,6 +8,7 @@ from typing import Literal
 
 from barnabas.connect.api import SettingError, Settings, setting
 from barnabas.connect.connectors.exact import round_fields_setting
+from barnabas.connect.connectors.text_values import readable_values_setting
 
 
 class FileSettings(Settings):
@@ -65,7 +66,5 @@ class FileSourceSettings(FileSettings):
 
 class FileSinkSettings(FileSettings):
     file: str = setting("The file to append to. Without it, the standard output.", default="", importance="high")
-    readable_values: bool = setting(
-        "Whether jsonl and csv have every time in ISO 8601 and every decimal as a number.", default=False
-    )
+    readable_values: bool = readable_values_setting()
     round_fields: list[str] = round_fields_setting()

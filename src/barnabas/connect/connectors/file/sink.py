@@ -2,33 +2,32 @@
 
 from __future__ import annotations
 
-import math
+import csv
 import os
 import stat
+from collections import deque
 from collections.abc import Mapping, Sequence
-from datetime import date, datetime, time
+from datetime import datetime, time
+from itertools import chain
 from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 
 from barnabas.connect.api import ConnectError, Place, Sink
-from barnabas.connect.connectors.exact import (
-    OR_ROUND,
-    SourceText,
-    inner_schema,
-    known_schema,
-    may_round,
-    meant,
-    with_true_row,
-)
+from barnabas.connect.connectors.cautions import once_a_field
+from barnabas.connect.connectors.exact import OR_ROUND, known_schema, may_round
 from barnabas.connect.connectors.file.settings import FileSinkSettings
 from barnabas.connect.connectors.file.tables import Table
 from barnabas.connect.connectors.file.text import Text
-from barnabas.connect.data import DataError, Schema, SinkRecord
-from barnabas.connect.data.text import plain_text, scalar_text
-from barnabas.schemas.times import Infinity, Interval, Temporal
+from barnabas.connect.connectors.text_values import TextValues
+from barnabas.connect.data import DataError, SinkRecord
+from barnabas.connect.data.text import scalar_text
+from barnabas.runtime.logging import get_logger
+from barnabas.schemas.times import Temporal
 
+_log: Final = get_logger("barnabas.connect")
+_LEFT_OUT: Final = "a captured column is left out, because the file's header lacks it; rename the file"
 _JSON: Final = msgspec.json.Encoder(decimal_format="number")
 _STANDARD_OUTPUT: Final = 1
 _HEAD: Final = 1024 * 1024
@@ -43,9 +42,14 @@ class FileSink(Sink[FileSinkSettings]):
 
     def start(self) -> None:
         self._columns: list[str] = []
+        self._first_row: list[str] = []
         self._delimiter = self.settings.delimiter or ","
         self._is_synced = True
-        self._line = {"lines": _plain_line, "jsonl": self._json_line, "csv": self._row}[self.settings.format]
+        self._values = TextValues(
+            self.context.connector, self.settings.round_fields, is_readable=self.settings.readable_values
+        )
+        self._warn = once_a_field(self.context.connector)
+        self._line = {"lines": self._values.plain, "jsonl": self._json_line, "csv": self._row}[self.settings.format]
         self._current()
 
     def put(self, records: Sequence[SinkRecord]) -> None:
@@ -77,7 +81,7 @@ class FileSink(Sink[FileSinkSettings]):
         if self._file is None or not (path.exists() and os.path.samestat(path.stat(), os.fstat(self._file))):
             self.flush({})
             self.stop()
-            self._file = _open(self.context.allowed_path(path))
+            self._file = _open(self.context.allowed_path(path), self.settings)
             self._columns = []
         if self.settings.format == "csv":
             self._follow_header(self._file)
@@ -86,31 +90,31 @@ class FileSink(Sink[FileSinkSettings]):
     def _follow_header(self, file: int) -> None:
         """A file that has a header keeps its columns and its delimiter."""
         if not os.fstat(file).st_size:
-            self._columns = []
+            self._columns, self._first_row = [], []
         elif not self._columns:
             head = os.pread(file, _HEAD, 0)
-            table = Table(Text(head, "utf-8").lines(head)[0], self.settings.delimiter)
+            lines = Text(head, "utf-8").lines(head)[0]
+            table = Table(lines, self.settings.delimiter)
+            self._first_row = next(csv.reader(lines, delimiter=self.settings.delimiter or ","), [])
             self._columns, self._delimiter = table.columns, table.delimiter
 
-    def _value(self, record: SinkRecord) -> Any:
-        schema = known_schema(record) if self.settings.readable_values else None
-        has_counts = schema is None and record.value_schema is None
-        record = with_true_row(record, self.settings.round_fields, takes_text=True, keeps_millis=has_counts)
-        return _readable(record.value, schema)
-
     def _json_line(self, record: SinkRecord) -> bytes:
-        return _JSON.encode(self._value(record))
+        return _JSON.encode(self._values.value(record))
 
     def _row(self, record: SinkRecord) -> bytes:
-        value = self._value(record)
+        value = self._values.value(record)
         if not isinstance(value, dict) or not value:
             raise DataError("a row of CSV needs a value with fields")
+        if value.keys() - self._columns and not value.keys() - self._first_row:  # `Table` has guessed wrongly
+            self._columns, self._delimiter = self._first_row, self.settings.delimiter or ","
         known = schema.fields if (schema := known_schema(record)) else {}
         columns = self._columns or list((record.value_schema and known) or {**value, **known})
         if unknown := (value if self.settings.readable_values else record.value).keys() - set(columns):
             raise DataError(
                 f"the file has no column {min(map(str, unknown))}: rename the file, and the sink begins a new one"
             )
+        for name in value.keys() - columns:
+            self._warn(_LEFT_OUT, name)
         if (
             len(columns) == 1
             and value.get(columns[0]) is None
@@ -136,7 +140,7 @@ class FileSink(Sink[FileSinkSettings]):
         return cell if is_safe else '"' + cell.replace('"', '""') + '"'
 
 
-def _open(path: Path) -> int:
+def _open(path: Path, settings: FileSinkSettings) -> int:
     file = os.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK, 0o666)
     try:
         found = os.fstat(file)
@@ -145,7 +149,9 @@ def _open(path: Path) -> int:
         if not stat.S_ISREG(found.st_mode):
             raise ConnectError(f"{path} is not a regular file")
         if found.st_size and os.pread(file, 1, found.st_size - 1) != b"\n":
-            os.write(file, b"\n")  # a crash has left half a line, which must not spoil the next
+            _log.warning("the last line has no line end; remove it if a crash cut it", file=str(path), at=found.st_size)
+            is_quoted = settings.format == "csv" and _ends_in_quotes(file, settings.delimiter or ",")
+            os.write(file, b'"\n' if is_quoted else b"\n")  # half a line must not spoil the next
         folder = os.open(path.parent, os.O_RDONLY)
         try:
             os.fsync(folder)
@@ -157,26 +163,10 @@ def _open(path: Path) -> int:
     return file
 
 
-def _plain_line(record: SinkRecord) -> bytes:
-    value = record.value
-    if type(value) is str:
-        return value.encode()
-    return value if isinstance(value, bytes) else plain_text(value, record.value_schema).encode()
-
-
-def _readable(value: Any, schema: Schema | None) -> Any:
-    """With a schema, each value says what it is. Without, only those that the record's form would lose."""
-    if isinstance(value, SourceText):
-        return value.text
-    if schema is not None and not isinstance(value, date | time):
-        value = meant(schema, value)
-    if isinstance(value, dict):
-        return {name: _readable(item, inner_schema(schema, name)) for name, item in value.items()}
-    if isinstance(value, list):
-        return [_readable(item, schema and schema.values) for item in value]
-    if isinstance(value, float) and not math.isfinite(value):
-        return scalar_text(value)
-    return value.text() if isinstance(value, Temporal | Infinity | Interval) else value
+def _ends_in_quotes(file: int, delimiter: str) -> bool:
+    with open(file, encoding="utf-8-sig", errors="replace", newline="", closefd=False) as lines:
+        [last] = deque(csv.reader(chain(lines, ["\n"]), delimiter=delimiter), maxlen=1)
+    return bool(last)  # the added empty line has become part of a cell
 
 
 def _cell(value: Any) -> str | None:

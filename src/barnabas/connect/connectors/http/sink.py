@@ -16,6 +16,7 @@ from barnabas.connect.api import ConnectError, Place, RetriableError
 from barnabas.connect.api.reporting import Outcome, ReportingSink
 from barnabas.connect.connectors.http.endpoint import Endpoint
 from barnabas.connect.connectors.http.sink_settings import PLACEHOLDER, HttpSinkSettings
+from barnabas.connect.connectors.text_values import TextValues
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.connect.data.text import plain_text
 from barnabas.runtime.logging import get_logger
@@ -41,6 +42,9 @@ class HttpSink(ReportingSink[HttpSinkSettings]):
 
     async def start(self) -> None:
         self._endpoint = Endpoint(self.settings)
+        self._values = TextValues(
+            self.context.connector, self.settings.round_fields, is_readable=self.settings.readable_values
+        )
         self._unsent: dict[Place, deque[list[_Item]]] = {}
         """The rest of a `put` that was held back. The worker offers all of its records again."""
         self._retries = 0
@@ -153,7 +157,7 @@ class HttpSink(ReportingSink[HttpSinkSettings]):
                 return _Item(record, settings.request_method, self._url(record), self._encoded(record))
             if settings.behavior_on_null_values == "delete":
                 return _Item(record, "DELETE", self._url(record))
-        except (ValueError, TypeError) as error:
+        except (ValueError, TypeError, RecursionError) as error:
             return _Item(record, fault=error)
         if settings.behavior_on_null_values == "log":
             self._log("a tombstone is skipped", record)
@@ -162,11 +166,9 @@ class HttpSink(ReportingSink[HttpSinkSettings]):
         )
 
     def _encoded(self, record: SinkRecord) -> bytes:
-        if isinstance(record.value, bytes):
-            return record.value
-        if self.settings.request_body_format == "json":
-            return _JSON.encode(record.value)
-        return plain_text(record.value, record.value_schema).encode()
+        if self.settings.request_body_format == "json" and not isinstance(record.value, bytes):
+            return _JSON.encode(self._values.value(record))
+        return self._values.plain(record)
 
     def _url(self, record: SinkRecord) -> str:
         def part(found: re.Match[str]) -> str:

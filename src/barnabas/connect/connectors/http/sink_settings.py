@@ -12,6 +12,8 @@ from barnabas.client.tls.settings import TlsMistake
 from barnabas.connect.api import SettingError, setting
 from barnabas.connect.api.reporting import ReporterSettings
 from barnabas.connect.connectors import java_settings
+from barnabas.connect.connectors.exact import round_fields_setting
+from barnabas.connect.connectors.text_values import readable_values_setting
 
 PLACEHOLDER: Final = re.compile(r"\$\{([^}]+)\}")
 _HEADER: Final = re.compile(r"\s*([\w!#$%&'*+.^`|~-]+)\s*:\s*([ -~]*?)\s*", re.ASCII)
@@ -27,6 +29,8 @@ class HttpSinkSettings(ReporterSettings):
     http_api_url: str = setting("Where to send. Its path and query may have ${topic}, ${key} or a field's ${name}.")
     request_method: Literal["POST", "PUT", "PATCH"] = setting("The method of requests.", default="POST")
     request_body_format: Literal["string", "json"] = setting("How a value is written.", default="string")
+    readable_values: bool = readable_values_setting()
+    round_fields: list[str] = round_fields_setting()
     headers: str = setting("Headers, as `Name: value|Other: value`.", default="", secret=True)
     header_separator: str = setting("What stands between two headers.", default="|", importance="low")
     behavior_on_null_values: Literal["ignore", "log", "delete", "fail"] = setting(

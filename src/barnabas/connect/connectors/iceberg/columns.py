@@ -35,6 +35,7 @@ _TYPES: Final[dict[str, types.IcebergType]] = {
     "time": types.TimeType(),
     "timestamp": types.TimestampType(),
     "instant": types.TimestamptzType(),
+    "bits": types.StringType(),  # bytes would lose the length
     "decimal": types.StringType(),  # for those whose values each have a scale of their own
 }
 _WIDER: Final = {(types.IntegerType, "int64"), (types.FloatType, "float64")}

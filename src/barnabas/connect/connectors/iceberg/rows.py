@@ -5,30 +5,34 @@ from __future__ import annotations
 import math
 import re
 import struct
-from base64 import b64decode
+from base64 import b64decode, urlsafe_b64decode
 from collections.abc import Callable, Collection
 from datetime import datetime, time
 from decimal import ROUND_HALF_UP, Context, Decimal
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, Protocol
 from uuid import UUID
 
 from pyiceberg import types
 
 from barnabas.connect.api import FatalError
+from barnabas.connect.changes.headers import COLUMNS
+from barnabas.connect.connectors.cautions import BASE64, CUT, Warn
 from barnabas.connect.connectors.exact import (
     OR_ROUND,
     SourceText,
     fitted_time,
     has_kafkas_millis,
     inner_schema,
+    is_packed,
     may_round,
     meant,
+    rescaled,
     time_type,
 )
 from barnabas.connect.connectors.iceberg.columns import Aliases, is_respelled, other_names
 from barnabas.connect.converters.json.writing import write_schemaless
-from barnabas.connect.data import DataError, Schema
+from barnabas.connect.data import DECIMAL, DataError, Record, Schema
 from barnabas.connect.data.logical import logical_type
 from barnabas.connect.data.text import nearest_float32, scalar_text
 from barnabas.schemas.logical import Logical
@@ -45,6 +49,22 @@ _KINDS: Final[dict[type, str]] = {
 _NUMBERS: Final = (types.IntegerType, types.LongType, types.FloatType, types.DoubleType, types.DecimalType)
 _BELOW_A_MICROSECOND: Final = re.compile(r"[.,]\d{6}0*[1-9]")
 _WIDE: Final = Context(prec=200, rounding=ROUND_HALF_UP)
+_LEFT_OUT: Final = "a field without a column is left out: see iceberg.tables.evolve-schema-enabled"
+_DECODERS: Final[dict[str, Fit]] = {"hex": bytes.fromhex, "base64-url-safe": urlsafe_b64decode}
+
+
+class OlderRows(Protocol):
+    """The forms that a table's columns already have."""
+
+    def unit_of(self, column: int, path: str, logical: Logical) -> int | None: ...
+
+    def base64_scale(self, column: int, path: str, own: int) -> int | None: ...
+
+
+def texts_of(record: Record) -> tuple[tuple[str, str], ...]:
+    """The source's columns of text, and those whose bytes come as text, with the encoding of the latter."""
+    columns = (COLUMNS.read(record) or {}).items()
+    return tuple((name, it.encoding) for name, it in columns if it.encoding or it.type.startswith(("text", "varchar")))
 
 
 class RowMaker:
@@ -54,14 +74,16 @@ class RowMaker:
         self,
         columns: types.StructType,
         aliases: Aliases,
-        unit_of: Callable[[int, str, Logical], int | None],
+        older: OlderRows,
         rounded: Collection[str],
-        leave_out: Callable[[str], None],
+        warn: Warn,
         schema: Schema | None,
+        texts: tuple[tuple[str, str], ...] = (),
     ) -> None:
-        self._leave_out: Final = leave_out
+        self._warn: Final = warn
+        self._texts: Final = {row + name: it for name, it in texts for row in ("", "before.", "after.")}
         self._aliases: Final = aliases
-        self._unit_of: Final = unit_of
+        self._older: Final = older
         self._rounded: Final = rounded
         self.make: Final = self._struct(columns, schema, "")
         """Raises DataError."""
@@ -80,7 +102,7 @@ class RowMaker:
             if not known.issuperset(value):
                 for name, each in value.items():
                     if name not in known and each is not None:
-                        self._leave_out(f"{prefix}{name}")
+                        self._warn(_LEFT_OUT, f"{prefix}{name}")
             if renamed:
                 value = {name: value[old] for old, name in renamed.items() if old in value} | value
             return {name: fit(value.get(name)) for name, fit in fields}
@@ -105,7 +127,7 @@ class RowMaker:
                 raise
             except (ValueError, TypeError, ArithmeticError) as error:
                 raise _Misfit(
-                    f"column {path} ({column}): {error}; put a column of another type in its place. "
+                    f"column {path} ({column}): {error}; rename the column, and add one of another type with its name. "
                     "round.fields allows rounding numbers and times"
                 ) from None
 
@@ -126,12 +148,29 @@ class RowMaker:
         if type(column) in _KINDS:
             return partial(_time, _KINDS[type(column)], schema, rounds)
         if isinstance(column, _NUMBERS):
-            return self._number(field, schema, path, rounds)
+            fit = self._number(field, schema, path, rounds)
+            return partial(_spelled_alike, fit) if path in self._texts and not rounds else fit
         if isinstance(column, types.StringType):
-            return partial(_string, schema)
+            return (
+                self._packed(field, schema, path, rounds) if schema and is_packed(schema) else partial(_string, schema)
+            )
+        if isinstance(column, types.BinaryType | types.FixedType) and self._texts.get(path) in _DECODERS:
+            return _DECODERS[self._texts[path]]
         if type(column) not in _FITS:
             raise FatalError(f"this connector cannot write a column of the type {column}")
         return _FITS[type(column)]
+
+    def _packed(self, field: types.NestedField, schema: Schema, path: str, rounds: bool) -> Fit:
+        own = schema.scale if schema.logical == DECIMAL else 0
+        scale = self._older.base64_scale(field.field_id, path, own)
+
+        def as_older_rows(value: Any) -> Any:
+            if scale is None or not isinstance(value, str):
+                return _string(schema, value)
+            self._warn(BASE64, path)
+            return value if scale == own else rescaled(schema, value, scale, rounds=rounds)
+
+        return as_older_rows
 
     def _number(self, field: types.NestedField, schema: Schema | None, path: str, rounds: bool) -> Fit:
         column = field.field_type
@@ -144,14 +183,16 @@ class RowMaker:
             fit = partial(_float, isinstance(column, types.FloatType), rounds or is_short_already)
         if (logical := time_type(schema)) is None:
             return (lambda value: fit(meant(schema, value))) if logical_type(schema) else fit
-        if (unit := self._unit_of(field.field_id, path, logical)) is None:
+        if (unit := self._older.unit_of(field.field_id, path, logical)) is None:
             return fit  # which refuses: text says nothing about the unit of the numbers
-        rounds = rounds or (unit == MILLI and has_kafkas_millis(schema))
+        cuts = not rounds and unit == MILLI and has_kafkas_millis(schema)
 
         def counted(value: Any) -> Any:
             if type(value) is int and unit == logical.unit:
                 return fit(value)
-            return fit(fitted_time(meant(schema, value), logical.kind, unit, rounds=rounds).count(unit))
+            if cuts and getattr(value, "microsecond", 0) % 1000:
+                self._warn(CUT, path)
+            return fit(fitted_time(meant(schema, value), logical.kind, unit, rounds=rounds or cuts).count(unit))
 
         return counted
 
@@ -173,6 +214,13 @@ def _only(value: Any, *classes: type) -> Any:
     if type(value) not in classes:
         raise DataError(f"it cannot take a {type(value).__name__}")
     return value
+
+
+def _spelled_alike(fit: Fit, value: Any) -> Any:
+    number = fit(value)
+    if isinstance(value, str) and value not in (str(number), str(number).removesuffix(".0")):
+        raise DataError("the source has text, which a number would spell differently")
+    return number
 
 
 def _boolean(value: Any) -> Any:
@@ -222,7 +270,7 @@ def _decimal(value: Any) -> Decimal:
 
 
 def _string(schema: Schema | None, value: Any) -> str:
-    if isinstance(value, str):
+    if isinstance(value, str) and not is_packed(schema):
         return value
     found = meant(schema, value)
     if isinstance(found, Temporal) and isinstance(value, datetime | time) and not (found.nanos % MILLI or found.offset):

@@ -17,12 +17,13 @@ from pyiceberg.table import Table
 
 from barnabas.connect.api import ConnectError, Place, Sink
 from barnabas.connect.connectors.arrow_rows import Rejected
+from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import known_schema
 from barnabas.connect.connectors.iceberg.catalogs import asking_the_catalog, open_catalog
 from barnabas.connect.connectors.iceberg.columns import Types, check_names, guessed_schema
-from barnabas.connect.connectors.iceberg.nulls import keep_nulls
 from barnabas.connect.connectors.iceberg.offsets import Position, key_of
 from barnabas.connect.connectors.iceberg.partitions import partition_spec
+from barnabas.connect.connectors.iceberg.patches import patch_pyiceberg
 from barnabas.connect.connectors.iceberg.settings import TABLE_NAME, IcebergSettings
 from barnabas.connect.connectors.iceberg.target import Target
 from barnabas.connect.data import DataError, Schema, SinkRecord
@@ -57,7 +58,8 @@ class IcebergSink(Sink[IcebergSettings]):
         return path
 
     def start(self) -> None:
-        keep_nulls()
+        patch_pyiceberg()
+        self._warn = once_a_field(self.settings.name)
         self._routes = self.settings.routes()
         self._targets: dict[str, Target] = {}
         self._commit_at: float = inf
@@ -94,13 +96,16 @@ class IcebergSink(Sink[IcebergSettings]):
         routed = defaultdict(list)
         for record in records:
             try:
-                for name in () if record.value is None else self._tables_for(record.value):
+                for name in self._tables_for(record.value):
                     routed[name].append(record)
             except DataError as error:
                 rejected.append((record, error.with_traceback(None)))
         return routed
 
     def _tables_for(self, value: Any) -> Sequence[str]:
+        if value is None:
+            self._warn("tombstones are skipped: the sink only appends, so deleted rows stay", "value")
+            return ()
         if not isinstance(value, dict):
             raise DataError(f"a row needs fields, but this is a {type(value).__name__}")
         if not self.settings.route_field:
@@ -111,7 +116,10 @@ class IcebergSink(Sink[IcebergSettings]):
             raise DataError(f"the record has no field {self.settings.route_field}, which chooses its table")
         text = scalar_text(value)
         if not self.settings.dynamic:
-            return [name for name, pattern in self._routes.items() if pattern.rewrite(text) is not None]
+            tables = [name for name, pattern in self._routes.items() if pattern.rewrite(text) is not None]
+            if not tables:
+                self._warn("records that match no route-regex are skipped", self.settings.route_field)
+            return tables
         if not TABLE_NAME.fullmatch(text):
             raise DataError(f"{text[:80]!r} is not of the form namespace.table")
         return [text.lower()]
@@ -131,7 +139,7 @@ class IcebergSink(Sink[IcebergSettings]):
             try:
                 if self.settings.evolves:
                     self._targets[name].evolve(_schema_of(record), is_guess=record.value_schema is None)
-                self._targets[name].expect(known_schema(record))
+                self._targets[name].expect(record)
                 ready.append(record)
             except DataError as error:
                 rejected.append((record, error.with_traceback(None)))

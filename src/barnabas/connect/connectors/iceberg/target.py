@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from functools import lru_cache, partial
 from typing import Any, Final
@@ -12,6 +13,7 @@ from pyiceberg.table import Table
 
 from barnabas.connect.api import ConnectError, FatalError, Place
 from barnabas.connect.connectors.arrow_rows import ArrowRows, Rejected
+from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import (
     SAMPLE,
     UNIT_ASSUMED,
@@ -25,15 +27,22 @@ from barnabas.connect.connectors.iceberg import offsets
 from barnabas.connect.connectors.iceberg.columns import Change, aliases_in, changes, check_names
 from barnabas.connect.connectors.iceberg.offsets import UNKNOWN, Position
 from barnabas.connect.connectors.iceberg.partitions import PartitionColumns, check_transforms
-from barnabas.connect.connectors.iceberg.rows import RowMaker
+from barnabas.connect.connectors.iceberg.rows import RowMaker, texts_of
 from barnabas.connect.data import DataError, Schema, SinkRecord
-from barnabas.runtime.logging import FieldWarning, get_logger
+from barnabas.connect.data.text import parse_number
+from barnabas.runtime.logging import get_logger
 from barnabas.schemas.logical import Logical
 from barnabas.schemas.times import UNITS
 
 _log: Final = get_logger("barnabas.connect")
 _KNOWN_SCHEMAS: Final = 10_000
 _ROW_MAKERS: Final = 100
+_BASE64: Final = re.compile(r"(?!Infinity)([\w+/=]{4})+")
+_SKIPPED: Final = (
+    "records are skipped, because the table has their offsets. That is right after a crash or a rebalance; "
+    "if the topic was created anew, stop the connector and reset its offsets"
+)
+_SCALE: Final = "barnabas.connect.base64-scale:"
 _UNIT: Final = "barnabas.connect.unit:"
 
 
@@ -51,9 +60,7 @@ class _Stretch:
 class Target:
     def __init__(self, table: Table, connector: str, rounded: Sequence[str]) -> None:
         self._rounded: Final = rounded
-        self._warn: Final = FieldWarning(
-            _log, "a field without a column is left out: see iceberg.tables.evolve-schema-enabled", connector=connector
-        )
+        self._warn: Final = once_a_field(connector, table=".".join(table.name()))
         self._table: Final = table
         self._connector: Final = connector
         self._stretches: Final[dict[Place, _Stretch]] = {}
@@ -70,7 +77,7 @@ class Target:
             map(_plain, schema_to_pyarrow(self._table.schema(), include_field_ids=False))
         )
         self._aliases = aliases_in(list(self._table.name_mapping() or ()))
-        maker = partial(RowMaker, self._columns, self._aliases, self._unit_of, self._rounded, self._warn)
+        maker = partial(RowMaker, self._columns, self._aliases, self, self._rounded, self._warn)
         self._row_maker = lru_cache(_ROW_MAKERS)(maker)
         self._row_maker(None)  # refuses a column that cannot be written, before any record comes
         try:
@@ -95,6 +102,8 @@ class Target:
                 f"{place[0]}-{place[1]} has new records below offset {offset}, up to which it was written. "
                 "If the topic was created anew, stop the connector and reset its offsets"
             )
+        if records[0].offset < offset:
+            self._warn(_SKIPPED, f"{place[0]}-{place[1]}")
         stretch.newest_ms = max(stretch.newest_ms, *(record.timestamp or UNKNOWN for record in records))
         return [record for record in records if record.offset >= offset]
 
@@ -114,21 +123,32 @@ class Target:
             self._fitting.clear()
         self._fitting.add(schema)
 
-    def expect(self, schema: Schema | None) -> None:
-        """Find the units in which values of this schema will be written. That may read the table."""
-        self._row_maker(schema)
+    def expect(self, record: SinkRecord) -> None:
+        """Find the forms in which the record's values will be written. That may read the table."""
+        self._row_maker(known_schema(record), texts_of(record))
 
-    def _unit_of(self, column: int, path: str, logical: Logical) -> int | None:
+    def base64_scale(self, column: int, path: str, own: int) -> int | None:
+        """A text column that has decimals in base64 keeps that form, and its first scale."""
+        key = f"{_SCALE}{column}"
+        if (scale := self._units.get(key) or self._table.properties.get(key)) is None:
+            texts = map(str, values_at(self._sample(path), path))
+            scale = str(own) if any(_BASE64.fullmatch(it) and parse_number(it) is None for it in texts) else "none"
+        self._units[key] = scale
+        return None if scale == "none" else int(scale)
+
+    def _sample(self, path: str) -> list[Any]:
+        outer = tuple(it.name for it in self._columns.fields if f"{path}.".startswith(f"{it.name}."))
+        return list(self._table.scan(selected_fields=outer, limit=SAMPLE).to_arrow().to_pylist())
+
+    def unit_of(self, column: int, path: str, logical: Logical) -> int | None:
         """A column that has times as numbers keeps its unit."""
         key = f"{_UNIT}{column}"
         if (name := self._units.get(key) or self._table.properties.get(key)) is None:
             if logical.base == "string":
                 return None
-            outer = tuple(it.name for it in self._columns.fields if f"{path}.".startswith(f"{it.name}."))
-            rows = self._table.scan(selected_fields=outer, limit=SAMPLE).to_arrow()
-            older = list(values_at(rows.to_pylist(), path))
+            older = list(values_at(rows := self._sample(path), path))
             name = UNITS[(shown := unit_shown(older, logical)) or logical.unit]
-            if shown is None and len(rows) and logical.kind != "duration":
+            if shown is None and rows and logical.kind != "duration":
                 _log.warning(UNIT_ASSUMED, connector=self._connector, column=path, unit=name, kept_in=key)
         if name not in UNIT_BY_NAME:
             raise FatalError(f"the table's property {key} must be one of {', '.join(UNIT_BY_NAME)}")
@@ -157,8 +177,8 @@ class Target:
         rejected = []
         for record in records:
             try:
-                value = with_true_row(record, self._rounded, takes_text=True).value
-                row = self._row_maker(known_schema(record)).make(value)
+                value = with_true_row(record, self._rounded, self._warn, takes_text=True).value
+                row = self._row_maker(known_schema(record), texts_of(record)).make(value)
                 rows.append((record, self._partitioning.fitted(row)))
             except DataError as error:
                 rejected.append((record, error.with_traceback(None)))

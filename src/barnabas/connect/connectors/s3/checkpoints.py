@@ -22,6 +22,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from barnabas.connect.api import ConnectError, FatalError, Place
 from barnabas.connect.connectors.s3.layout import escaped
@@ -36,6 +37,7 @@ class Checkpoint(msgspec.Struct, frozen=True):
     """The next record to write. With None, the consumer group's offset counts."""
     files: tuple[str, ...] = ()
     """The real names of the last commit's files."""
+    topic_id: str = ""
 
 
 class _InMemory:
@@ -53,6 +55,8 @@ class Checkpoints:
 
     def __init__(self, bucket: Bucket, connector: str, place: Place, part_size: int) -> None:
         self.current = Checkpoint()
+        self.topic_id = ""
+        """For the next commit."""
         self._bucket: Final = bucket
         self._place: Final = place
         self._part_size: Final = part_size
@@ -67,13 +71,13 @@ class Checkpoints:
         while True:
             self.current, self._version = self._read()
             self._publish()
-            if self._swap(Checkpoint(self.current.number + 1, self._writer, self.current.offset)):
+            if self._swap(replace(self.current, number=self.current.number + 1, writer=self._writer, files=())):
                 return
 
     def commit(self, offset: int | None, files: Mapping[str, Callable[[], bytes]]) -> None:
         """Make these files visible, with all records before `offset`."""
         if (offset, tuple(files)) != (self.current.offset, self.current.files):
-            wanted = Checkpoint(self.current.number + 1, self._writer, offset, tuple(files))
+            wanted = Checkpoint(self.current.number + 1, self._writer, offset, tuple(files), self.topic_id)
             if not self._is_uploaded:
                 for index, content in enumerate(files.values()):
                     self._upload(self._upload_name(wanted, index), content())

@@ -2,13 +2,15 @@
 
 Parquet states each column's unit, so a new folder gets its types for dates and times. Everywhere else a time is a bare
 number or text, and each field keeps the logical type in which it first came. An object in the bucket remembers both.
+It also has the first scale of each decimal that JSON holds in base64.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime, time
+from decimal import Decimal
 from functools import lru_cache, partial
 from typing import Any, Final
 
@@ -18,16 +20,20 @@ from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.exact import (
     OR_ROUND,
     UNIT_ASSUMED,
+    below,
     fitted_time,
     known_schema,
+    leaves,
     may_round,
+    rescaled,
     time_type,
     unit_shown,
     values_at,
 )
 from barnabas.connect.connectors.s3.layout import escaped
 from barnabas.connect.connectors.s3.samples import older_rows
-from barnabas.connect.data import DataError, Schema, SinkRecord, Type
+from barnabas.connect.connectors.s3.settings import S3Settings
+from barnabas.connect.data import DECIMAL, DataError, Schema, SinkRecord, Type
 from barnabas.connect.data.checks import may_be_null
 from barnabas.connect.data.logical import logical_type, meaning
 from barnabas.runtime.logging import get_logger
@@ -51,20 +57,21 @@ class _Stored(msgspec.Struct, frozen=True):
     """Whether the folder was empty when this object was first written."""
     times: dict[str, tuple[str, Type]] = {}
     """By a field's path, the name and the base of its logical type."""
+    scales: dict[str, int] = {}
 
 
 class Forms:
     """Those of one folder."""
 
-    def __init__(
-        self, bucket: Bucket, topic: str, rounded: Collection[str], *, is_parquet: bool, has_keys: bool
-    ) -> None:
+    def __init__(self, bucket: Bucket, topic: str, settings: S3Settings) -> None:
         self._bucket: Final = bucket
         self._folder: Final = escaped(topic)
         self._name: Final = f"_connector=+all/{self._folder}/forms.json"
-        self._rounded: Final = rounded
-        self._is_parquet: Final = is_parquet
-        self._has_keys: Final = has_keys
+        self._rounded: Final = settings.round_fields
+        self._is_parquet: Final = settings.format == "Parquet"
+        self._is_json: Final = settings.format == "Json"
+        self._has_base64: Final = settings.json_decimal_format == "BASE64"
+        self._has_keys: Final = settings.store_kafka_keys
         self._stored: _Stored | None = None
         self._settled: Final = lru_cache(1000)(self._settle)
         self._planned: Final = lru_cache(1000)(self._plan)
@@ -76,9 +83,9 @@ class Forms:
     def expect(self, record: SinkRecord) -> None:
         """Store the forms of the record's fields. After a BucketError, the call may be made again."""
         if (schema := known_schema(record)) is not None:
-            self._settled(schema, "")
+            self._settled(schema, "", record.value_schema is None)
         if self._has_keys and record.key_schema is not None:
-            self._settled(record.key_schema, _KEY)
+            self._settled(record.key_schema, _KEY, False)
 
     def conformed(self, record: SinkRecord) -> tuple[SinkRecord, Schema | None]:
         """The record as the folder has it, and what is known of its value's types. Raises DataError."""
@@ -95,16 +102,22 @@ class Forms:
                 record.key_schema, record.key = key_schema, convert(record.key)
         return record, schema
 
-    def _settle(self, schema: Schema, path: str) -> None:
-        own = dict(_times(schema, path))
-        while self._stored is None or own.keys() - self._stored.times.keys():
+    def _hides_scale(self, schema: Schema, path: str, is_plain: bool) -> bool:
+        is_base64 = self._is_json and (is_plain or self._has_base64)
+        return is_base64 and schema.logical == DECIMAL and not path.startswith(_KEY)
+
+    def _settle(self, schema: Schema, path: str, is_plain: bool) -> None:
+        own: dict[str, tuple[Logical, Type]]
+        own = {name: (logical, it.type) for name, it in leaves(schema, path) if (logical := time_type(it))}
+        scales = {name: it.scale for name, it in leaves(schema, path) if self._hides_scale(it, name, is_plain)}
+        while self._stored is None or own.keys() - self._stored.times or scales.keys() - self._stored.scales:
             found, version = self._read()
             new: dict[str, tuple[str, Type]]
             new = {name: (it.name, base) for name, (it, base) in own.items() if name not in found.times}
             if new and not found.typed:
                 rows = older_rows(self._bucket, self._folder, of_keys=path == _KEY)
                 new = {name: self._as_in({path: rows} if path else rows, name, *own[name]) for name in new}
-            wanted = _Stored(found.typed, new | found.times)
+            wanted = _Stored(found.typed, new | found.times, scales | found.scales)
             with suppress(Conflict):
                 if version is None or wanted != found:
                     self._bucket.swap(self._name, msgspec.json.encode(wanted), version)
@@ -132,6 +145,11 @@ class Forms:
 
     def _plan(self, schema: Schema, path: str, annotates: bool, is_plain: bool) -> tuple[Schema, _Convert | None]:
         """A value that does not fit its own schema passes unchanged, so that the format refuses it."""
+        if self._stored is not None and self._hides_scale(schema, path, is_plain):
+            if (scale := self._stored.scales.get(path, schema.scale)) == schema.scale:
+                return schema, None
+            rescale = partial(_rescaled, schema, scale, path, may_round(path, self._rounded), is_plain)
+            return Schema.decimal(scale, optional=may_be_null(schema)), rescale
         if logical := logical_type(schema):
             new = _for_parquet(schema, logical) if annotates else self._as_first(schema, path)
             if new is None:
@@ -142,7 +160,7 @@ class Forms:
         if schema.values is not None:
             values, item = self._plan(schema.values, path, annotates, is_plain)
             return (schema, None) if item is None else (_changed(schema, values=values), _for_items(item))
-        plans = {name: self._plan(it, _below(path, name), annotates, is_plain) for name, it in schema.fields.items()}
+        plans = {name: self._plan(it, below(path, name), annotates, is_plain) for name, it in schema.fields.items()}
         changed = {name: convert for name, (_, convert) in plans.items() if convert is not None}
         if not changed:
             return schema, None
@@ -159,10 +177,6 @@ class Forms:
         if first is None or first == (schema.name, schema.type):
             return None
         return Schema(first[1], name=first[0], version=1)
-
-
-def _below(path: str, name: str) -> str:
-    return f"{path}.{name}" if path else name
 
 
 def _changed(schema: Schema, **parts: Any) -> Schema:
@@ -182,13 +196,13 @@ def _in_millis(path: str, rounds: bool, value: Any) -> Any:
     return value.replace(microsecond=value.microsecond // 1000 * 1000)
 
 
-def _times(schema: Schema, path: str) -> Iterator[tuple[str, tuple[Logical, Type]]]:
-    if (logical := time_type(schema)) and schema.type != "struct":
-        yield path, (logical, schema.type)
-    if schema.values is not None:
-        yield from _times(schema.values, path)
-    for name, field in schema.fields.items():
-        yield from _times(field, _below(path, name))
+def _rescaled(schema: Schema, scale: int, path: str, rounds: bool, is_plain: bool, value: Any) -> Any:
+    if not isinstance(value, str if is_plain else Decimal):
+        return value
+    try:
+        return rescaled(schema, value, scale, rounds=rounds)
+    except DataError as error:
+        raise DataError(f"column {path}: {error}; choose another topics.dir, {OR_ROUND}") from None
 
 
 def _for_parquet(schema: Schema, logical: Logical) -> Schema | None:

@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 from typing import Final
 
 from barnabas.connect.api import ConnectError, FatalError, Place, RetriableError, SettingError, Sink
+from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import with_true_row
 from barnabas.connect.connectors.s3.batch import Batch
 from barnabas.connect.connectors.s3.checkpoints import Checkpoints
@@ -20,13 +21,18 @@ from barnabas.connect.connectors.s3.layout import Layout, check_topic, period_st
 from barnabas.connect.connectors.s3.projection import NewestSchemas
 from barnabas.connect.connectors.s3.settings import S3Settings
 from barnabas.connect.data import DataError, SinkRecord
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.bucket import Bucket
 from barnabas.storage.bucket.cloud import CloudBucket
 from barnabas.storage.bucket.errors import BucketError, Unavailable
 
+_log: Final = get_logger("barnabas.connect")
+
 
 class _Partition:
-    def __init__(self, checkpoints: Checkpoints) -> None:
+    def __init__(self, checkpoints: Checkpoints, topic_id: str) -> None:
+        self.has_other_topic = bool(topic_id) and checkpoints.current.topic_id not in ("", topic_id)
+        """Until the group's offset tells a copy of the checkpoint's topic from a new topic, which begins at 0."""
         self.checkpoints: Final = checkpoints
         self.next_offset = checkpoints.current.offset or 0
         self.schemas: Final = NewestSchemas()
@@ -76,6 +82,7 @@ class S3Sink(Sink[S3Settings]):
             _format_of(settings, settings.headers_format_class) if settings.store_kafka_headers else None,
         )
         self._forms: dict[str, Forms] = {}
+        self._warn = once_a_field(settings.name)
         self._layout = Layout(self.settings)
         self._partitions: dict[Place, _Partition] = {}
 
@@ -83,9 +90,12 @@ class S3Sink(Sink[S3Settings]):
         for place in partitions:
             if place not in self._partitions:
                 with _asking_the_store():
-                    self._partitions[place] = _Partition(self._take_over(self._bucket, place))
-        stored = {place: self._partitions[place].checkpoints.current.offset for place in partitions}
-        self.context.rewind({place: offset for place, offset in stored.items() if offset is not None})
+                    self._partitions[place] = _Partition(
+                        self._take_over(self._bucket, place), self.context.topic_id(place[0]).hex()
+                    )
+            partition = self._partitions[place]
+            if (offset := partition.checkpoints.current.offset) is not None and not partition.has_other_topic:
+                self.context.rewind({place: offset})
 
     def _take_over(self, bucket: Bucket, place: Place) -> Checkpoints:
         checkpoints = Checkpoints(bucket, self.settings.name, place, self.settings.s3_part_size)
@@ -98,12 +108,25 @@ class S3Sink(Sink[S3Settings]):
 
     def put(self, records: Sequence[SinkRecord]) -> None:
         first, now_ms = records[0], self.now_ms()
-        partition = self._partitions[first.original_topic, first.original_partition]
+        partition = self._partitions[place := (first.original_topic, first.original_partition)]
+        if partition.has_other_topic and first.offset:
+            _log.warning(
+                "the topic has another id than at the checkpoint; unless it is a copy, choose another topics.dir",
+                connector=self.settings.name,
+                topic=place[0],
+                goes_on_at=partition.next_offset,
+            )
+            partition.has_other_topic = False
+            self.context.rewind({place: partition.next_offset})
+            return
         if first.offset < partition.next_offset:
             raise FatalError(
                 f"{first.original_topic}-{first.original_partition} is back at offset {first.offset}, but was written "
-                f"up to {partition.next_offset}. If the topic was created anew, choose another topics.dir"
+                f"up to {partition.next_offset}. If the topic was created anew, choose another topics.dir. "
+                "If it is a copy, give the connector that offset"
             )
+        partition.has_other_topic = False
+        partition.checkpoints.topic_id = partition.checkpoints.topic_id or self.context.topic_id(place[0]).hex()
         self._commit_ended()
         with _asking_the_store():  # before any record is kept, because after a failure they all come again
             for record in records:
@@ -125,10 +148,7 @@ class S3Sink(Sink[S3Settings]):
     def _forms_of(self, topic: str) -> Forms:
         if topic not in self._forms:
             check_topic(topic)
-            settings, is_parquet = self.settings, self._format.extension.endswith(".parquet")
-            self._forms[topic] = Forms(
-                self._bucket, topic, settings.round_fields, is_parquet=is_parquet, has_keys=settings.store_kafka_keys
-            )
+            self._forms[topic] = Forms(self._bucket, topic, self.settings)
         return self._forms[topic]
 
     def _add(self, partition: _Partition, record: SinkRecord, now_ms: int) -> None:
@@ -139,7 +159,7 @@ class S3Sink(Sink[S3Settings]):
         # With its headers beside it, a record loses nothing.
         rounded = ("*",) if self.settings.store_kafka_headers else self.settings.round_fields
         forms = self._forms_of(record.topic)
-        record = with_true_row(record, rounded, keeps_millis=not forms.is_typed)
+        record = with_true_row(record, rounded, self._warn, keeps_millis=not forms.is_typed)
         if self.settings.schema_compatibility != "NONE":
             record = partition.schemas.projected(record)
         time_ms, longest = self._layout.time_of(record, now_ms), self.settings.rotate_interval_ms

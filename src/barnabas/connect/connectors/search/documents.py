@@ -9,6 +9,7 @@ import msgspec
 
 from barnabas.connect.changes.events import is_change_event
 from barnabas.connect.changes.headers import COLUMNS, EPOCH, ROW, RowNotes
+from barnabas.connect.connectors.cautions import Warn
 from barnabas.connect.connectors.exact import (
     OR_ROUND,
     UNAVAILABLE,
@@ -44,7 +45,7 @@ def index_of(topic: str, settings: SearchSettings) -> str:
     return name
 
 
-def bulk_lines(record: SinkRecord, settings: SearchSettings, index: Field | None = None) -> bytes | None:
+def bulk_lines(record: SinkRecord, settings: SearchSettings, index: Field | None, warn: Warn) -> bytes | None:
     """None for a record that changes nothing. Raises DataError."""
     ignores_key = settings.key_ignore or record.topic in settings.topic_key_ignore
     if record.value is None and settings.behavior_on_null_values == "fail":
@@ -68,7 +69,7 @@ def bulk_lines(record: SinkRecord, settings: SearchSettings, index: Field | None
             return _encode({"delete": target}) + b"\n"
         if not isinstance(record.value, dict):
             raise DataError(f"the value must be a struct or a JSON object, not a {type(record.value).__name__}")
-        document = _document(record, settings, index, merges=merges and not ignores_key)
+        document = _document(record, settings, index, warn, merges=merges and not ignores_key)
         if not merges:
             return _encode({"index": target}) + b"\n" + _encode(document) + b"\n"
         update = {"update": target | {"retry_on_conflict": 5}}
@@ -104,9 +105,9 @@ def _check_not_truncated(record: SinkRecord, settings: SearchSettings) -> None:
         )
 
 
-def _document(record: SinkRecord, settings: SearchSettings, index: Field | None, *, merges: bool) -> Any:
+def _document(record: SinkRecord, settings: SearchSettings, index: Field | None, warn: Warn, *, merges: bool) -> Any:
     is_row = not is_change_event(record.value_schema, record.value)
-    row = with_true_row(record, settings.round_fields, takes_text=True, merges=is_row).value
+    row = with_true_row(record, settings.round_fields, warn, takes_text=True, merges=is_row).value
     columns, noted = COLUMNS.read(record) or {}, (ROW.read(record) or RowNotes()).missing if is_row else ()
     missing = [name for name, value in row.items() if name in noted or (name not in columns and value in UNAVAILABLE)]
     if merges:
@@ -115,7 +116,7 @@ def _document(record: SinkRecord, settings: SearchSettings, index: Field | None,
         raise DataError(
             f"column {lost[0]}: the event lacks its large value; set write.method=upsert without key.ignore, {OR_ROUND}"
         )
-    shaper = Shaper(index, settings, is_plain=record.value_schema is None)
+    shaper = Shaper(index, settings, warn, is_plain=record.value_schema is None)
     document = shaper.document(row | dict.fromkeys(missing), known_schema(record))
     if not isinstance(document, dict):
         return document

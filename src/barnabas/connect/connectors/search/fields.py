@@ -9,6 +9,7 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final
 
+from barnabas.connect.connectors.cautions import BASE64, CUT, Warn
 from barnabas.connect.connectors.exact import (
     ON_THE_CALENDAR,
     OR_ROUND,
@@ -17,6 +18,7 @@ from barnabas.connect.connectors.exact import (
     fitted_time,
     has_kafkas_millis,
     inner_schema,
+    is_packed,
     may_round,
     meant,
     time_type,
@@ -39,10 +41,13 @@ _TYPES: Final = {
     **dict.fromkeys(("float32", "float64", "decimal"), "double"),
     **dict.fromkeys(ON_THE_CALENDAR, "date"),
     "time": "keyword",
+    "bits": "keyword",
     "boolean": "boolean",
     "bytes": "binary",
 }
-_NUMBERS: Final = ("byte", "short", "integer", "long", "unsigned_long", "half_float", "float", "double", "scaled_float")
+_FRACTION: Final = "searches and sums ignore a number's fraction; map the field as a double in a new index"
+_WHOLE: Final = ("byte", "short", "integer", "long", "unsigned_long")
+_NUMBERS: Final = (*_WHOLE, "half_float", "float", "double", "scaled_float")
 _EPOCH: Final = re.compile("epoch_(second|millis)")
 _TEXTS: Final = ("text", "keyword", "wildcard", "match_only_text")
 _TEXT: Final = {"type": "text", "fields": {"keyword": {"type": "keyword", "ignore_above": 256}}}
@@ -125,8 +130,9 @@ def _counted(field: Field, schema: Schema, path: str) -> Iterator[tuple[str, Log
 
 
 class Shaper:
-    def __init__(self, index: Field | None, settings: SearchSettings, *, is_plain: bool) -> None:
+    def __init__(self, index: Field | None, settings: SearchSettings, warn: Warn, *, is_plain: bool) -> None:
         """`index` is None if its mapping may not be read. `is_plain` says that schemas may lack fields."""
+        self._warn: Final = warn
         self._index: Final = index
         self._units: Final = units_of(index)
         self._settings: Final = settings
@@ -168,12 +174,18 @@ class Shaper:
             if not is_text and not may_round(path, self._settings.round_fields):
                 raise DataError("the server has no numbers that are not finite")
             return scalar_text(value) if is_text else None
+        if isinstance(value, float | Decimal) and field.get("type") in _WHOLE and value != int(value):
+            self._warn(_FRACTION, path)
         if isinstance(value, date | time):
             return self._time(value, schema, field, path)
         if isinstance(value, Decimal):
             # An update reads each number of the document as a double, and writes it anew. Text stays as it is.
             is_at_risk = self._settings.write_method == "upsert" and Decimal(repr(float(value))) != value
             return str(value) if is_at_risk else value
+        if is_text and is_packed(schema):
+            if field["type"] != "text":  # which the server chooses for base64
+                return self._scalar(meant(schema, value), None, field, path)
+            self._warn(BASE64, path)
         if logical is None or self._index is None or (is_text and isinstance(value, str)):
             return value
         if logical.kind == "decimal":
@@ -199,5 +211,8 @@ class Shaper:
             return found.text()
         else:
             return fitted_time(found, kind, NANO, rounds=rounds).text()
-        rounds = rounds or (unit == MILLI and has_kafkas_millis(schema) and kind != "time")
+        if not rounds and unit == MILLI and has_kafkas_millis(schema) and kind != "time":
+            rounds = True
+            if getattr(value, "microsecond", 0) % 1000:
+                self._warn(CUT, path)
         return fitted_time(found, kind, unit, rounds=rounds).count(unit)

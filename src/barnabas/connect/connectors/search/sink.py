@@ -21,6 +21,7 @@ from barnabas.client.tls.properties import context_of_properties
 from barnabas.client.tls.settings import TlsMistake
 from barnabas.connect.api import ConnectError, FatalError, Place, RetriableError, SettingError, Sink
 from barnabas.connect.changes.headers import COLUMNS
+from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import SAMPLE, UNIT_ASSUMED, known_schema, unit_shown, values_at
 from barnabas.connect.connectors.search.documents import bulk_lines, index_of, whole_objects
 from barnabas.connect.connectors.search.fields import Field, additions, units_of, without_units
@@ -100,6 +101,7 @@ class SearchSink(Sink[SearchSettings]):
         """The first record of a `put` that has not ended well yet."""
         self._left: list[_Action] = []
         name = self.context.connector
+        self._warn = once_a_field(name)
         self._warn_of_version = FieldWarning(log, _SKIPPED, connector=name)
         self._warn_of_default = FieldWarning(
             log, "older documents lack the default of an added column; update their rows in the source", connector=name
@@ -144,7 +146,7 @@ class SearchSink(Sink[SearchSettings]):
         for record in records:
             try:
                 index = self._mappings.get((record.topic, known_schema(record)))
-                if (lines := bulk_lines(record, self.settings, index)) is not None:
+                if (lines := bulk_lines(record, self.settings, index, self._warn)) is not None:
                     self._name_stale_fields(record)
                     yield _Action(record, lines)
             except DataError as error:
