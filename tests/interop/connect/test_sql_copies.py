@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from barnabas.connect.api import RetriableError
+from barnabas.connect.api import ConnectError, RetriableError
 from barnabas.connect.connectors.sql.sink import SqlSink
 from barnabas.connect.connectors.sql.source import SqlSource
 from barnabas.connect.converters.json import JsonConverter
@@ -316,9 +316,9 @@ def test_mariadbs_own_zone_and_mode_change_no_value(mariadb):
 BY_VALUE = {"pk.mode": "record_value", "pk.fields": "id", "delete.enabled": False}
 
 
-def polling(db):
+def polling(db, config=None):
     login = {"connection.url": db.jdbc_url, "connection.user": db.user, "connection.password": db.password}
-    return SourceDriver(SqlSource, login | {"mode": "bulk", "table.whitelist": "t"})
+    return SourceDriver(SqlSource, login | {"mode": "bulk", "table.whitelist": "t"} | (config or {}))
 
 
 def test_a_polled_nan_needs_no_null(postgres):
@@ -391,6 +391,7 @@ def test_a_real_is_widened_as_in_the_source(postgres, target):
     with sink(target) as driver:
         for record in delivered(captured(postgres, "ALTER TABLE t ALTER x TYPE float8; INSERT INTO t VALUES (2, 0.1)")):
             driver.put([record])
+            driver.restart()
     assert target.sql("SELECT * FROM copy ORDER BY id") == postgres.sql("TABLE t ORDER BY id")
 
 
@@ -418,3 +419,142 @@ def test_records_that_the_offsets_table_skips_are_named(postgres):
         for id in range(2):
             driver.put(plain((id, {"n": 1})))
             assert sum("are skipped" in each["event"] for each in logs) == id
+
+
+def test_a_polled_real_is_widened_after_a_restart(target):
+    target.sql("CREATE TABLE t (id int PRIMARY KEY, x float4)")
+    with polling(target) as source:
+        for id in range(2):
+            target.sql(f"INSERT INTO t VALUES ({id}, 0.1)")
+            with sink(target, BY_VALUE) as driver:
+                driver.put(delivered(source.poll()))
+            source.restart()
+            target.sql(f"ALTER TABLE t {'ALTER x TYPE' if 'postgres' in target.jdbc_url else 'MODIFY x'} float8")
+    assert target.sql("SELECT * FROM copy ORDER BY id") == target.sql("SELECT * FROM t ORDER BY id")
+
+
+def poll_into(db, target):
+    """Returns the warnings of the sink."""
+    with polling(db) as source:
+        records = delivered(source.poll())
+    with capture_logs(every_thread=True) as logs, sink(target, BY_VALUE) as driver:
+        for record in records:
+            driver.put([record])
+    return " ".join(each["event"] for each in logs)
+
+
+@pytest.mark.parametrize("declared", ["float4", "float8"])
+def test_a_row_whose_float_key_was_rounded_is_not_doubled(mariadb, target, declared):
+    mariadb.sql("CREATE TABLE t (id float PRIMARY KEY) SELECT 1.2345678 id")
+    target.sql(f"CREATE TABLE copy (id {declared} PRIMARY KEY)")
+    target.sql("INSERT INTO copy VALUES (1.23457)")
+    with pytest.raises(DataError, match="spelled id"):
+        poll_into(mariadb, target)
+
+
+def test_keys_of_the_source_are_not_taken_for_rounded_ones(mariadb):
+    mariadb.sql("CREATE TABLE t (id float PRIMARY KEY) SELECT seq id FROM seq_999998_to_1000002")
+    assert "twice" not in poll_into(mariadb, mariadb)
+    assert len(mariadb.sql("SELECT * FROM copy")) == 5
+
+
+def test_a_cut_key_among_finer_ones_is_named(postgres):
+    postgres.sql("""CREATE TABLE t AS SELECT time '01:00:00.123456' id; CREATE TABLE copy (id time PRIMARY KEY);
+        INSERT INTO copy VALUES ('00:30:00.000001'), ('01:00:00.123')""")
+    assert "twice" in poll_into(postgres, postgres)
+
+
+def test_a_cut_key_among_finer_ones_is_refused_if_later_ones_are_cut_too(postgres):
+    postgres.sql("""CREATE TABLE t AS SELECT time '01:00:00.123456' id; CREATE TABLE copy (id time PRIMARY KEY);
+        INSERT INTO copy VALUES ('00:30:00.000001'), ('01:00:00.123'), ('01:00:01.001'), ('01:00:02.002')""")
+    with pytest.raises(DataError, match="spelled id"):
+        poll_into(postgres, postgres)
+
+
+@pytest.mark.parametrize(
+    ("older", "name", "count", "said"),
+    [
+        (36_000_000, "MicroTime", 36 * 10**9, "counts milliseconds"),
+        (36 * 10**9, "Time", 36_000_000, "counts microseconds"),
+        (36 * 10**9, "NanoTime", 36 * 10**12, "counts microseconds"),
+        (36_000_000, "MicroTime", 37_000_000, "do not show the unit"),
+        (36 * 10**9, "MicroTime", 1, None),
+        (0, "MicroTime", 36 * 10**9, None),
+    ],
+)
+def test_times_of_day_get_no_second_unit_after_a_restart(target, older, name, count, said):
+    target.sql("CREATE TABLE copy (id int PRIMARY KEY, at bigint)")
+    target.sql(f"INSERT INTO copy VALUES (-1, 0), (0, {older})")
+    [record], kind = plain((1, {"at": count})), "int32" if name == "Time" else "int64"
+    record.value_schema = Schema.struct({"at": Schema(kind, name=f"io.debezium.time.{name}")})
+    with capture_logs(every_thread=True) as logs, sink(target, tolerant=True) as driver:
+        driver.put([record])
+        texts = [str(error) for _, error in driver.reported] + [it["event"] for it in logs if "unit" in it["event"]]
+    assert [said in each for each in texts] == [True] if said else not texts
+
+
+def test_polled_values_do_not_depend_on_postgresqls_defaults(postgres):
+    postgres.sql("""CREATE DOMAIN raw AS bytea; CREATE TABLE t AS SELECT 1 id, 1.2345678::real a,
+            -interval '1 day 2 hours' b, 'a'::raw c, timestamp '2025-03-30 02:30' d;
+        CREATE TABLE copy (LIKE t, PRIMARY KEY (id))""")
+    for each in "extra_float_digits = 0", "intervalstyle = sql_standard", "bytea_output = escape":
+        postgres.sql(f"ALTER DATABASE {postgres.name} SET {each}")
+    with polling(postgres, zone := {"db.timezone": "Europe/Berlin"}) as source:
+        records = delivered(source.poll())
+    postgres.sql(f"ALTER DATABASE {postgres.name} RESET ALL")
+    with sink(postgres, BY_VALUE | zone) as driver:
+        driver.put(records)
+    assert texts(postgres, "copy", "abcd") == texts(postgres, "t", "abcd")
+
+
+def test_a_table_without_transactions_gets_no_row_twice_beside_a_refused_one(mariadb):
+    mariadb.sql("CREATE TABLE copy (id int, n int CHECK (n > 0)) ENGINE = MyISAM")
+    config = {"insert.mode": "insert", "offsets.table": "done"}
+    with capture_logs(every_thread=True) as logs, sink(mariadb, config, tolerant=True) as driver:
+        driver.put(plain(*enumerate({"n": n} for n in (1, 2, -1, 3))))
+    assert sum("use InnoDB" in each["event"] for each in logs) == 1
+    assert mariadb.sql("SELECT n FROM copy ORDER BY n") == [(1,), (2,), (3,)]
+
+
+def test_the_log_names_the_writes_that_find_no_row(postgres):
+    role = f"{postgres.name}_writer"
+    postgres.sql(f"""CREATE TABLE copy AS SELECT 1 id, 1 n; ALTER TABLE copy ENABLE ROW LEVEL SECURITY;
+        CREATE ROLE {role} LOGIN PASSWORD '{postgres.password}'; GRANT ALL ON copy TO {role}""")
+    for count, user in enumerate([postgres.user, role]):
+        config = {"insert.mode": "update", "connection.user": user}
+        with capture_logs(every_thread=True) as logs, sink(postgres, config) as driver:
+            driver.put(plain((1, {"n": 2}), (1, {"n": 2})))
+        assert [sum(text in each["event"] for each in logs) for text in ("BYPASSRLS", "finds no row")] == [count] * 2
+
+
+def test_two_dimensions_survive_a_converter_that_has_no_null_array(postgres):
+    postgres.sql("CREATE TABLE t (id int PRIMARY KEY, a int[]); INSERT INTO t VALUES (1, '{{1,2},{3,4}}')")
+    [record] = captured(postgres)
+    record.value["after"]["a"] = []
+    apply(postgres, [record])
+    assert postgres.sql("TABLE copy") == postgres.sql("TABLE t")
+
+
+@pytest.mark.parametrize("steps", ["ADD w int DEFAULT 3, ALTER v TYPE bigint", "ADD w int, ALTER w SET DEFAULT 3"])
+def test_older_rows_get_what_they_have_in_the_source_even_after_a_rewrite(postgres, steps):
+    postgres.sql("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1), (2, 2)")
+    apply(postgres, captured(postgres, f"ALTER TABLE t {steps}", "INSERT INTO t VALUES (3, 3, 4)"))
+    assert postgres.sql("TABLE copy ORDER BY id") == postgres.sql("TABLE t ORDER BY id")
+
+
+def test_a_longer_key_is_refused_with_its_columns(target):
+    target.sql("CREATE TABLE copy (id int PRIMARY KEY, v int)")
+    with (
+        sink(target, BY_VALUE | {"pk.fields": "id,v"}) as driver,
+        pytest.raises((ConnectError, DataError), match=r"primary key \(id, v\)"),
+    ):
+        driver.send("t", [{"id": 1, "v": 1}, {"id": 1, "v": 2}])
+
+
+@pytest.mark.parametrize(("older", "count"), [("BOI=", 1), ("12.50", 0)])
+def test_the_log_names_a_column_whose_older_decimals_are_base64(postgres, older, count):
+    postgres.sql(f"""CREATE TABLE t (id int PRIMARY KEY, n numeric(8,2)); INSERT INTO t VALUES (2, 1), (3, 1);
+        CREATE TABLE copy (id int PRIMARY KEY, n text); INSERT INTO copy VALUES (1, '{older}')""")
+    with capture_logs(every_thread=True) as logs:
+        apply(postgres, captured(postgres), schemas=False)
+    assert [each["field"] for each in logs if "base64" in each["event"]] == ["n"] * count

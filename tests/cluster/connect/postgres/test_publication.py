@@ -2,7 +2,8 @@
 
 import pytest
 
-from barnabas.connect.api import ConnectError, FatalError
+from barnabas.connect.api import ConnectError, FatalError, Offsets
+from barnabas.connect.connectors.postgres import coverage
 from tests.support.connect.debezium.cases import ORDERS
 from tests.support.connect.debezium.in_a_driver import Watcher, summary
 from tests.support.logs import capture_logs
@@ -94,3 +95,108 @@ def test_a_missing_publication_leaves_no_slot_behind(postgres):
         with pytest.raises(ConnectError, match="dbz_publication does not exist"):
             watcher.poll()
         assert postgres.sql("SELECT FROM pg_replication_slots") == []
+
+
+def warned(postgres, settings, offsets):
+    with capture_logs(every_thread=True) as logs, Watcher(postgres, settings, offsets=offsets) as watcher:
+        watcher.drain()
+    return {name for each in logs if "older rows" in each["event"] for name in each.get("tables", [each.get("column")])}
+
+
+@pytest.mark.parametrize("mode", ["all_tables", "filtered"])
+def test_a_table_that_new_filters_let_in_is_named_until_a_snapshot_has_read_it(postgres, mode):
+    postgres.sql(f"{TWO_TABLES} INSERT INTO a VALUES (1); INSERT INTO b VALUES (2)")
+    offsets, both = Offsets(), {"publication.autocreate.mode": mode}
+    assert not warned(postgres, both | {"table.include.list": "public.a"}, offsets)
+    for _ in range(2):
+        assert warned(postgres, both, offsets) == {"public.b"}
+    cure = {"snapshot.mode": "always", "snapshot.include.collection.list": "public.b"}
+    with Watcher(postgres, both | cure, offsets=offsets) as watcher:
+        watcher.poll_until(lambda: watcher.records)
+        watcher.drain()
+    assert summary(watcher.records) == [("r", 2)]
+    assert not warned(postgres, both, offsets)
+
+
+ALTER = "ALTER PUBLICATION dbz_publication"
+NEW = "CREATE TABLE c (id int PRIMARY KEY)"
+
+
+@pytest.mark.parametrize(
+    ("steps", "named"),
+    [
+        ([f"{ALTER} ADD TABLE b"], "b"),
+        ([NEW, "INSERT INTO c VALUES (1)", f"{ALTER} ADD TABLE c"], "c"),
+        ([f"{ALTER} DROP TABLE a", f"{ALTER} ADD TABLE a"], "a"),
+        (["ALTER TABLE a RENAME TO c"], "c"),
+        ([NEW, "INSERT INTO c VALUES (1)", "ALTER TABLE p ATTACH PARTITION c DEFAULT"], "p"),
+        (["CREATE TABLE c PARTITION OF p DEFAULT", "INSERT INTO c VALUES (1)"], ""),
+        (["CREATE TABLE s.c AS SELECT 1 id"], ""),
+        ([NEW, f"{ALTER} ADD TABLE c"], ""),
+        (["ALTER TABLE a ADD n int", "VACUUM FULL a"], ""),
+    ],
+)
+def test_a_table_that_joins_with_rows_is_named_while_the_task_runs(postgres, monkeypatch, steps, named):
+    monkeypatch.setattr(coverage, "_LOOK_EVERY_SECONDS", 0)
+    postgres.sql(f"""{TWO_TABLES} INSERT INTO a VALUES (1); INSERT INTO b VALUES (2); CREATE SCHEMA s;
+        CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id);
+        CREATE PUBLICATION dbz_publication FOR TABLE a, p, TABLES IN SCHEMA s WITH (publish_via_partition_root)""")
+    with capture_logs(every_thread=True) as logs, Watcher(postgres) as watcher:
+        watcher.drain()
+        for step in steps:
+            postgres.sql(step)
+        watcher.drain()
+    assert [each["tables"] for each in logs if "older rows" in each["event"]] == [[f"public.{it}"] for it in named]
+
+
+def test_a_column_that_new_filters_let_in_is_named(postgres):
+    postgres.sql(f"{TWO_TABLES} INSERT INTO a VALUES (1, 'x')")
+    assert not warned(postgres, {"column.exclude.list": "public.a.secret"}, offsets := Offsets())
+    postgres.sql("INSERT INTO a VALUES (2, 'x')")
+    assert warned(postgres, {}, offsets) == {"public.a.secret"}
+
+
+@pytest.mark.parametrize(
+    ("change", "column"),
+    [
+        ("RENAME secret TO x", "x"),
+        ("ADD x serial", "x"),
+        ("ALTER id TYPE bigint", "id"),
+        ("DROP secret, ADD secret text", "secret"),
+    ],
+)
+def test_a_column_whose_older_values_no_event_tells_is_named(postgres, change, column):
+    postgres.sql(f"{TWO_TABLES} INSERT INTO a VALUES (0, 'x'), (1, 'x')")
+    assert not warned(postgres, {}, offsets := Offsets())
+    postgres.sql(f"ALTER TABLE a {change}; INSERT INTO a VALUES (2)")
+    assert warned(postgres, {}, offsets) == {f"public.a.{column}"}
+
+
+def test_the_start_says_what_will_not_be_copied(postgres):
+    postgres.sql("""CREATE TABLE a (id int PRIMARY KEY DEFERRABLE, at timestamp, coarse time(3), shape box);
+        CREATE TABLE b (id int); CREATE UNLOGGED TABLE u (id int);
+        CREATE PUBLICATION dbz_publication FOR TABLE a WITH (publish = 'insert')""")
+    settings = {"table.include.list": "public.[abu],c", "column.exclude.list": "a.id", "time.precision.mode": "connect"}
+    with capture_logs(every_thread=True) as logs, Watcher(postgres, settings) as watcher:
+        watcher.drain()
+    for text, named in {
+        "deferrable key": ["public.a"],
+        "reports no changes": ["public.b"],
+        "table.include.list has": ["c"],
+        "hide nothing": ["a.id"],
+        "only in the headers": "public.a.shape",
+        "to milliseconds": ["public.a.at"],
+        "leaves out": ["update", "delete"],
+        "TRUNCATE": "shop",
+        "unlogged": ["public.u"],
+    }.items():
+        assert any(text in each["event"] and named in each.values() for each in logs), text
+
+
+def test_a_new_column_that_the_role_may_not_read_does_not_stop_the_stream(postgres):
+    role = f"{postgres.name}_reader"
+    postgres.sql(f"""{TWO_TABLES} INSERT INTO b VALUES (1); CREATE PUBLICATION dbz_publication FOR TABLE b;
+        CREATE ROLE {role} LOGIN REPLICATION PASSWORD '{postgres.password}'; GRANT SELECT (id) ON b TO {role}""")
+    assert not warned(postgres, {"database.user": role}, offsets := Offsets())
+    postgres.sql('ALTER TABLE b ADD "5%" serial; INSERT INTO b VALUES (2)')
+    assert warned(postgres, {"database.user": role}, offsets) == {"public.b.5%"}

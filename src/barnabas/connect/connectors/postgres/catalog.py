@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
-from psycopg import sql
+from psycopg import errors, sql
 
 from barnabas.connect.changes.literals import array_items
 from barnabas.connect.connectors.postgres.connection import Connection
@@ -33,7 +33,7 @@ _PUBLISHED: Final = """
 """Through JSON, because servers before 15 lack the last two columns."""
 _COLUMNS: Final = """
     SELECT attname, atttypid, atttypmod, attnotnull, CASE WHEN attgenerated = '' THEN pg_get_expr(adbin, adrelid) END,
-        attmissingval::text, attgenerated <> ''
+        attnum, attmissingval::text, attgenerated <> ''
     FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
     WHERE attrelid = %s::oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum
 """
@@ -65,6 +65,20 @@ _TYPE: Final = """
         ARRAY(SELECT enumlabel::text FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder)
     FROM pg_type t WHERE oid = %s::oid
 """
+_SHARED_VALUE: Final = """
+    SELECT min(shown) FROM (
+        SELECT format('%s', {column}) COLLATE "C" AS shown, num_nulls({column}) AS nulls FROM {table}
+        WHERE {column} IS NULL OR age(xmin) >= (SELECT age(xmin) FROM pg_class WHERE oid = {oid}::oid)
+    ) AS older HAVING min(shown) = max(shown) AND max(nulls) = 0
+"""
+"""Rows that were written after the last ALTER TABLE have events of their own."""
+_CANNOT_TELL: Final = (
+    errors.QueryCanceled,
+    errors.LockNotAvailable,
+    errors.InsufficientPrivilege,
+    errors.UndefinedColumn,
+    errors.UndefinedTable,
+)
 _IS_OPEN: Final = "SELECT FROM pg_locks WHERE locktype = 'transactionid' AND transactionid = %s::text::xid"
 _FIRST_USER_OID: Final = 16384
 _LONGEST_COMMIT: Final = 5.0
@@ -95,6 +109,7 @@ class Listed(Struct, frozen=True):
 
 class Catalog:
     def __init__(self, connection: Connection) -> None:
+        self._run: Final = connection.run
         self._query: Final = connection.query
         self._built_in: Final[dict[tuple[int, int], ColumnType]] = {}
 
@@ -144,15 +159,30 @@ class Catalog:
             for name, oid, *_, value, _ in described
             if value
         }
+        numbers = {name: number for name, *_, number, _, _ in described}
         return Definition(
             table.schema,
             table.name,
-            tuple(replace(column, earlier=earlier.get((column.name, column.type.label))) for column in columns),
+            tuple(
+                replace(column, earlier=earlier.get((column.name, column.type.label)), number=numbers.get(column.name))
+                for column in columns
+            ),
             key,
             has_deferrable_key=bool(key and self._query(_DEFERRABLE_KEY, table.oid, list(key))),
             generated=tuple(name for name, *_, is_generated in described if is_generated),
             present=tuple(name for name, *_ in described),
         )
+
+    def shared_value(self, table: Relation, column: str) -> str | None:
+        """The text that all older rows have in a new column, if the table shows that before the stream times out."""
+        names = {"table": sql.Identifier(table.schema, table.name), "column": sql.Identifier(column)}
+        self._run(sql.SQL("BEGIN; SET LOCAL statement_timeout = '5s'"))
+        try:
+            found = self._query(sql.SQL(_SHARED_VALUE).format(**names, oid=table.oid).as_string().replace("%", "%%"))
+        except _CANNOT_TELL:
+            found = []
+        self._run(sql.SQL("ROLLBACK"))
+        return found[0][0] if found else None
 
     def wait_for_commit(self, xid: int) -> bool:
         """The stream may bring a transaction a moment before other sessions can see it. Returns whether they can."""

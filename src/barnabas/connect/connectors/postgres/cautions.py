@@ -11,11 +11,33 @@ from barnabas.runtime.logging import get_logger
 
 _GENERATED: Final = "SELECT attrelid, attname FROM pg_attribute WHERE attgenerated <> '' AND NOT attisdropped"
 _DEFERRABLE: Final = "SELECT indrelid FROM pg_index WHERE indisprimary AND NOT indimmediate"
+_FINE_TIMES: Final = """
+    SELECT attrelid, attname FROM pg_attribute JOIN pg_type t ON t.oid = atttypid
+    WHERE ARRAY[t.oid, typelem, typbasetype] && '{time,timestamp}'::regtype[]::oid[]
+        AND greatest(atttypmod, typtypmod) NOT BETWEEN 0 AND 3
+"""
+_UNLOGGED: Final = """
+    SELECT nspname, relname FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE relkind = 'r' AND relpersistence = 'u'
+"""
+_OPERATIONS: Final = {"c": "insert", "u": "update", "d": "delete", "t": "truncate"}
+_PUBLISHES: Final = "SELECT pubinsert, pubupdate, pubdelete, pubtruncate FROM pg_publication WHERE pubname = %s"
 
 _log: Final = get_logger("barnabas.connect.postgres")
 
 
-def warn_of_idle_masks(connection: Connection, settings: PostgresSettings) -> None:
+def warn_of_settings(connection: Connection, settings: PostgresSettings) -> None:
+    _warn_of_idle_masks(connection, settings)
+    if unlogged := [".".join(each) for each in connection.query(_UNLOGGED) if settings.includes_table(*each)]:
+        _log.warning("unlogged tables are left out; ALTER TABLE ... SET LOGGED lets them in", tables=unlogged)
+    if settings.time_precision_mode == "connect":
+        tables = {it.oid: str(it) for it in Catalog(connection).tables() if settings.includes_table(it.schema, it.name)}
+        fine = (f"{tables[oid]}.{name}" for oid, name in connection.query(_FINE_TIMES) if oid in tables)
+        if columns := [each for each in fine if settings.includes("column", each)]:
+            _log.warning("time.precision.mode=connect cuts these to milliseconds; adaptive does not", columns=columns)
+
+
+def _warn_of_idle_masks(connection: Connection, settings: PostgresSettings) -> None:
     if hiding := settings.hiding_patterns():
         catalog = Catalog(connection)
         tables = [table for table in catalog.tables() if settings.includes_table(table.schema, table.name)]
@@ -25,6 +47,16 @@ def warn_of_idle_masks(connection: Connection, settings: PostgresSettings) -> No
 
 
 def warn_of_gaps(connection: Connection, settings: PostgresSettings) -> None:
+    truncates = ". Nor does TRUNCATE, unless skipped.operations=none" if "t" in settings.skipped_operations else ""
+    _log.warning(
+        "ALTER TABLE ... USING and dropping or detaching a partition make no events, so repeat them in a copy"
+        + truncates,
+        server=settings.topic_prefix,
+    )
+    for flags in connection.query(_PUBLISHES, settings.publication_name):
+        unsent = (code for code, is_sent in zip(_OPERATIONS, flags, strict=True) if not is_sent)
+        if names := [_OPERATIONS[code] for code in unsent if code not in settings.skipped_operations]:
+            _log.warning("the publication leaves out operations; add them to its option publish", operations=names)
     published = Catalog(connection).published(settings.publication_name)
     tables = {table.oid: str(table) for table in published if settings.includes_table(table.schema, table.name)}
     generated = (f"{tables[oid]}.{name}" for oid, name in connection.query(_GENERATED) if oid in tables)

@@ -49,11 +49,6 @@ def publish(connection: Connection, settings: PostgresSettings) -> None:
     connection.run(sql.SQL("COMMIT"))
     published = {table.oid: str(table) for table in catalog.published(name)}
     added = published.keys() - before
-    if existing and added and settings.snapshot_mode in ("initial", "when_needed"):
-        _log.warning(
-            "tables have joined the publication; if the snapshot is over, their older rows come only when updated",
-            tables=sorted(published[oid] for oid in added),
-        )
     if broken := [published[oid] for (oid,) in connection.query(_WITHOUT_IDENTITY) if oid in added]:
         _log.warning(
             "PostgreSQL now refuses updates and deletes in these tables, because they have no replica identity",

@@ -75,6 +75,10 @@ class Snapshot:
         self._lock()
         self._resume_after: Final = self._usable_key()
 
+    @property
+    def tables(self) -> set[int]:
+        return set(self._unread)
+
     def will_read(self, change: Change, definition: Definition) -> bool:
         """Whether the new row of a change from before the view is among the unread ones."""
         if change.table not in self._unread or change.new is None:

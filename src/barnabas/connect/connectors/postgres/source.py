@@ -13,8 +13,9 @@ from msgspec.structs import replace
 from psycopg import sql
 
 from barnabas.connect.api import ConnectError, FatalError, Json, Offsets, RetriableError, SettingError, Source
-from barnabas.connect.connectors.postgres.cautions import warn_of_gaps, warn_of_idle_masks
+from barnabas.connect.connectors.postgres.cautions import warn_of_gaps, warn_of_settings
 from barnabas.connect.connectors.postgres.connection import Connection, Stopping
+from barnabas.connect.connectors.postgres.coverage import Coverage
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
 from barnabas.connect.connectors.postgres.events.history import Truncations
 from barnabas.connect.connectors.postgres.position import Position, Progress
@@ -59,6 +60,7 @@ class PostgresSource(Source[PostgresSettings]):
         super().__init__(settings)
         self._partition: Final[Json] = {"server": settings.topic_prefix}
         self._envelopes: Final = Envelopes(settings, run_id=str(uuid.uuid4()))
+        self._coverage: Final = Coverage(settings, self._envelopes.history)
         self._position: Position | None = None
         """After the last poll. A new connection goes on from here."""
         self._truncations = self._new_era()
@@ -157,6 +159,7 @@ class PostgresSource(Source[PostgresSettings]):
                 position = Position(snapshot.lsn)
         with self._streaming(position) as (stream, connection):
             while True:
+                self._coverage.maybe_look(connection)
                 yield stream.read() + self._heartbeats(connection), stream.position
 
     def _copy_once(self) -> Batches:
@@ -164,7 +167,7 @@ class PostgresSource(Source[PostgresSettings]):
         progress = Progress() if self._position is None else self._position.snapshot
         if progress is not None:
             with self._connect() as connection:
-                warn_of_idle_masks(connection, self.settings)
+                warn_of_settings(connection, self.settings)
                 yield from self._read(Snapshot(connection, self._envelopes, progress, None))
         while self._position is not None:
             self.context.sleep(1)
@@ -191,8 +194,12 @@ class PostgresSource(Source[PostgresSettings]):
             if slot is not None and slot.is_lost:
                 drop_slot(replication, name)
                 slot = None
+            if position is not None:
+                self._coverage.maybe_begin(connection)
             publish(connection, self.settings)
-            warn_of_idle_masks(connection, self.settings)
+            if position is None:
+                self._coverage.look(connection, None)
+            warn_of_settings(connection, self.settings)
             warn_of_gaps(connection, self.settings)
             if slot is None:
                 view = create_slot(replication, name, failover=self.settings.slot_failover)
@@ -207,7 +214,9 @@ class PostgresSource(Source[PostgresSettings]):
             if position.snapshot is None:
                 return position, None
             view = view or create_temporary_slot(replication)
-            return position, Snapshot(connection, self._envelopes, position.snapshot, view)
+            snapshot = Snapshot(connection, self._envelopes, position.snapshot, view)
+            self._coverage.look(connection, snapshot.tables)
+            return position, snapshot
 
     def _wait_until_free(self, connection: Connection) -> None:
         """A new connector must not start on another's slot. A session that has just ended needs a moment to go."""

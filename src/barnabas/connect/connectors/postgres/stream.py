@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from functools import partial
 from itertools import groupby
 from typing import Final, cast
 
@@ -132,7 +133,9 @@ class Stream:
         if not self._settings.includes_table(relation.schema, relation.name):
             return None
         self._catalog.wait_for_commit(self._changes.xid)
-        table = self._envelopes.table(self._catalog.define_relation(relation))
+        table = self._envelopes.table(
+            self._catalog.define_relation(relation), partial(self._catalog.shared_value, relation)
+        )
         if not table.old_rows_have_key:
             _log.warning("deletes have no key, because the replica identity lacks it", table=str(table.definition))
         return table

@@ -39,6 +39,7 @@ def blind_spots(settings: SourceSettings) -> str:
     if settings.address.dialect == "postgresql":
         cure += "; or use PostgresConnector, which sees every change"
     if settings.mode != "bulk":
+        unseen.append("what ALTER TABLE does to older rows")
         if settings.query or not settings.validate_non_null:
             unseen.append("rows with null in the mode's column")
         if not settings.wait_for_transactions:

@@ -28,6 +28,7 @@ _DEFERRABLE: Final = """
 _IN_MARIADB: Final = "WHERE table_schema = COALESCE(%s, DATABASE()) AND table_name = %s"
 _MARIADB: Final = "SELECT column_name, column_type, is_nullable, extra, collation_name FROM information_schema.columns "
 _INDEXES: Final = "SELECT index_name, column_name, sub_part, non_unique FROM information_schema.statistics "
+_ENGINE: Final = "SELECT transactions FROM information_schema.tables JOIN information_schema.engines USING (engine) "
 _SQLITE: Final = 'SELECT name, type, "notnull", hidden FROM pragma_table_xinfo(?)'
 _COLLATED: Final = "SELECT c.name FROM pragma_index_list(?) i, pragma_index_xinfo(i.name) c WHERE c.coll <> 'BINARY'"
 
@@ -49,6 +50,8 @@ class Layout(Struct, frozen=True):
     unique: frozenset[frozenset[str]] | None = None
     """The columns of each unique index in MariaDB."""
     deferrable: frozenset[frozenset[str]] = frozenset()
+    rolls_back: bool = True
+    """MyISAM and Aria keep the first rows of a statement that fails."""
 
     def has_upsert(self, key: frozenset[str]) -> bool:
         """MariaDB's upsert cannot name a key. It overwrites whichever row has the same value in any unique index."""
@@ -60,6 +63,10 @@ def quoted(database: Database, *names: str | None) -> str:
     quote = "`" if database.dialect == "mariadb" else '"'
     text = ".".join(quote + name.replace(quote, quote * 2) + quote for name in names if name is not None)
     return text if database.dialect == "sqlite" else text.replace("%", "%%")
+
+
+def as_text(database: Database, expression: str) -> str:
+    return f"CAST({expression} AS {'CHAR' if database.dialect == 'mariadb' else 'text'})"
 
 
 def ask(database: Database, query: str, *parameters: object) -> list[Any]:
@@ -109,7 +116,8 @@ def _mariadb(database: Database, table: TableName) -> Layout:
         )
         for name, declared, is_nullable, extra, collation in ask(database, _MARIADB + _IN_MARIADB, *table)
     }
-    return Layout(columns, unique_in_mariadb(database, table))
+    rolls_back = all(each != "NO" for (each,) in ask(database, _ENGINE + _IN_MARIADB, *table))
+    return Layout(columns, unique_in_mariadb(database, table), rolls_back=rolls_back)
 
 
 def unique_in_mariadb(database: Database, table: TableName) -> frozenset[frozenset[str]]:

@@ -170,7 +170,7 @@ def _nearest(found: Temporal | Infinity, kind: str, unit: int) -> Any:
 def _time(value: Any) -> Any:
     if isinstance(value, timedelta):  # MariaDB's TIME is a duration
         if value.days:
-            raise ValueError("it is not a time of day")
+            raise ValueError("it is not a time of day, so read it by a query with CAST(... AS CHAR)")
     elif isinstance(value, str):
         value = timedelta(days=1) if value == "24:00:00" else time_from_iso(value)
     return _nearest(Temporal("time", Temporal.of(value).nanos), "time", MILLI)

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 import sqlalchemy as sql
 from sqlalchemy import exc
 
-from barnabas.connect.api import RetriableError, Sink
+from barnabas.connect.api import ConnectError, RetriableError, Sink
 from barnabas.connect.changes.headers import EPOCH, Epoch
 from barnabas.connect.connectors.sql.bookkeeping import OffsetsTable, TruncationsTable
 from barnabas.connect.connectors.sql.changes import Changes, TableName
@@ -17,7 +17,7 @@ from barnabas.connect.connectors.sql.database import Database, blames_row, reaso
 from barnabas.connect.connectors.sql.epochs import Epochs
 from barnabas.connect.connectors.sql.layout import unique_in_mariadb
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
-from barnabas.connect.connectors.sql.statements import Shape, Statements
+from barnabas.connect.connectors.sql.statements import Shape, Statements, Warnings
 from barnabas.connect.connectors.sql.tables import Row, Tables
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.runtime.logging import FieldWarning, get_logger
@@ -60,6 +60,7 @@ class SqlSink(Sink[SinkSettings]):
         self._refused: dict[int, DataError] = {}
         """By offset, for the records of one `put`."""
         self._warn_of_skip = FieldWarning(_log, _SKIPPED, connector=self.context.connector)
+        self._warn = Warnings()
         self._changes = Changes(self.settings)
         self._tables = Tables(self._database, self.settings)
         self._truncations = TruncationsTable(self._database, self.settings.truncations_table)
@@ -111,7 +112,7 @@ class SqlSink(Sink[SinkSettings]):
 
     def _commit(self, database: Database, records: Sequence[SinkRecord], steps: list[_Step], *, defers: bool) -> None:
         """A deferred constraint fails the commit, and names no record. Without `defers`, it fails its statement."""
-        connection, size = database.connection, max(self.settings.batch_size, 1)
+        connection = database.connection
         with connection.begin():
             if not defers:
                 connection.exec_driver_sql("SET CONSTRAINTS ALL IMMEDIATE")
@@ -123,7 +124,8 @@ class SqlSink(Sink[SinkSettings]):
                 steps = [step for step in steps if step.record.offset >= written]
             rows = _without_revivals(self._after_truncations(database, steps))
             for shape, group in groupby(rows, lambda each: each[1].shape):
-                alike, statements = list(group), Statements(database, shape)
+                alike, statements = list(group), Statements(database, shape, self._warn)
+                size = max(self.settings.batch_size, 1) if shape.rolls_back else 1
                 for first in range(0, len(alike), size):
                     self._write(connection, statements, alike[first : first + size])
             if database.dialect == "mariadb":
@@ -156,7 +158,7 @@ class SqlSink(Sink[SinkSettings]):
             if verdict == "empty":
                 rows = [each for each in rows if each[1].shape.table != table]
                 if notes.has_rows(table):
-                    Statements(database, Shape(table, "truncate", (), 0, False)).write([()])
+                    Statements(database, Shape(table, "truncate", (), 0, False), self._warn).write([()])
             if verdict in _NO_TRUNCATION:
                 self._refuse(record, _no_truncation(table, verdict))
             elif row is not None and verdict != "skip":
@@ -180,10 +182,13 @@ class SqlSink(Sink[SinkSettings]):
             statements.write([row.values for _, row in alike])
         except _WRITE_ERRORS as error:
             self._tables.forget()
+            cure = statements.cure_for_key(error)
             if not blames_row(error):
+                if cure:
+                    raise ConnectError(reason(error) + cure) from None
                 raise
             where = f", for the type of its column {name}" if (name := statements.blamed(error)) else ""
-            refusal = DataError(f"the table {alike[0][1].shape.table} refuses the row{where}: {reason(error)}")
+            refusal = DataError(f"the table {alike[0][1].shape.table} refuses the row{where}: {reason(error)}{cure}")
         else:
             savepoint.commit()
             return
@@ -203,7 +208,7 @@ def _without_revivals(rows: list[tuple[SinkRecord, Row]]) -> list[tuple[SinkReco
         if shape.action == "delete":
             deleted.add((shape.table, values))
         elif shape.action == "patch" and (shape.table, values[: shape.keys]) in deleted:
-            rows[at] = record, Row(shape._replace(action="update"), values, twins)
+            rows[at] = record, Row(shape._replace(action="update", is_deleted_later=True), values, twins)
     return rows
 
 

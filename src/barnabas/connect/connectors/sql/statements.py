@@ -11,17 +11,18 @@ from typing import Any, Final, NamedTuple
 from sqlalchemy import exc
 
 from barnabas.connect.connectors.sql.changes import Action, TableName
-from barnabas.connect.connectors.sql.database import Database
-from barnabas.connect.connectors.sql.layout import Column, ask, quoted
-from barnabas.connect.connectors.sql.values.older import is_finer, were_cut
+from barnabas.connect.connectors.sql.database import Database, reason
+from barnabas.connect.connectors.sql.layout import Column, as_text, ask, quoted
+from barnabas.connect.connectors.sql.values.older import is_finer, were_cut, were_rounded
 from barnabas.connect.data import DataError
-from barnabas.runtime.logging import get_logger
+from barnabas.runtime.logging import FieldWarning, get_logger
 
 Values = tuple[Any, ...]
 
 _KEYS_AT_ONCE: Final = 100
 _NEIGHBOURS: Final = 20
 _ZONE: Final = "SELECT @@time_zone, TIMESTAMPDIFF(MINUTE, UTC_TIMESTAMP(), NOW())"
+_OTHER_KEY: Final = re.compile("ON CONFLICT (specification|clause does not match)|for key 'PRIMARY'")
 _FURTHEST_EAST: Final = 13 * 60
 
 _log: Final = get_logger("barnabas.connect.sql")
@@ -36,10 +37,27 @@ class Shape(NamedTuple):
     keys: int
     """So many of the first columns are the key."""
     has_upsert: bool
+    rolls_back: bool = True
+    is_deleted_later: bool = False
+
+
+class Warnings:
+    """Those that a task gives once for each column."""
+
+    def __init__(self) -> None:
+        self.of_twin: Final = FieldWarning(
+            _log,
+            "a row has a coarser form of a new key. Unless the source has both, the table now has that row twice: "
+            "fill it anew from a new topic",
+        )
+        self.of_no_row: Final = FieldWarning(
+            _log, "an update finds no row with its key, and writes nothing; insert.mode=upsert would add it"
+        )
 
 
 class Statements:
-    def __init__(self, database: Database, shape: Shape) -> None:
+    def __init__(self, database: Database, shape: Shape, warn: Warnings) -> None:
+        self._warn: Final = warn
         self._database: Final = database
         self._shape: Final = shape
         self._table: Final = quoted(database, *shape.table)
@@ -67,20 +85,42 @@ class Statements:
 
     def _check_twin(self, row: Values, twin: Values) -> None:
         at = next(at for at in self._key if row[at] != twin[at])
-        if is_finer(row[at]) and not is_finer(twin[at]):
-            condition, places = self._same([each for each in self._key if each != at])
-            column, text = self._names[at], "CHAR" if self._database.dialect == "mariadb" else "text"
-            query = (
-                f"SELECT CAST({column} AS {text}) AS barnabas_text FROM {self._table} "
-                f"WHERE {condition} AND {column} <= {self._marks[at]} ORDER BY {column} DESC LIMIT {_NEIGHBOURS}"
-            )
-            if not were_cut([each for (each,) in ask(self._database, query, *(twin[it] for it in (*places, at)))]):
-                return
+        column, name = self._shape.columns[at], self._names[at]
+        if column.type.family in ("float32", "float64", "real"):
+            before, after = self._neighbours(f"{name} * 1e0", twin, at)
+            is_older = were_rounded(before + after)
+        elif is_finer(row[at]) and not is_finer(twin[at]):
+            is_older = were_cut(*self._neighbours(as_text(self._database, name), twin, at))
+        else:
+            is_older = True
+        if not is_older:
+            self._warn.of_twin(column.name, table=str(self._shape.table))
+            return
         raise DataError(
-            f"a row has this key with a coarser or differently spelled {self._shape.columns[at].name}, and would stay "
+            f"a row has this key with a coarser or differently spelled {column.name}, and would stay "
             "beside the new one: fill the table anew from a new topic, or name the field in round.fields to keep "
             "coarse times. If the source has both rows, set pk.check.forms=false"
         )
+
+    def _neighbours(self, shown: str, key: Values, at: int) -> Iterator[list[Any]]:
+        """From the key downwards, and then upwards."""
+        condition, places = self._same([each for each in self._key if each != at])
+        for side, order in ("<=", "DESC"), (">=", "ASC"):
+            query = (
+                f"SELECT {shown} AS barnabas_shown FROM {self._table} WHERE {condition} AND {self._names[at]} {side} "
+                f"{self._marks[at]} ORDER BY {self._names[at]} {order} LIMIT {_NEIGHBOURS}"
+            )
+            yield [each for (each,) in ask(self._database, query, *(key[it] for it in (*places, at)))]
+
+    def cure_for_key(self, error: Exception) -> str:
+        """Empty unless the error shows that the table has another key than the records."""
+        if self._shape.action in ("upsert", "patch") and _OTHER_KEY.search(reason(error)):
+            return f". Give {self._shape.table} the records' primary key ({self._key_names})"
+        return ""
+
+    @property
+    def _key_names(self) -> str:
+        return ", ".join(self._shape.columns[at].name for at in self._key)
 
     def blamed(self, error: Exception) -> str | None:
         """PostgreSQL names only the number of a parameter that it cannot read."""
@@ -96,7 +136,8 @@ class Statements:
         elif action == "insert":
             self._run(self._insert(), self._all, rows)
         elif action == "update":
-            self._run(*self._update(), rows)
+            if self._run(*self._update(), rows) < len(rows) and not self._shape.is_deleted_later:
+                self._warn.of_no_row(self._key_names, table=str(self._shape.table))
         elif action == "upsert" and has_upsert:
             self._upsert(rows)
         else:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from itertools import islice, product
 from typing import Any, Final, NamedTuple
 
@@ -10,18 +11,19 @@ from sqlalchemy import exc
 from barnabas.connect.api import RetriableError
 from barnabas.connect.changes.events import from_plain
 from barnabas.connect.changes.headers import schema_of
-from barnabas.connect.connectors.exact import SAMPLE, time_type, unit_shown
+from barnabas.connect.connectors.exact import SAMPLE, UNIT_ASSUMED, time_type, unit_shown
 from barnabas.connect.connectors.sql.changes import Change, TableName
 from barnabas.connect.connectors.sql.database import Database, passes, reason
-from barnabas.connect.connectors.sql.layout import Column, Layout, ask, quoted, read_layout
+from barnabas.connect.connectors.sql.layout import Column, Layout, as_text, ask, hides_rows, quoted, read_layout
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Shape, Values
 from barnabas.connect.connectors.sql.values.clocks import Rounded
 from barnabas.connect.connectors.sql.values.fields import Field
-from barnabas.connect.connectors.sql.values.older import TIMES, loses_text, other_forms
+from barnabas.connect.connectors.sql.values.older import TEXTS, TIMES, loses_text, other_forms, unit_of_day
 from barnabas.connect.connectors.sql.values.types import ColumnType, column_type, created_type, wider_type
 from barnabas.connect.connectors.sql.values.writers import Writer
 from barnabas.connect.data import DataError
+from barnabas.connect.data.text import parse_number
 from barnabas.runtime.logging import FieldWarning, get_logger
 from barnabas.schemas.logical import Logical
 from barnabas.schemas.times import UNITS
@@ -31,6 +33,9 @@ _LONGEST_NAME: Final = 63
 _MOST_COLUMNS: Final = 1000
 _MOST_PLANS: Final = 1000
 _MOST_TWINS: Final = 64
+_MOST_KEYS: Final = 10_000
+_MOST_TIMES: Final = 100_000
+"""A sample for times of day, which may begin at midnight."""
 _KEY_TYPES: Final = {"longtext": "varchar(255)", "mediumtext": "varchar(254)", "longblob": "varbinary(255)"}
 """MariaDB cannot index all of a long value."""
 _LOCK: Final = "barnabas alters a column"
@@ -71,6 +76,15 @@ class Tables:
         self._warn_of_form: Final = FieldWarning(
             _log, "a column has counts or bytes, which lack a part of the value; give it the source's type"
         )
+        self._true_keys: Final[OrderedDict[tuple[TableName, Values], None]] = OrderedDict()
+        """The last ones that came with their source's headers, and so are no older form of another."""
+        self._sampled: Final[set[tuple[TableName, str]]] = set()
+        self._warn_of_policy: Final = FieldWarning(
+            _log, "deletes and updates miss the rows that row-level security hides; give the sink's user BYPASSRLS"
+        )
+        self._warn_of_engine: Final = FieldWarning(
+            _log, "the table's engine has no transactions, so rows may repeat despite offsets.table; use InnoDB"
+        )
         self._ignores_case: Final = database.dialect != "postgresql" or settings.quote_sql_identifiers == "never"
 
     def forget(self) -> None:
@@ -91,11 +105,19 @@ class Tables:
     def _twins(self, change: Change, plan: _Plan, values: Values) -> tuple[Values, ...]:
         if change.action == "insert" or not self._settings.pk_check_forms:
             return ()
-        forms = (
-            dict.fromkeys((value, *other_forms(change.fields[name], column.type, writer)))
-            for (name, column, writer), value in zip(plan.writers, values[: plan.shape.keys], strict=False)
-        )
-        return tuple(islice(product(*forms), 1, _MOST_TWINS))
+        key = values[: plan.shape.keys]
+        forms = [
+            (value, *other_forms(change.fields[name], column.type, writer))
+            for (name, column, writer), value in zip(plan.writers, key, strict=False)
+        ]
+        if all(len(each) == 1 for each in forms):
+            return ()
+        if all(change.fields[name].source for name in change.key):
+            self._true_keys[change.table, key] = None
+            if len(self._true_keys) > _MOST_KEYS:
+                self._true_keys.popitem(last=False)
+        twins = islice(product(*map(dict.fromkeys, forms)), 1, _MOST_TWINS)
+        return tuple(each for each in twins if (change.table, each) not in self._true_keys)
 
     def _value(self, change: Change, name: str, column: Column, writer: Writer) -> Any:
         field = change.fields[name]
@@ -124,15 +146,40 @@ class Tables:
                 )
             self._warn_of_form(column.name, table=str(change.table))
         if (logical := time_type(field.schema)) and str(value).lstrip("-").isdecimal():
-            self._check_unit(change.table, column, logical)
+            if int(value):  # zero is the same in every unit
+                self._check_unit(change.table, column, logical, int(value))
+        elif field.is_plain and field.kind == "decimal" and column.type.family in TEXTS and name not in change.key:
+            self._check_digits(change.table, column)
 
-    def _check_unit(self, table: TableName, column: Column, logical: Logical) -> None:
+    def _sample(self, table: TableName, column: Column, among: int = SAMPLE) -> list[str]:
+        """The longest texts among so many rows."""
+        database = self._database
+        own = as_text(database, quoted(database, column.name))
+        rows = f"SELECT {own} AS shown FROM {quoted(database, *table)} WHERE {own} <> '0' LIMIT {among}"
+        query = f"SELECT shown FROM ({rows}) AS sample ORDER BY LENGTH(shown) DESC, shown DESC LIMIT {SAMPLE}"
+        with database.connection.begin():
+            return [each for (each,) in ask(database, query)]
+
+    def _check_digits(self, table: TableName, column: Column) -> None:
+        if (table, column.name) not in self._sampled:
+            self._sampled.add((table, column.name))
+            if any(len(each) % 4 == 0 and parse_number(each) is None for each in self._sample(table, column)):
+                _log.warning(
+                    "older rows have decimals as base64, and new ones get digits; a new snapshot converts them all",
+                    field=column.name,
+                    table=str(table),
+                )
+
+    def _check_unit(self, table: TableName, column: Column, logical: Logical, count: int) -> None:
         if (unit := self._units.get((table, column.name))) == logical.unit:
             return
-        database, own = self._database, quoted(self._database, column.name)
-        with database.connection.begin():
-            rows = ask(database, f"SELECT {own} FROM {quoted(database, *table)} WHERE {own} IS NOT NULL LIMIT {SAMPLE}")
-        unit = self._units[table, column.name] = unit_shown((each for (each,) in rows), logical) or unit or logical.unit
+        older = self._sample(table, column, _MOST_TIMES if logical.kind == "time" else SAMPLE)
+        shown = unit_of_day(older) if logical.kind == "time" else unit_shown(older, logical)
+        if logical.kind == "time" and shown and logical.unit < shown and unit_of_day([*older, count]) == shown:
+            shown = None  # this one is as near to midnight, so they may all be
+        if older and not (shown or unit):
+            _log.warning(UNIT_ASSUMED, table=str(table), column=column.name, type=logical.name)
+        unit = self._units[table, column.name] = shown or unit or logical.unit
         if unit != logical.unit:
             raise DataError(
                 f"the column {column.name} of {table} counts {UNITS[unit]}, but the field counts "
@@ -163,7 +210,7 @@ class Tables:
             raise DataError("the record has no field to write")
         columns, keys = tuple(column for _, column, _ in writers), len(change.key)
         has_upsert = layout.has_upsert(frozenset(column.name for column in columns[:keys]))
-        shape = Shape(change.table, change.action, columns, keys, has_upsert)
+        shape = Shape(change.table, change.action, columns, keys, has_upsert, layout.rolls_back)
         if len(self._plans) >= _MOST_PLANS:
             self._plans.clear()
         plan = self._plans[key] = _Plan(shape, writers, [name for name, column in found.items() if column is None])
@@ -196,6 +243,10 @@ class Tables:
     def _read(self, table: TableName) -> Layout:
         with self._database.connection.begin():
             layout = read_layout(self._database, table)
+            if hides_rows(self._database, table):
+                self._warn_of_policy(str(table))
+        if self._settings.offsets_table and not layout.rolls_back:
+            self._warn_of_engine(str(table))
         if layout != self._layouts.get(table):
             self._layouts[table] = layout
             self._plans.clear()
@@ -289,7 +340,8 @@ class Tables:
             wider = self._wider(change, misfit)
             cure = "change its type, or the field" if wider is None else f"give it the type {wider}"
             can_alter = wider is not None
-            if wider is not None and self._would_show_noise(change.table, column, wider):
+            was_narrow = field.source is not None and field.source.was_float32
+            if wider is not None and not was_narrow and self._would_show_noise(change.table, column, wider):
                 can_alter = False
                 cure += " (by way of text, to keep the older rows' digits, unless the source's column was widened too)"
         if isinstance(misfit.error, Rounded) and misfit.name not in change.key:
@@ -310,8 +362,7 @@ class Tables:
         if (column.type.item or column.type).family != "float32" or (table, column.name) in self._had_float32:
             return False
         database, own = self._database, quoted(self._database, column.name)
-        text = "CHAR" if database.dialect == "mariadb" else "text"
-        differs = f"CAST(CAST({own} AS {text}) AS {wider}) <> CAST({own} AS {wider})"
+        differs = f"CAST({as_text(database, own)} AS {wider}) <> CAST({own} AS {wider})"
         with database.connection.begin():
             return bool(ask(database, f"SELECT 1 FROM {quoted(database, *table)} WHERE {differs} LIMIT 1"))
 

@@ -17,6 +17,9 @@ class Column(Struct, frozen=True):
     """Whether the old row of an update or a delete has this column."""
     earlier: str | None = None
     """The text of the value that the rows got when the column was added. The server forgets it at a rewrite."""
+    number: int | None = None
+    """Another one under the same name is another column."""
+    was_float32: bool = False
 
 
 class Definition(Struct, frozen=True):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from barnabas.connect.changes.headers import EPOCH, ROW, Epoch, RowNotes
@@ -39,11 +39,11 @@ class Envelopes:
         self._shared: Final[dict[str, tuple[Header, Truncations | None, tuple[Header, ...]]]] = {}
         self.set_clock(0)
 
-    def table(self, definition: Definition) -> Table:
+    def table(self, definition: Definition, shared_value: Callable[[str], str | None] = lambda _: None) -> Table:
         def is_hidden(column: str) -> bool:
             return self.settings.is_masked(column) or not self.settings.includes("column", column)
 
-        return Table(self.history.recalled(definition, is_hidden), self.settings)
+        return Table(self.history.recalled(definition, is_hidden, shared_value), self.settings)
 
     def set_clock(self, now: int) -> None:
         """The following records say that they were made at this time."""

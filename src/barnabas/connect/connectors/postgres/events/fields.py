@@ -84,7 +84,9 @@ class Field:
         has_bytes = is_binary(kind, self._settings)
         encoding = mode if mode != "bytes" and has_bytes else ""
         is_text = has_bytes and (kind.item or kind).name != "bytea"
-        return SourceColumn(kind.label, Form.of(self.schema), "", encoding, self._earlier(), is_text)
+        return SourceColumn(
+            kind.label, Form.of(self.schema), "", encoding, self._earlier(), is_text, self._column.was_float32
+        )
 
     def _earlier(self) -> tuple[Any, str | None] | None:
         if (text := self._column.earlier) is None:

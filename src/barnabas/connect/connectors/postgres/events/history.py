@@ -42,6 +42,9 @@ class _Names(Struct, frozen=True):
     earlier: dict[str, tuple[str, str]] = {}
     """The type and the `earlier` of added columns."""
     types: dict[str, tuple[str, int]] = {}
+    numbers: dict[str, int] = {}
+    hidden: tuple[str, ...] = ()
+    were_float32: tuple[str, ...] = ()
 
 
 class ColumnHistory:
@@ -56,7 +59,16 @@ class ColumnHistory:
         news, self._news = self._news, Offsets()
         return news
 
-    def recalled(self, table: Definition, is_hidden: Callable[[str], bool] = lambda _: False) -> Definition:
+    def note(self, partition: Json, offset: Json) -> None:
+        for offsets in (self.stored, self._news):
+            offsets.set(partition, offset)
+
+    def recalled(
+        self,
+        table: Definition,
+        is_hidden: Callable[[str], bool] = lambda _: False,
+        shared_value: Callable[[str], str | None] = lambda _: None,
+    ) -> Definition:
         """With the columns that it has lost. Only those that it has gained keep their `earlier`."""
         partition = {"server": self._server, PRIVATE: f"columns of {table}"}
         names = tuple(column.name for column in table.columns)
@@ -66,26 +78,41 @@ class ColumnHistory:
         dropped = tuple(name for name in seen if name not in names and name not in table.present)
         added = (*old.added, *(name for name in names if name not in seen))
         earlier = {name: each for name, each in old.earlier.items() if name not in dropped}
+        hidden = tuple(name for name in (*old.first, *added) if is_hidden(f"{table}.{name}"))
         for each in table.columns:
-            if each.name in added and each.earlier is not None:
-                earlier[each.name] = each.type.label, each.earlier
-        public = {name: each for name, each in earlier.items() if not is_hidden(f"{table}.{name}")}
+            text = each.earlier
+            if text is None and each.name not in (*seen, *hidden) and (each.default or each.is_required):
+                text = shared_value(each.name) if dropped == old.dropped else None
+            if each.name in added and text is not None:
+                earlier[each.name] = each.type.label, text
+        public = {name: each for name, each in earlier.items() if name not in hidden}
         types = {each.name: (each.type.label, (each.type.item or each.type).modifier) for each in table.columns}
-        new = _Names(old.first, added, dropped, public, types)
-        if stored is None or new != old:
-            for offsets in (self.stored, self._news):
-                offsets.set(partition, {"names": msgspec.json.encode(new).decode()})
-            _warn_of_older_rows(table, old, new)
+        numbers = old.numbers | {each.name: each.number for each in table.columns if each.number}
+        reals = {*old.were_float32, *(name for name, (label, _) in old.types.items() if label.startswith("float4"))}
+        widened = tuple(name for name, (label, _) in types.items() if name in reals and label.startswith("float8"))
+        new = _Names(old.first, added, dropped, public, types, numbers, hidden, widened)
         texts = {(name, label): text for name, (label, text) in earlier.items()}
-        columns = tuple(replace(each, earlier=texts.get((each.name, each.type.label))) for each in table.columns)
-        return replace(table, columns=columns, dropped=dropped)
+        columns = tuple(
+            replace(each, earlier=texts.get((each.name, each.type.label)), was_float32=each.name in widened)
+            for each in table.columns
+        )
+        table = replace(table, columns=columns, dropped=dropped)
+        if stored is None or new != old:
+            self.note(partition, {"names": msgspec.json.encode(new).decode()})
+            _warn_of_older_rows(table, old, new)
+        return table
 
 
 def _warn_of_older_rows(table: Definition, old: _Names, new: _Names) -> None:
     may_be_renamed = bool(set(new.dropped) - set(old.dropped))
     for column in table.columns:
         is_unexplained = column.name in new.added and column.name not in old.added and column.earlier is None
-        if column.name in old.dropped or (is_unexplained and (may_be_renamed or column.default or column.is_required)):
+        is_another = column.name in old.dropped or old.numbers.get(column.name) not in (
+            None,
+            new.numbers.get(column.name),
+        )
+        is_revealed = column.name in old.hidden and column.name not in new.hidden
+        if is_another or is_revealed or (is_unexplained and (may_be_renamed or column.default or column.is_required)):
             _log.warning(
                 "no event tells what older rows have in a new or renamed column; update them to complete a copy",
                 column=f"{table}.{column.name}",

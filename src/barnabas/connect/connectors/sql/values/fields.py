@@ -65,7 +65,7 @@ class Field(NamedTuple):
     def meaning(self) -> Any:
         """As in `barnabas.schemas.logical`, but an array is a list of fields. Raises ValueError or DataError."""
         schema, value, source, text, _, _ = self
-        if isinstance(value, list) and (text is None or text[:1] == "{"):
+        if isinstance(value, list) and (text is None or (value and text[:1] == "{")):  # Protobuf has [] for null
             texts = [None] * len(value) if text is None else array_items(text)
             return [self.item(*each) for each in zip(value, texts, strict=True)]
         if text is not None:

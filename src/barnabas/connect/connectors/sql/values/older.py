@@ -13,9 +13,11 @@ from barnabas.connect.connectors.sql.values.spellings import record_text
 from barnabas.connect.connectors.sql.values.types import ColumnType
 from barnabas.connect.connectors.sql.values.writers import Writer
 from barnabas.connect.data import Schema
+from barnabas.connect.data.text import nearest_float32
+from barnabas.schemas.times import DAY, MICRO, MILLI, NANO
 
 TIMES: Final = ("date", "time", "zoned_time", "timestamp", "instant")
-_TEXTS: Final = ("text", "short text", "char", "text affinity")
+TEXTS: Final = ("text", "short text", "char", "text affinity")
 _FINER: Final = re.compile(r"\.\d{3}0*[1-9]")
 _NO_CHANCE: Final = 3
 
@@ -38,10 +40,13 @@ def loses_text(field: Field, writer: Writer, written: Any) -> bool:
 
 
 def other_forms(field: Field, kind: ColumnType, writer: Writer) -> Iterator[Any]:
-    if field.kind not in (*TIMES, "bits", "decimal") or field.value is None:
+    if _is_mariadbs_float(field):
+        forms = [field._replace(value=_six_digits(field.value))]
+    elif field.kind in (*TIMES, "bits", "decimal") and field.value is not None:
+        forms = [] if field.kind == "bits" else [coarse(field)]
+    else:
         return
-    forms = [] if field.kind == "bits" else [coarse(field)]
-    if kind.family in _TEXTS:
+    if kind.family in TEXTS and field.kind:
         forms += [Field(None, record_text(field)), field._replace(is_bare=False)]
         if isinstance(field.value, bytes):
             forms.append(Field(Schema("bytes"), field.value))
@@ -50,11 +55,31 @@ def other_forms(field: Field, kind: ColumnType, writer: Writer) -> Iterator[Any]
             yield writer(form)
 
 
+def _is_mariadbs_float(field: Field) -> bool:
+    form = field.source and field.source.form
+    return field.source_type == "float4" and form is not None and form.type == "float64" and field.value is not None
+
+
+def _six_digits(value: float) -> float:
+    return float(f"{value:.6g}")
+
+
 def is_finer(value: object) -> bool:
     """Than milliseconds."""
     return _FINER.search(str(value)) is not None
 
 
-def were_cut(neighbours: Sequence[object]) -> bool:
-    """Of times with microseconds, one in a thousand has whole milliseconds by chance."""
-    return sum(not is_finer(each) for each in neighbours) >= min(_NO_CHANCE, len(neighbours))
+def were_cut(before: Sequence[object], after: Sequence[object]) -> bool:
+    """Both begin with the key in doubt. Of times with microseconds, one in a thousand looks cut by chance."""
+    cut_before, cut_after = (sum(not is_finer(each) for each in side) for side in (before, after))
+    return cut_before >= min(_NO_CHANCE, len(before)) or cut_after >= _NO_CHANCE
+
+
+def were_rounded(neighbours: Sequence[float]) -> bool:
+    return all(nearest_float32(each) == nearest_float32(_six_digits(each)) for each in neighbours)
+
+
+def unit_of_day(counts: Sequence[object]) -> int | None:
+    """The coarsest in which all are times of day. In a finer one, all would be within 87 seconds of midnight."""
+    latest = max((int(each) for each in map(str, counts) if each.isdecimal()), default=0)
+    return next((unit for unit in (MILLI, MICRO, NANO) if 0 < latest * unit <= DAY), None)
