@@ -535,7 +535,14 @@ def test_two_dimensions_survive_a_converter_that_has_no_null_array(postgres):
     assert postgres.sql("TABLE copy") == postgres.sql("TABLE t")
 
 
-@pytest.mark.parametrize("steps", ["ADD w int DEFAULT 3, ALTER v TYPE bigint", "ADD w int, ALTER w SET DEFAULT 3"])
+@pytest.mark.parametrize(
+    "steps",
+    [
+        "ADD w int DEFAULT 3, ALTER v TYPE bigint",
+        "ADD w int, ALTER w SET DEFAULT 3",
+        "ADD w int DEFAULT 3, ALTER v TYPE bigint; ALTER TABLE t ALTER w DROP DEFAULT",
+    ],
+)
 def test_older_rows_get_what_they_have_in_the_source_even_after_a_rewrite(postgres, steps):
     postgres.sql("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1), (2, 2)")
     apply(postgres, captured(postgres, f"ALTER TABLE t {steps}", "INSERT INTO t VALUES (3, 3, 4)"))

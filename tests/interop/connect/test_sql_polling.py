@@ -5,7 +5,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from barnabas.connect.api import ConnectError, FatalError, Offsets
+from barnabas.connect.api import ConnectError, FatalError, Offsets, SettingError
 from barnabas.connect.changes.headers import ROW
 from barnabas.connect.connectors.sql import census, transactions
 from barnabas.connect.connectors.sql.source import SqlSource
@@ -304,3 +304,9 @@ def test_times_that_sqlite_misreads_are_named(sqlite):
     sqlite.sql("INSERT INTO t VALUES ('2020-01-01 00:00:00+0200')")
     with source(sqlite, {}) as driver, pytest.raises(FatalError, match="SQLite cannot read"):
         driver.poll()
+
+
+def test_confluents_other_settings_are_harmless_or_refused(sqlite):
+    source(sqlite, {"poll.linger.ms": 1, "query.suffix": "", "transaction.isolation.mode": "READ_COMMITTED"})
+    with pytest.raises(SettingError, match="put conditions into query"):
+        source(sqlite, {"query.suffix": "LIMIT 5"})

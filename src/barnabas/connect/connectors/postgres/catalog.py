@@ -79,6 +79,10 @@ _CANNOT_TELL: Final = (
     errors.UndefinedColumn,
     errors.UndefinedTable,
 )
+_FILE: Final = """
+    SELECT coalesce(max(relfilenode), 0) FROM pg_class
+    WHERE oid = ANY(ARRAY(SELECT inhrelid FROM pg_inherits WHERE inhparent = %s::oid) || %s::oid)
+"""
 _IS_OPEN: Final = "SELECT FROM pg_locks WHERE locktype = 'transactionid' AND transactionid = %s::text::xid"
 _FIRST_USER_OID: Final = 16384
 _LONGEST_COMMIT: Final = 5.0
@@ -171,6 +175,7 @@ class Catalog:
             has_deferrable_key=bool(key and self._query(_DEFERRABLE_KEY, table.oid, list(key))),
             generated=tuple(name for name, *_, is_generated in described if is_generated),
             present=tuple(name for name, *_ in described),
+            file=self._query(_FILE, table.oid, table.oid)[0][0],
         )
 
     def shared_value(self, table: Relation, column: str) -> str | None:

@@ -28,8 +28,10 @@ _LEAVES: Final = """
     SELECT root, leaf, nspname, tree.relname, entry.oid, coalesce(entry.oid > leaf AND NOT entry.xmin = t.xmin, false)
         OR EXISTS (SELECT FROM pg_inherits i WHERE inhrelid = leaf AND NOT i.xmin = t.xmin)
     FROM tree JOIN pg_class c ON c.oid = leaf JOIN pg_type t ON t.oid = reltype LEFT JOIN LATERAL (
-        SELECT r.oid, r.xmin FROM pg_publication_rel r JOIN pg_publication p ON p.oid = prpubid
-        WHERE pubname = %s AND prrelid = ANY(ARRAY(SELECT pg_partition_ancestors(root)::oid) || root) ORDER BY 1 LIMIT 1
+        SELECT r.* FROM (SELECT root UNION ALL SELECT pg_partition_ancestors(root)::oid) AS above(id), LATERAL (
+            SELECT oid, xmin FROM pg_publication_rel
+            WHERE prrelid = id AND prpubid = (SELECT oid FROM pg_publication WHERE pubname = %s) LIMIT 1
+        ) AS r ORDER BY 1 LIMIT 1
     ) AS entry ON true
     WHERE tree.relkind = 'r'
 """

@@ -168,7 +168,7 @@ class Census:
             counts[residue] = rows
         return counts
 
-    def _select(self, low: Position, high: Position, *columns: sql.ColumnElement[Any]) -> sql.Select[Any]:
+    def _select(self, low: Position, high: Position, *columns: sql.ColumnElement[Any]) -> sql.Select[*tuple[Any, ...]]:
         column, first = self._column(), low.time if self._settings.by_time else low.number
         is_read = sql.not_(sql.func.coalesce(self._order.after(high), sql.false(), type_=sql.Boolean))
         is_near = column.is_not(None) if first is None else column >= self._order.parameter(first)

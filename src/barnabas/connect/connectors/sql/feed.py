@@ -259,7 +259,7 @@ class Feed:
             self._warn_once(_OTHER_ZONE, columns[0].name)
         return max(moment, servers)
 
-    def _select(self, schema: Schema, bound: datetime | int | None) -> sql.Select[Any]:
+    def _select(self, schema: Schema, bound: datetime | int | None) -> sql.Select[*tuple[Any, ...]]:
         settings = self._settings
         columns = [selected(each, schema.fields[each.name], self._database.dialect) for each in self._order.columns]
         groups = [] if self._census is None else self._census.groups()

@@ -28,7 +28,10 @@ _PLAIN: Final[Mapping[str, _Read]] = {
     "bytes": lambda value: value.encode() if isinstance(value, str) else bytes(memoryview(value)),
     "float32": float,
 }
-_TRUTHS: Final = dict.fromkeys(("true", "t", "yes", "y"), True) | dict.fromkeys(("false", "f", "no", "n", ""), False)
+_TRUTHS: Final[Mapping[str, bool]] = {
+    **dict.fromkeys(("true", "t", "yes", "y"), True),
+    **dict.fromkeys(("false", "f", "no", "n", ""), False),
+}
 _SECONDS_OF_OUR_DAYS: Final = range(631_152_000, 4_102_444_800)
 
 

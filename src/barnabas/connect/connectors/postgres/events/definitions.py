@@ -33,6 +33,8 @@ class Definition(Struct, frozen=True):
     present: tuple[str, ...] = ()
     """All columns that the table has now."""
     dropped: tuple[str, ...] = ()
+    file: int = 0
+    """It changes when the table, or a partition, is rewritten."""
 
     def __str__(self) -> str:
         return f"{self.schema}.{self.name}"

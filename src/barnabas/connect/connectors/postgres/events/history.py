@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from barnabas.connect.api import PRIVATE, Json, Offsets
-from barnabas.connect.connectors.postgres.events.definitions import Definition
+from barnabas.connect.connectors.postgres.events.definitions import Column, Definition
 from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect.postgres")
@@ -45,6 +45,7 @@ class _Names(Struct, frozen=True):
     numbers: dict[str, int] = {}
     hidden: tuple[str, ...] = ()
     were_float32: tuple[str, ...] = ()
+    file: int = 0
 
 
 class ColumnHistory:
@@ -81,7 +82,7 @@ class ColumnHistory:
         hidden = tuple(name for name in (*old.first, *added) if is_hidden(f"{table}.{name}"))
         for each in table.columns:
             text = each.earlier
-            if text is None and each.name not in (*seen, *hidden) and (each.default or each.is_required):
+            if text is None and each.name not in (*seen, *hidden) and _may_be_filled(table, each, old):
                 text = shared_value(each.name) if dropped == old.dropped else None
             if each.name in added and text is not None:
                 earlier[each.name] = each.type.label, text
@@ -90,7 +91,10 @@ class ColumnHistory:
         numbers = old.numbers | {each.name: each.number for each in table.columns if each.number}
         reals = {*old.were_float32, *(name for name, (label, _) in old.types.items() if label.startswith("float4"))}
         widened = tuple(name for name, (label, _) in types.items() if name in reals and label.startswith("float8"))
-        new = _Names(old.first, added, dropped, public, types, numbers, hidden, widened)
+        is_behind = not {*names, *table.generated} >= set(table.present)
+        new = _Names(
+            old.first, added, dropped, public, types, numbers, hidden, widened, old.file if is_behind else table.file
+        )
         texts = {(name, label): text for name, (label, text) in earlier.items()}
         columns = tuple(
             replace(each, earlier=texts.get((each.name, each.type.label)), was_float32=each.name in widened)
@@ -103,6 +107,11 @@ class ColumnHistory:
         return table
 
 
+def _may_be_filled(table: Definition, added: Column, old: _Names) -> bool:
+    """Whether older rows may have values. A rewrite leaves no trace of a default that was dropped."""
+    return bool(added.default) or added.is_required or table.file != old.file
+
+
 def _warn_of_older_rows(table: Definition, old: _Names, new: _Names) -> None:
     may_be_renamed = bool(set(new.dropped) - set(old.dropped))
     for column in table.columns:
@@ -112,7 +121,7 @@ def _warn_of_older_rows(table: Definition, old: _Names, new: _Names) -> None:
             new.numbers.get(column.name),
         )
         is_revealed = column.name in old.hidden and column.name not in new.hidden
-        if is_another or is_revealed or (is_unexplained and (may_be_renamed or column.default or column.is_required)):
+        if is_another or is_revealed or (is_unexplained and (may_be_renamed or _may_be_filled(table, column, old))):
             _log.warning(
                 "no event tells what older rows have in a new or renamed column; update them to complete a copy",
                 column=f"{table}.{column.name}",
