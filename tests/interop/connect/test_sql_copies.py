@@ -565,3 +565,13 @@ def test_the_log_names_a_column_whose_older_decimals_are_base64(postgres, older,
     with capture_logs(every_thread=True) as logs:
         apply(postgres, captured(postgres), schemas=False)
     assert [each["field"] for each in logs if "base64" in each["event"]] == ["n"] * count
+
+
+def test_a_default_that_is_no_text_stops_neither_polling_nor_widening(mariadb):
+    for table, kind in ("t", "bigint"), ("copy", "tinyint"):
+        mariadb.sql(
+            f"CREATE TABLE {table} (id int PRIMARY KEY, é {kind}, b blob DEFAULT x'ff', c binary DEFAULT x'ff')"
+        )
+    mariadb.sql("INSERT INTO t (id, é) VALUES (1, 1000)")
+    poll_into(mariadb, mariadb)
+    assert mariadb.sql("SELECT * FROM copy") == [(1, 1000, b"\xff", b"\xff")]

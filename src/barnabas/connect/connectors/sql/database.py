@@ -27,6 +27,7 @@ _PASSING_IN_SQLITE: Final = ("SQLITE_BUSY", "SQLITE_LOCKED", "SQLITE_FULL", "SQL
 _ROW_STATES: Final = ("22", "23", "42804", "42846", "42883", "428C9", "54000", "P0001")
 _ROW_CODES: Final = {1292, 1364, 1644, 1906, 3140, 3819, 4025}
 """MariaDB's errors about a row that the driver does not class as such."""
+_TEXT_CODES: Final = range(249, 255)
 _STRICT: Final = "SET sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION'"
 """Or else MariaDB may cut a value, and replace the key 0."""
 _ONLY_COMMITTED: Final = "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"
@@ -175,6 +176,20 @@ class Database:
     def exact_collation(self) -> str:
         """For keys in MariaDB or MySQL. Other collations take "a" and "A", or "a" and "a ", for one key."""
         return "utf8mb4_nopad_bin" if getattr(self.connection.dialect, "is_mariadb", False) else "utf8mb4_0900_bin"
+
+    @contextmanager
+    def reading_definitions(self) -> Iterator[None]:
+        """MariaDB's SHOW CREATE TABLE has the raw bytes of a binary default, on which the driver would fail."""
+        if self.dialect != "mariadb":
+            yield
+            return
+        driver: Any = self.connection.connection.driver_connection
+        usual, lenient = driver.decoders, dict.fromkeys(_TEXT_CODES, lambda data: data.decode(errors="replace"))
+        driver.use_unicode, driver.decoders = False, usual | lenient
+        try:
+            yield
+        finally:
+            driver.use_unicode, driver.decoders = True, usual
 
     def column_name(self, reflected: str) -> str:
         """SQLAlchemy leaves MariaDB's quotes doubled in the names that it reads."""

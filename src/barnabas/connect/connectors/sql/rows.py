@@ -70,9 +70,11 @@ class Column(NamedTuple):
 
 def columns_of_table(database: Database, table: TableName) -> list[Column]:
     inspector = sql.inspect(database.connection)
-    key = inspector.get_pk_constraint(table.name, table.schema)["constrained_columns"]
+    with database.reading_definitions():
+        key = inspector.get_pk_constraint(table.name, table.schema)["constrained_columns"]
+        described = inspector.get_columns(table.name, table.schema)
     columns = []
-    for each in inspector.get_columns(table.name, table.schema):
+    for each in described:
         is_row_id = database.dialect == "sqlite" and key == [each["name"]] and isinstance(each["type"], sql.Integer)
         is_automatic = is_row_id or each.get("autoincrement") is True
         name = database.column_name(each["name"])

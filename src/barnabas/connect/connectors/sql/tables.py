@@ -401,9 +401,14 @@ class Tables:
 
     def _redefined(self, table: str, column: Column, wider: str | None) -> str:
         """MariaDB forgets all that a new definition does not repeat."""
-        text = ask(self._database, f"SHOW CREATE TABLE {table}")[0][1]
+        with self._database.reading_definitions():
+            text = ask(self._database, f"SHOW CREATE TABLE {table}")[0][1]
         start = f"\n  {quoted(self._database, column.name) % ()} {column.type.declared}"
         rest: str = text.partition(start)[2].partition("\n")[0].removesuffix(",")
+        if "\N{REPLACEMENT CHARACTER}" in rest:
+            raise DataError(
+                f"the column {column.name} of {table} has a binary default: make it {wider or 'NULL'} yourself"
+            )
         if wider is None:
             rest = rest.replace(" NOT NULL", " NULL", 1)
         return ((wider or column.type.declared) + rest).replace("%", "%%")
