@@ -3,7 +3,6 @@
 import sys
 
 import pytest
-from structlog.testing import capture_logs
 
 from barnabas.connect import SettingError
 from barnabas.connect.runtime.plugins import Plugins
@@ -23,6 +22,7 @@ from barnabas.sql.errors import SqlError
 from barnabas.sql.language.masking import masked_statement
 from barnabas.sql.language.parser import parse
 from barnabas.sql.rest.calls import failure_of
+from tests.support.logs import capture_logs
 
 
 def test_a_short_provided_value_is_hidden_next_to_a_letter():

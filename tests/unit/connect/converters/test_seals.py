@@ -1,7 +1,6 @@
 """The notes on a row count only for the bytes that its source has written."""
 
 import pytest
-from structlog.testing import capture_logs
 
 from barnabas.client.columns import Columns
 from barnabas.connect import SourceRecord
@@ -15,6 +14,7 @@ from barnabas.connect.runtime.plugins import Plugins
 from barnabas.connect.runtime.settings import WorkerSettings
 from barnabas.schemas.notes import NO_SECRET, SEAL, SECRETS, Values
 from barnabas.streams import App
+from tests.support.logs import capture_logs
 from tests.unit.connect.converters.test_batches import BROKER, Quiet
 
 NOTES = RowNotes(texts={"salary": "1234.50"})

@@ -4,7 +4,6 @@ from contextlib import asynccontextmanager
 
 import pytest
 import trio
-from structlog.testing import capture_logs
 
 from barnabas.kube.api.objects import CONFIG_MAP, EVENT
 from barnabas.kube.api.transport import Response
@@ -16,6 +15,7 @@ from barnabas.kube.runtime.reconciler import Watch
 from tests.support.kube.memory import MemoryApi
 from tests.support.kube.notes import NOTE, Notes, NoteStatus, config_map, note
 from tests.support.kube.operating import operating
+from tests.support.logs import capture_logs
 
 A = NOTE.type, "default", "a"
 MAP = CONFIG_MAP, "default", "a"

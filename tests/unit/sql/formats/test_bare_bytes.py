@@ -3,7 +3,6 @@
 import json
 
 import pytest
-from structlog.testing import capture_logs
 
 from barnabas.client.schemas import Schema
 from barnabas.client.schemas.framing import prefix
@@ -13,6 +12,7 @@ from barnabas.sql.formats.printing import Printer
 from barnabas.sql.language.scripts import split
 from barnabas.sql.runner.records import at_once, with_schemas
 from barnabas.sql.runner.script import Script
+from tests.support.logs import capture_logs
 
 PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
 OPTION = "VALUE_AVRO_BARE_BYTES"
