@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from barnabas.sql.catalog import QueryPlan, Source, plans
 from barnabas.sql.engine.commands.state import State
-from barnabas.sql.formats.layouts import types_in
+from barnabas.sql.formats.layouts import innermost, types_in
 
 
 def cautions(state: State, query: QueryPlan) -> Iterator[str]:
@@ -55,3 +55,18 @@ def about_formats(source: Source) -> Iterator[str]:
         for kinds, value, effect in losses:
             if names := ["->".join(path) for path, type in types_in(columns) if type.kind in kinds.split()]:
                 yield f"If SQL writes {value} in {', '.join(names)} as {format}, it may be read back as {effect}."
+
+
+def about_units(source: Source) -> Iterator[str]:
+    """For a source with the columns of a captured table, in an envelope or unwrapped."""
+    values = dict(types_in(source.value_columns))
+    if not any(it.name.upper() in ("__DELETED", "__OP") for it in source.value_columns):
+        values = {path: type for path, type in values.items() if {"BEFORE", "AFTER"} & set(map(str.upper, path[:-1]))}
+    sides = (source.key_format, dict(types_in(source.key_columns))), (source.value_format, values)
+    bare = {path: type for format, types in sides if not format.needs_registry for path, type in types.items()}
+    names = ["->".join(path) for path, type in bare.items() if innermost(type).kind in ("BIGINT", "TIME", "TIMESTAMP")]
+    if values and names and not source.is_derived:
+        yield (
+            f"The format has no unit for any captured times in {', '.join(names)}. Without the headers of Barnabas' "
+            "source, microseconds look like milliseconds. AVRO keeps the unit."
+        )

@@ -184,7 +184,9 @@ SETTINGS: Final = {
     "barnabas.sql.statement.max.characters": Setting("262144", _number(1), "The longest statement."),
     "barnabas.sql.statement.max.depth": Setting("100", _number(1, 150), "The deepest nesting in a statement."),
     INEXACT: Setting(
-        "refuse", _one_of("refuse", "ksqldb"), 'With `ksqldb`, integers wrap around, and a NULL map key is `"null"`.'
+        "refuse",
+        _one_of("refuse", "ksqldb"),
+        'With `ksqldb`, integers wrap around, unknown text is cast to false, and a NULL map key is `"null"`.',
     ),
     "ksql.functions.value.max.bytes": Setting(str(16 << 20), _number(1), "The largest value that a function may make."),
     "ksql.functions.lambda.timeout.ms": Setting("10000", _seconds(1), "How long the lambdas of one call may run."),

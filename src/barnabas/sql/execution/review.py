@@ -20,13 +20,14 @@ from barnabas.sql.formats.conversions import converter, matching
 from barnabas.sql.formats.format import Row
 from barnabas.sql.formats.layouts import Path
 from barnabas.sql.formats.resolved import UNITS
-from barnabas.sql.types import BYTES, DOUBLE, STRING, Field
+from barnabas.sql.types import BYTES, DOUBLE, STRING, Field, SqlType
 from barnabas.streams.steps.batch import Batch, RawColumns
 from barnabas.streams.steps.step import Context, Step
 
 _BYTES: Final = PLACEHOLDER.encode()
 _PLACEHOLDERS: Final = (PLACEHOLDER, _BYTES, [PLACEHOLDER], [_BYTES], {PLACEHOLDER: PLACEHOLDER})
 _UNAVAILABLE: Final = "is a large value that the update has left out. Give the table REPLICA IDENTITY FULL"
+_FOR_KEYS: Final = "Capture the keys as AVRO"
 _PLACES_OF_ROWS: Final = (("PAYLOAD", "AFTER"), ("AFTER",), ("PAYLOAD",), ())
 _MARKED_UNITS: Final = (DAY, MILLI, MICRO, NANO)
 _MOST_MARKS: Final = 64
@@ -39,6 +40,7 @@ class _Table(NamedTuple):
     paths: dict[str, Path]
     remarks: dict[Path, str]
     steps: dict[Path, tuple[int, int]]
+    refusals: list[str]
 
 
 class Review(Step):
@@ -58,7 +60,9 @@ class Review(Step):
         self._names: Final = [column.name for column in self._columns]
         self._has_schemas: Final = source.value_format.needs_registry
         self._types: Final = dict(layouts.types_in(self._columns))
-        self._used: Final = [path for path in self._types if uses.uses(path)]
+        self._plain_keys: Final = {} if source.key_format.needs_registry else dict(layouts.types_in(source.key_columns))
+        self._event_time: Final = source.timestamp and (source.timestamp.column,)
+        self._used: Final = [path for path in self._types if uses.uses(path) or path == self._event_time]
         self._uses: Final = uses
         self._remarks: Final = remarks
         self._table: Final = lru_cache(64)(self._read_table)
@@ -68,7 +72,7 @@ class Review(Step):
         has_bytes = any(layouts.innermost(self._types[path]) == BYTES for path in self._used)
         self._signs: Final = [_BYTES, b64encode(_BYTES)] if has_bytes else [_BYTES]
         self._first_units: Final = first_units
-        for path in self._used:
+        for path in (*self._used, *self._plain_keys):
             if (number := context.marks.get(self._mark(path))) is not None:
                 first_units.setdefault(path, _MARKED_UNITS[number])
         self._said: Final[set[tuple[Path, str]]] = set()
@@ -98,9 +102,12 @@ class Review(Step):
         if self._remarks or self._has_sign(b"".join(filter(None, raw.values))):
             return True
         return any(
-            name == notes.ROW or (name == notes.COLUMNS and ((table := self._table(data)).remarks or table.steps))
+            name == notes.ROW or (name == notes.COLUMNS and self._has_news(self._table(data)))
             for name, data in chain.from_iterable(raw.headers)
         )
+
+    def _has_news(self, table: _Table) -> bool:
+        return bool(table.steps or table.refusals) or not self._said.issuperset(table.remarks.items())
 
     def _reviewed(
         self, row: Row, key: bytes | None, data: bytes | None, headers: dict[str, bytes | None], reports: list[str]
@@ -109,8 +116,10 @@ class Review(Step):
         remarks = [it for head, found in [*self._remarks.items()] if data.startswith(head) for it in found.items()]
         missing = [path for path in self._used if self._at(row, path) in _PLACEHOLDERS] if self._has_sign(data) else []
         table = self._table(headers.get(notes.COLUMNS))
-        has_news = table.remarks or table.steps or notes.ROW in headers
+        has_news = self._has_news(table) or notes.ROW in headers
         if has_news and (values := self._opened(headers, key, data, reports)):
+            if table.refusals:
+                raise ValueError(table.refusals[0])
             remarks += table.remarks.items()
             missing += filter(None, map(table.paths.get, notes.missing_in(headers.get(notes.ROW))))
             row = layouts.rescaled(row, self._columns, table.steps, cuts=True) if table.steps else row
@@ -128,7 +137,7 @@ class Review(Step):
                 raise ValueError(f"{'->'.join(path)} {_UNAVAILABLE}")
             remarks.append((path, f"keeps the placeholder {PLACEHOLDER}: it {_UNAVAILABLE}"))
         for remark in remarks:
-            if remark not in self._said and remark[0] in self._used:
+            if remark not in self._said and (remark[0] in self._used or remark[0] in self._plain_keys):
                 self._said.add(remark)
                 reports.append(f"{'->'.join(remark[0])} {remark[1]}")
         return row
@@ -148,7 +157,7 @@ class Review(Step):
             return notes.Values()
 
     def _read_table(self, header: bytes | None) -> _Table:
-        table, columns = _Table({}, {}, {}), notes.columns_in(header)
+        table, columns = _Table({}, {}, {}, []), notes.columns_in(header)
         parents = {path: tuple(map(str.upper, path[:-1])) for path in self._types}
         known = {path: name for path in self._types if (name := matching(path[-1], columns))}
         place = next((it for it in _PLACES_OF_ROWS if it in map(parents.get, known)), ())
@@ -158,27 +167,44 @@ class Review(Step):
             column = columns[known[path]]
             if parents[path] == place:
                 table.paths[known[path]] = path
-            form = column.form and (column.form.values or column.form)
             if column.role == "dropped":
                 table.remarks[path] = layouts.VANISHED
-            elif form and not self._has_schemas and (unit := layouts.unit_of(named(form.name, form.type))):
-                self._note_unit(table, path, unit)
+            elif not self._has_schemas:
+                self._note_unit(table, path, self._types[path], column)
+        for path, type in self._plain_keys.items():
+            if type.kind != "STRUCT" and (name := matching(path[-1], columns)):
+                self._note_unit(table, path, type, columns[name])
         return table
 
-    def _note_unit(self, table: _Table, path: Path, unit: int) -> None:
-        if (wanted := UNITS.get(layouts.innermost(self._types[path]).kind)) is None:
-            marks, mark = self.context.marks, self._mark(path)
-            firsts = [self._first_units.setdefault(path, unit)]
-            if mark in marks or len(marks) < _MOST_MARKS:
-                firsts.append(_MARKED_UNITS[marks.setdefault(mark, _MARKED_UNITS.index(unit))])
-            else:
-                table.remarks[path] = f"is one of too many times to notice a change of its unit. {layouts.AS_TIME}"
-            if first := next((it for it in firsts if it != unit), None):
-                table.remarks[path] = layouts.mixed(unit, first)
-        elif wanted != unit:
+    def _note_unit(self, table: _Table, path: Path, type: SqlType, column: notes.Column) -> None:
+        """A key has chosen its partition, and a row's time is taken before this step, so neither can be mended."""
+        form = column.form and (column.form.values or column.form)
+        if not form or not (unit := layouts.unit_of(named(form.name, form.type))):
+            return
+        wanted = UNITS.get(layouts.innermost(type).kind)
+        counts = f"{'->'.join(path)} counts {layouts.UNIT_NAMES[unit]}"
+        if path == self._event_time and unit != MILLI:
+            table.refusals.append(f"{counts}. Declare it as TIMESTAMP, and take ROWTIME from it in a derived stream")
+        elif wanted is None:
+            self._note_count(table, path, unit)
+        elif wanted != unit and path not in self._plain_keys:
             table.steps[path] = unit, wanted
             if unit < wanted:
                 table.remarks[path] = f"is cut to {layouts.UNIT_NAMES[wanted]}"
+        elif wanted != unit:
+            table.refusals.append(f"{counts}. {_FOR_KEYS}, or declare it as BIGINT")
+
+    def _note_count(self, table: _Table, path: Path, unit: int) -> None:
+        """Another server may have the rows in another unit, so even the first unit is named."""
+        marks, mark = self.context.marks, self._mark(path)
+        cure = _FOR_KEYS if path in self._plain_keys else layouts.AS_TIME
+        firsts = [self._first_units.setdefault(path, unit)]
+        if mark in marks or len(marks) < _MOST_MARKS:
+            firsts.append(_MARKED_UNITS[marks.setdefault(mark, _MARKED_UNITS.index(unit))])
+        if first := next((it for it in firsts if it != unit), None):
+            table.remarks[path] = layouts.mixed(unit, first, cure)
+        elif unit != DAY:
+            table.remarks[path] = f"counts {layouts.UNIT_NAMES[unit]}, but ALTER TABLE can change that unit. {cure}"
 
     def _mark(self, path: Path) -> str:
         """Under this name, the task commits the first unit that it has seen."""

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from barnabas.sql.formats.schemas import Registry
 
 _log: Final = get_logger("barnabas.sql")
+_LOOSE: Final = "a number is a time whose unit may change; declare its source again, with BIGINT, to fix the unit"
 
 
 @dataclass(frozen=True)
@@ -43,7 +44,12 @@ class Evolution:
 
     async def note(self, registry: Registry, subject: str, id: int | str, written: WithReferences) -> None:
         """Adds the remarks on a schema."""
-        if self.is_key or isinstance(id, str) or (layout := self._layout(written)) is None:
+        if (layout := self._layout(written)) is None:
+            return
+        loose = {path: unit for path, unit in layout.items() if unit and path not in dict(self.units)}
+        if self.is_key or isinstance(id, str):
+            for path, unit in loose.items():
+                _log.warning(_LOOSE, subject=subject, column="->".join(path), unit=layouts.UNIT_NAMES[unit])
             return
         found = {
             path: f"is cut to {layouts.UNIT_NAMES[own]}, the unit that it had when its source was declared"
@@ -54,7 +60,6 @@ class Evolution:
         whole = schemas.whole_type(self.format, self.columns, is_key=False)
         if lacking and written.schema.type == "AVRO" and not avro.lacking(written, whole):
             lacking = set()  # aliases supply them
-        loose = {path: unit for path, unit in layout.items() if unit and path not in dict(self.units)}
         for earlier in await self._earlier(registry, subject, id) if lacking or loose else ():
             for path, unit in earlier.items():
                 if path in lacking:

@@ -28,8 +28,8 @@ def unit_of(logical: Logical | None) -> int:
     return logical.unit if logical and logical.kind in TEMPORAL and logical.base.startswith("int") else 0
 
 
-def mixed(unit: int, before: int) -> str:
-    return f"now counts {UNIT_NAMES[unit]}, but earlier records count {UNIT_NAMES[before]}. {AS_TIME}"
+def mixed(unit: int, before: int, cure: str = AS_TIME) -> str:
+    return f"now counts {UNIT_NAMES[unit]}, but earlier records count {UNIT_NAMES[before]}. {cure}"
 
 
 def paths_in(node: Node, type: SqlType, path: Path = ()) -> Iterator[tuple[Path, int]]:

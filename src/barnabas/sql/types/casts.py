@@ -52,6 +52,14 @@ def exact_decimal(value: float) -> Decimal:
     return Decimal(repr(value))
 
 
+def _boolean(value: str) -> bool:
+    try:
+        return text.parse_boolean(value)
+    except EvaluationError:
+        maybe_refuse("the text is not true, false, yes or no: compare it, as in flag = '1'")
+        return False
+
+
 _SIMPLE: dict[tuple[str, str], Convert] = {
     ("INTEGER", "BIGINT"): unchanged,
     ("INTEGER", "DECIMAL"): Decimal,
@@ -65,7 +73,7 @@ _SIMPLE: dict[tuple[str, str], Convert] = {
     ("DECIMAL", "DOUBLE"): float,
     ("DOUBLE", "INTEGER"): lambda value: truncate(value, 32),
     ("DOUBLE", "BIGINT"): lambda value: truncate(value, 64),
-    ("STRING", "BOOLEAN"): lambda value: value.strip().lower() in {"t", "tr", "tru", "true", "y", "ye", "yes"},
+    ("STRING", "BOOLEAN"): _boolean,
     ("STRING", "INTEGER"): lambda value: text.parse_integer(value, 32),
     ("STRING", "BIGINT"): lambda value: text.parse_integer(value, 64),
     ("STRING", "DECIMAL"): text.parse_decimal,

@@ -41,6 +41,8 @@ def results(select, first="", values=(MOST,)):
         ("CAST(a + 1.5 AS INT)", -MOST - 1),
         ("CAST(a * 2e0 AS INT)", MOST),
         ("CAST(0e0 / 0e0 AS BIGINT)", 0),
+        ("CAST('1' AS BOOLEAN)", False),
+        ("CAST('' AS BOOLEAN)", False),
         ("ROUND(a * 1e30)", 2**63 - 1),
         ("TRANSFORM(ARRAY[a], n => n * 2)", [-2]),
         ("TO_JSON_STRING(MAP(t := 1))", '{"null":1}'),

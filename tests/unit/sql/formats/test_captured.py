@@ -11,7 +11,7 @@ from barnabas.client.schemas.framing import prefix
 from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowNotes, SourceColumn
 from barnabas.protocol.types import encode_varint
 from barnabas.schemas.notes import NO_SECRET, SEAL, SECRETS, Seals, Values
-from barnabas.sql.engine.cautions import about_formats
+from barnabas.sql.engine.cautions import about_formats, about_units
 from barnabas.sql.execution import build, pull_rows
 from barnabas.sql.language.parser import parse
 from barnabas.sql.language.scripts import split
@@ -19,6 +19,7 @@ from barnabas.sql.planning import Facts, plan
 from barnabas.sql.runner.script import Script
 from barnabas.streams import App
 from barnabas.streams.task.checkpoint import Checkpoint
+from tests.support.logs import capture_logs
 from tests.unit.sql.formats.topics import record
 
 MILLIS, MICROS = "io.debezium.time.Timestamp", "io.debezium.time.MicroTimestamp"
@@ -26,10 +27,10 @@ LARGE = "__debezium_unavailable_value"
 
 
 class Query:
-    def __init__(self, columns, select, format="JSON", script=None, seals=NO_SECRET):
+    def __init__(self, columns, select, format="JSON", script=None, seals=NO_SECRET, more=""):
         self.script = script or Script([])
         for piece in split(
-            f"CREATE STREAM s {columns} WITH (kafka_topic='t', value_format='{format}', partitions=1);"
+            f"CREATE STREAM s {columns} WITH (kafka_topic='t', value_format='{format}', partitions=1{more});"
             f"CREATE {'TABLE' if 'GROUP' in select else 'STREAM'} o WITH (format='JSON') AS SELECT {select};"
         ):
             self.script.execute(piece)
@@ -37,8 +38,8 @@ class Query:
         build(*self.script.catalog.queries.values(), app, self.script.registry, seals)
         self.driver = app.test()
 
-    def send(self, data, headers=()):
-        self.driver.send("t", data, headers=headers)
+    def send(self, data, headers=(), key=None):
+        self.driver.send("t", data, key=key, headers=headers)
         return [list(json.loads(it.value).values()) for it in self.driver.read("O", key=bytes, value=bytes)]
 
     def change(self, row, columns, missing=(), texts=None, seals=NO_SECRET):
@@ -194,3 +195,51 @@ def test_a_widened_column_is_named(type):
     query = Query(f"(after STRUCT<v {type}>)", "after->v FROM s", "AVRO")
     assert query.send(version(query.script, "v", "number") + encode_varint(2**31)) == []
     assert "declare V with a wider type" in query.log
+
+
+def counting(name):
+    return [(COLUMNS.key, COLUMNS.header({"t": SourceColumn("timestamp", Form("int64", name))})[1].encode())]
+
+
+@pytest.mark.parametrize("columns", ["t BIGINT", "k STRUCT<t BIGINT> KEY", "id INT KEY, t BIGINT KEY"])
+def test_the_first_row_names_the_unit_of_a_number(columns):
+    query = Query(f"({columns}, n INT)", "* FROM s", more=", key_format='JSON'")
+    for _ in range(2):
+        assert query.send(b'{"t": 7}', counting(MICROS), b'{"t": 7}')
+    assert query.log.count("T counts microseconds") == 1
+    assert query.send(b'{"t": 7}', counting(MILLIS), b'{"t": 7}')
+    assert "T now counts milliseconds" in query.log
+
+
+@pytest.mark.parametrize(
+    ("columns", "more"), [("k STRUCT<t TIMESTAMP> KEY", "key_format='JSON'"), ("t TIMESTAMP", "timestamp='t'")]
+)
+def test_microseconds_are_not_taken_for_the_milliseconds_of_a_key_or_of_rowtime(columns, more):
+    query = Query(f"({columns}, n INT)", "* FROM s", more=f", {more}")
+    assert query.send(b'{"t": 7}', counting(MILLIS), b'{"t": 7}')
+    assert not query.log
+    for _ in range(2):
+        assert not query.send(b'{"t": 7000}', counting(MICROS), b'{"t": 7000}')
+    assert "T counts microseconds" in query.log
+
+
+def test_a_key_that_is_older_than_its_schemas_names_its_unit():
+    query = Query("(t BIGINT KEY, n INT)", "* FROM s", more=", key_format='AVRO'")
+    head = prefix(query.script.registry.add("t-key", Schema(json.dumps({"type": "long", "connect.name": MICROS}))))
+    with capture_logs(every_thread=True) as logs:
+        query.send(b"{}", key=head + b"\2")
+    assert [(it["column"], it["unit"]) for it in logs if "unit" in it] == [("T", "microseconds")]
+
+
+@pytest.mark.parametrize(
+    ("columns", "format", "is_said"),
+    [
+        ("after STRUCT<t BIGINT>, ts_ms BIGINT", "JSON", True),
+        ("t TIMESTAMP, __deleted STRING", "JSON", True),
+        ("after STRUCT<t BIGINT>", "AVRO", False),
+        ("t BIGINT, after INT", "JSON", False),
+    ],
+)
+def test_a_statement_says_that_captured_json_has_no_units(columns, format, is_said):
+    found = about_units(Query(f"({columns})", "* FROM s", format).script.catalog.sources["S"])
+    assert ["T." in text for text in found] == [True] * is_said

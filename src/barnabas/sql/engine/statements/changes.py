@@ -26,7 +26,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.service.access.brokers import granted_to
 from barnabas.service.access.owners import ADMINISTER, Owner
 from barnabas.sql.catalog import Catalog, Change, QueryPlan, Source
-from barnabas.sql.engine.cautions import about_bare_bytes, about_formats, cautions
+from barnabas.sql.engine.cautions import about_bare_bytes, about_formats, about_units, cautions
 from barnabas.sql.engine.commands.records import VERSION, Command, Launch
 from barnabas.sql.engine.commands.state import needs_of
 from barnabas.sql.engine.context import Request
@@ -74,7 +74,7 @@ async def change(request: Request, statement: tree.Statement) -> Entity:
         result["warnings"] += [{"message": text} for text in cautions(commands.state, command.change.query)]
     written = command.change.source or (command.change.query and command.change.query.target)
     if written:
-        result["warnings"] += [{"message": text} for text in about_bare_bytes(written)]
+        result["warnings"] += [{"message": text} for text in (*about_bare_bytes(written), *about_units(written))]
     if written and not written.is_read_only:
         result["warnings"] += [{"message": text} for text in about_formats(written)]
     if command.launch and not request.context.settings.is_server:
