@@ -24,6 +24,11 @@ def unscaled(value: Decimal, scale: int) -> int:
         raise ValueError(f"a decimal has more digits after the point than its scale of {scale}") from None
 
 
+def to_text(value: Decimal) -> str:
+    """As a database prints it, without an exponent."""
+    return f"{value:f}" if abs(value.adjusted()) < _MOST_DIGITS else str(value)
+
+
 def to_bytes(value: Decimal, scale: int) -> bytes:
     number = unscaled(value, scale)
     return number.to_bytes((~number if number < 0 else number).bit_length() // 8 + 1, signed=True)

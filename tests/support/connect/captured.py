@@ -33,6 +33,14 @@ def refusals(driver, *records):
         return {record.offset: str(error) for record, error in driver.reported}
 
 
+def unscaled(text, scale, *, plain=False):
+    """The digits 11 of a numeric without a scale. Its trailing zeros are only in the header."""
+    parts = {"scale": Schema("int32"), "value": Schema("bytes")}
+    schema = Schema.struct(parts, name="io.debezium.data.VariableScaleDecimal")
+    value = {"scale": scale, "value": "Cw==" if plain else b"\x0b"}
+    return captured(0, plain=plain, notes={"texts": {"v": text}}, v=(schema, value))
+
+
 def polled(offset):
     """Its microseconds are only in the header."""
     second = Schema.timestamp(), datetime(1970, 1, 1, 0, 0, 1, tzinfo=UTC)

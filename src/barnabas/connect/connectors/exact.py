@@ -31,6 +31,7 @@ _LAST: Final = Temporal.of(datetime.max).nanos
 SAMPLE: Final = 100
 """So many of a target's older rows are asked for their unit."""
 UNIT_ASSUMED: Final = "older rows do not show the unit of their times; check that it is that of the new ones"
+SCALE_ASSUMED: Final = "older rows do not show the scale of their decimals; check that it is that of the new ones"
 _OUR_DAYS: Final = range(Temporal.of(datetime(1990, 1, 1)).nanos, Temporal.of(datetime(2100, 1, 1)).nanos)
 _AT_THE_SOURCE: Final = {
     "interval": "months have no fixed length, so give the source interval.handling.mode=string and use a text column",
@@ -239,6 +240,13 @@ def with_true_row(
     return record
 
 
+def _with_zeros(parts: dict[str, Any], text: str) -> dict[str, Any]:
+    """Debezium drops the trailing zeros of a decimal that has a scale of its own."""
+    scale = max(len(text.partition(".")[2]), parts["scale"])
+    data = decimal_to_bytes(Decimal(text), scale)
+    return {"scale": scale, "value": scalar_text(data) if isinstance(parts["value"], str) else data}
+
+
 def _corrected(record: Record, name: str, schema: Schema | None, value: Any, text: str) -> Any:
     if schema is not None and isinstance(value, list) and text.startswith("{") and not text.startswith("{{"):
         pairs = zip(value, array_items(text), strict=False)
@@ -248,7 +256,7 @@ def _corrected(record: Record, name: str, schema: Schema | None, value: Any, tex
     logical = logical_type(schema)
     kind = logical and logical.kind
     if kind == "decimal" and value is not None and meant(schema, value) == parse_number(text):
-        return value
+        return _with_zeros(value, text) if isinstance(value, dict) else value
     if kind == "duration" and value is not None and text.startswith("P") and not Interval.parse(text).months:
         return value
     if logical is not None and has_kafkas_millis(schema):

@@ -166,3 +166,22 @@ def test_a_topic_that_begins_again_is_not_skipped_in_silence(lake):
         driver.put(again)
         driver.flush()
     assert lake.numbers() == [*ALL, 50]
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_another_topic_with_old_timestamps_goes_on_only_if_nothing_is_skipped(lake, restarts):
+    with lake.driver() as driver:
+        driver.task.context.topic_id = lambda topic: b"first"
+        driver.put(first_partition(0, 2))
+        driver.flush()
+        if restarts:
+            driver.restart()
+        driver.task.context.topic_id = lambda topic: b"other"
+        with pytest.raises(FatalError, match="reset its offsets"):
+            driver.put(first_partition(1, END))
+        for _ in range(2):
+            driver.restart()
+            driver.task.context.topic_id = lambda topic: b"other"
+            driver.put(first_partition(2, END))
+            driver.flush()
+    assert lake.numbers() == ALL

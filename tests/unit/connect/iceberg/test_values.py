@@ -17,6 +17,7 @@ from tests.support.connect.captured import (
     captured,
     polled,
     refusals,
+    unscaled,
     warned_of,
 )
 from tests.support.connect.samples import INT64, STRING
@@ -201,7 +202,14 @@ def test_a_column_that_became_text_keeps_its_spelling_or_is_refused(lake):
 
 def test_a_column_of_base64_keeps_its_scale(lake):
     write(lake, captured(0, v=(STRING, "Alg=")))
-    write(lake, captured(1, plain=True, v=(PRICE, "Alg=")))
+    with warned_of("do not show the scale") as fields:
+        write(lake, captured(1, plain=True, v=(PRICE, "Alg=")))
+    assert fields == ["v"]
     finer = (captured(at, plain=True, v=(Schema.decimal(4), it)) for at, it in enumerate(["AOpg", "AOph"], 2))
     assert "column v" in write(lake, *finer)[3]
     assert column(lake) == ["Alg="] * 3
+
+
+@pytest.mark.parametrize(("text", "scale", "plain"), [("1.10", 1, False), ("0.0000000110", 9, True)])
+def test_a_numeric_without_a_scale_keeps_its_digits(lake, text, scale, plain):
+    assert (write(lake, unscaled(text, scale, plain=plain)), column(lake)) == ({}, [text])

@@ -10,6 +10,7 @@ from barnabas.connect import ConnectError, FatalError, RetriableError
 from barnabas.connect.connectors.s3.checkpoints import Checkpoint, Checkpoints
 from barnabas.storage.bucket.errors import BucketError, Missing, Refused, Unavailable
 from tests.support.connect.s3_sinks import PLACE, World, insist, numbered, partitioner
+from tests.support.logs import capture_logs
 
 END = 10
 BY_FIELD = partitioner("Field") | {"partition.field.name": "odd"}
@@ -202,15 +203,20 @@ def test_a_topic_that_begins_again_overwrites_nothing():
         driver.put(numbered(0, 3))
 
 
-def test_a_copy_of_the_topic_goes_on_from_the_checkpoint():
+def test_another_topic_goes_on_only_if_nothing_is_skipped():
     world = World()
-    with world.driver() as driver:
-        driver.task.context.topic_id = lambda topic: b"first"
+    with world.driver() as driver, capture_logs(every_thread=True) as logs:
         driver.put(numbered(0, 3))
         driver.flush()
-        driver.restart()
-        driver.task.context.topic_id = lambda topic: b"copy"
-        driver.put(numbered(1, 6))
-        driver.put(numbered(driver.positions[PLACE], 6))
+        driver.committed[PLACE] = 1
+        for id, start in (b"first", 3), (b"first", 3), (b"other", 1):
+            driver.restart()
+            driver.task.context.topic_id = lambda topic, id=id: id
+            driver.open(PLACE)
+            assert driver.positions == {PLACE: start}
+        with pytest.raises(FatalError, match="created anew"):
+            driver.put(numbered(1, 6))
+        driver.put(numbered(3, 6))
         driver.flush()
     assert world.numbers() == ALL[:6]
+    assert sum("had no topic id" in it["event"] for it in logs) == 1

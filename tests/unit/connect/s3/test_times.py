@@ -8,7 +8,7 @@ import pytest
 
 from barnabas.connect import Schema
 from barnabas.connect.changes.headers import COLUMNS, SourceColumn
-from tests.support.connect.captured import DAY, MICROS, MILLIS, PRICE, captured, polled, refusals, warned_of
+from tests.support.connect.captured import DAY, MICROS, MILLIS, PRICE, captured, polled, refusals, unscaled, warned_of
 from tests.support.connect.s3_sinks import World, format_class, partitioner
 
 
@@ -128,3 +128,29 @@ def test_a_placeholder_that_is_written_is_named():
     with warned_of("placeholder") as fields:
         write(World(), {}, captured(0, notes={"missing": ("v",)}, v=(Schema("string"), "__debezium_unavailable_value")))
     assert fields == ["v"]
+
+
+def test_a_numeric_without_a_scale_keeps_its_digits():
+    write(world := World(), {"format.class": format_class("Parquet")}, unscaled("0.0000000110", 9))
+    assert rows(world, "Parquet") == [{"v": "0.0000000110"}]
+
+
+def test_only_an_older_folder_names_the_scale_that_it_assumes():
+    older = World()
+    older.bucket.put("orders/older", b"")
+    with warned_of("do not show the scale") as fields:
+        for offset, world in enumerate([World(), older, older]):
+            write(world, {}, captured(offset, v=(PRICE, Decimal(6))))
+    assert fields == ["v"]
+
+
+@pytest.mark.parametrize("plain", [False, True])
+def test_keys_in_json_keep_their_first_unit_and_scale(plain):
+    records = (
+        captured(0, plain=plain, at=(MILLIS, 1), v=(PRICE, "Alg=" if plain else Decimal(6))),
+        captured(1, plain=plain, at=(MICROS, 1000), v=(Schema.decimal(4), "AOpg" if plain else Decimal(6))),
+    )
+    for record in records:
+        record.key, record.key_schema = record.value, record.value_schema
+    write(world := World(), {"store.kafka.keys": True, "keys.format.class": format_class("Json")}, *records)
+    assert rows(world, "Json") == [{"at": 1, "v": "Alg="}] * 4

@@ -37,6 +37,11 @@ def key_of(connector: str, place: Place) -> str:
     return f"barnabas.connect.offset:{connector}:{place[0]}:{place[1]}"
 
 
+def id_key(key: str) -> str:
+    """The property with the id of the topic that an offset belongs to."""
+    return key.replace(".offset:", ".topic-id:", 1)
+
+
 def stored(table: Table, key: str) -> Position:
     try:
         return Position(*map(int, table.properties[key].split(","))) if key in table.properties else Position()
@@ -50,6 +55,7 @@ def append(
     began: Mapping[str, Position],
     reached: Mapping[str, Position],
     units: Mapping[str, str],
+    topic_ids: Mapping[str, str],
 ) -> None:
     """Append the records between two sets of positions, by key. After any error, the call may be made again.
 
@@ -61,7 +67,7 @@ def append(
         offsets = {key: str(position) for key, position in reached.items()}
         with watched.transaction() as transaction:
             transaction.append(rows, snapshot_properties=offsets)
-            transaction.set_properties({**offsets, **units})
+            transaction.set_properties({**offsets, **units, **topic_ids})
     except _OffsetsMoved:
         # They may have moved because an earlier try has worked, and only its answer was lost.
         if any(stored(watched, key) != position for key, position in reached.items()):

@@ -35,6 +35,7 @@ from barnabas.connect.converters.json.writing import write_schemaless
 from barnabas.connect.data import DECIMAL, DataError, Record, Schema
 from barnabas.connect.data.logical import logical_type
 from barnabas.connect.data.text import nearest_float32, scalar_text
+from barnabas.schemas import decimals
 from barnabas.schemas.logical import Logical
 from barnabas.schemas.times import DAY, MICRO, MILLI, Infinity, Interval, Temporal, time_from_iso
 
@@ -277,6 +278,8 @@ def _string(schema: Schema | None, value: Any) -> str:
         return scalar_text(value)
     if isinstance(found, Temporal | Infinity | Interval):
         return found.text()
+    if isinstance(found, Decimal):
+        return decimals.to_text(found)
     return write_schemaless(found).decode() if isinstance(found, dict | list) else scalar_text(found)
 
 

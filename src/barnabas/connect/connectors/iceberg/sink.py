@@ -133,7 +133,7 @@ class IcebergSink(Sink[IcebergSettings]):
                 )
             except DataError as error:
                 rejected.append((records.pop(0), error.with_traceback(None)))
-        records = records and self._targets[name].unwritten(place, records)
+        records = records and self._targets[name].unwritten(place, self.context.topic_id(place[0]).hex(), records)
         ready = []
         for record in records:
             try:

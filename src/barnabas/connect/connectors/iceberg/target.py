@@ -16,6 +16,7 @@ from barnabas.connect.connectors.arrow_rows import ArrowRows, Rejected
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import (
     SAMPLE,
+    SCALE_ASSUMED,
     UNIT_ASSUMED,
     UNIT_BY_NAME,
     known_schema,
@@ -49,7 +50,8 @@ _UNIT: Final = "barnabas.connect.unit:"
 class _Stretch:
     """The records of one partition since the last commit."""
 
-    def __init__(self, key: str, stored: Position) -> None:
+    def __init__(self, key: str, stored: Position, topic_id: str) -> None:
+        self.topic_id = topic_id
         self.key: Final = key
         self.began = self.reached = stored
         self.newest_ms = stored.newest_ms
@@ -90,13 +92,20 @@ class Target:
     def size(self) -> int:
         return sum(stretch.rows.size for stretch in self._stretches.values() if stretch.rows is not None)
 
-    def unwritten(self, place: Place, records: Sequence[SinkRecord]) -> list[SinkRecord]:
+    def unwritten(self, place: Place, topic_id: str, records: Sequence[SinkRecord]) -> list[SinkRecord]:
         """Those of the records that the table does not have yet."""
-        if place not in self._stretches:
+        if is_first := place not in self._stretches:
             key = offsets.key_of(self._connector, place)
-            self._stretches[place] = _Stretch(key, offsets.stored(self._table.refresh(), key))
+            stored = offsets.stored(self._table.refresh(), key)
+            self._stretches[place] = _Stretch(key, stored, self._table.properties.get(offsets.id_key(key), ""))
         stretch = self._stretches[place]
         offset, newest_ms = stretch.reached
+        if records[0].offset < offset and topic_id and stretch.topic_id not in ("", topic_id):
+            raise FatalError(
+                f"{place[0]}-{place[1]} is at offset {records[0].offset}, but another topic of that name was written "
+                f"up to {offset}. If it was created anew, stop the connector and reset its offsets. "
+                "If it is a copy, give the connector that offset"
+            )
         if any(record.offset < offset and UNKNOWN < newest_ms < (record.timestamp or 0) for record in records):
             raise FatalError(
                 f"{place[0]}-{place[1]} has new records below offset {offset}, up to which it was written. "
@@ -104,6 +113,8 @@ class Target:
             )
         if records[0].offset < offset:
             self._warn(_SKIPPED, f"{place[0]}-{place[1]}")
+        if is_first:  # never later, because records of a deleted topic may still be waiting
+            stretch.topic_id = topic_id
         stretch.newest_ms = max(stretch.newest_ms, *(record.timestamp or UNKNOWN for record in records))
         return [record for record in records if record.offset >= offset]
 
@@ -133,6 +144,8 @@ class Target:
         if (scale := self._units.get(key) or self._table.properties.get(key)) is None:
             texts = map(str, values_at(self._sample(path), path))
             scale = str(own) if any(_BASE64.fullmatch(it) and parse_number(it) is None for it in texts) else "none"
+            if scale != "none":
+                _log.warning(SCALE_ASSUMED, connector=self._connector, column=path, scale=own, kept_in=key)
         self._units[key] = scale
         return None if scale == "none" else int(scale)
 
@@ -194,7 +207,8 @@ class Target:
         if any(waiting.values()):
             began = {stretch.key: stretch.began for stretch in waiting}
             reached = {stretch.key: stretch.reached for stretch in waiting}
-            offsets.append(self._table, pyarrow.concat_tables(waiting.values()), began, reached, self._units)
+            ids = {offsets.id_key(stretch.key): stretch.topic_id for stretch in waiting if stretch.topic_id}
+            offsets.append(self._table, pyarrow.concat_tables(waiting.values()), began, reached, self._units, ids)
             for stretch in waiting:
                 stretch.began = stretch.reached
         for stretch in waiting:

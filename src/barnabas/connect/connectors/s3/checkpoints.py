@@ -22,12 +22,15 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 import msgspec
-from msgspec.structs import replace
 
 from barnabas.connect.api import ConnectError, FatalError, Place
 from barnabas.connect.connectors.s3.layout import escaped
+from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.bucket import Bucket, all_objects
 from barnabas.storage.bucket.errors import Conflict, Missing, Unavailable
+
+_log: Final = get_logger("barnabas.connect")
+_ID_ASSUMED: Final = "the checkpoint had no topic id; if the topic was created anew since, choose another topics.dir"
 
 
 class Checkpoint(msgspec.Struct, frozen=True):
@@ -71,7 +74,10 @@ class Checkpoints:
         while True:
             self.current, self._version = self._read()
             self._publish()
-            if self._swap(replace(self.current, number=self.current.number + 1, writer=self._writer, files=())):
+            last = self.current
+            if self.topic_id and last.offset and not last.topic_id:
+                _log.warning(_ID_ASSUMED, checkpoint=self._name, goes_on_at=last.offset)
+            if self._swap(Checkpoint(last.number + 1, self._writer, last.offset, (), last.topic_id or self.topic_id)):
                 return
 
     def commit(self, offset: int | None, files: Mapping[str, Callable[[], bytes]]) -> None:

@@ -19,6 +19,7 @@ import msgspec
 from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.exact import (
     OR_ROUND,
+    SCALE_ASSUMED,
     UNIT_ASSUMED,
     below,
     fitted_time,
@@ -37,6 +38,7 @@ from barnabas.connect.data import DECIMAL, DataError, Schema, SinkRecord, Type
 from barnabas.connect.data.checks import may_be_null
 from barnabas.connect.data.logical import logical_type, meaning
 from barnabas.runtime.logging import get_logger
+from barnabas.schemas import decimals
 from barnabas.schemas.logical import TABLE, Logical
 from barnabas.schemas.times import DAY, MICRO, MILLI, NANO
 from barnabas.storage.bucket.bucket import Bucket
@@ -70,6 +72,7 @@ class Forms:
         self._rounded: Final = settings.round_fields
         self._is_parquet: Final = settings.format == "Parquet"
         self._is_json: Final = settings.format == "Json"
+        self._has_json_keys: Final = settings.keys_format_class.endswith("JsonFormat")
         self._has_base64: Final = settings.json_decimal_format == "BASE64"
         self._has_keys: Final = settings.store_kafka_keys
         self._stored: _Stored | None = None
@@ -84,8 +87,8 @@ class Forms:
         """Store the forms of the record's fields. After a BucketError, the call may be made again."""
         if (schema := known_schema(record)) is not None:
             self._settled(schema, "", record.value_schema is None)
-        if self._has_keys and record.key_schema is not None:
-            self._settled(record.key_schema, _KEY, False)
+        if self._has_keys and (key_schema := _key_schema(record)) is not None:
+            self._settled(key_schema, _KEY, record.key_schema is None)
 
     def conformed(self, record: SinkRecord) -> tuple[SinkRecord, Schema | None]:
         """The record as the folder has it, and what is known of its value's types. Raises DataError."""
@@ -95,16 +98,16 @@ class Forms:
             record = record.copy()
             record.value_schema = None if is_plain else schema
             record.value = record.value if convert is None else convert(record.value)
-        if self._has_keys and record.key_schema is not None:
-            key_schema, convert = self._planned(record.key_schema, _KEY, False, False)
+        if self._has_keys and (key_schema := _key_schema(record)) is not None:
+            key_schema, convert = self._planned(key_schema, _KEY, False, record.key_schema is None)
             if convert is not None:
                 record = record.copy()
-                record.key_schema, record.key = key_schema, convert(record.key)
+                record.key_schema, record.key = record.key_schema and key_schema, convert(record.key)
         return record, schema
 
     def _hides_scale(self, schema: Schema, path: str, is_plain: bool) -> bool:
-        is_base64 = self._is_json and (is_plain or self._has_base64)
-        return is_base64 and schema.logical == DECIMAL and not path.startswith(_KEY)
+        is_json = self._has_json_keys if path.startswith(_KEY) else self._is_json
+        return is_json and (is_plain or self._has_base64) and schema.logical == DECIMAL
 
     def _settle(self, schema: Schema, path: str, is_plain: bool) -> None:
         own: dict[str, tuple[Logical, Type]]
@@ -117,6 +120,8 @@ class Forms:
             if new and not found.typed:
                 rows = older_rows(self._bucket, self._folder, of_keys=path == _KEY)
                 new = {name: self._as_in({path: rows} if path else rows, name, *own[name]) for name in new}
+            for name in () if found.typed else sorted(scales.keys() - found.scales):
+                _log.warning(SCALE_ASSUMED, folder=self._folder, column=name, scale=scales[name], kept_in=self._name)
             wanted = _Stored(found.typed, new | found.times, scales | found.scales)
             with suppress(Conflict):
                 if version is None or wanted != found:
@@ -179,6 +184,11 @@ class Forms:
         return Schema(first[1], name=first[0], version=1)
 
 
+def _key_schema(record: SinkRecord) -> Schema | None:
+    """The header of a change source also has the types of a key in plain JSON."""
+    return record.key_schema or known_schema(SinkRecord(record.topic, record.key, headers=record.headers))
+
+
 def _changed(schema: Schema, **parts: Any) -> Schema:
     new = schema.replace(**parts)
     return schema if new == schema else new.replace(optional=may_be_null(schema), default=None)
@@ -236,7 +246,7 @@ def _converter(old: Schema, new: Schema, path: str, rounds: bool, is_plain: bool
         try:
             found = meaning(old, value)
             if target is None:
-                return str(found)
+                return decimals.to_text(found) if isinstance(found, Decimal) else str(found)
             fitted = fitted_time(found, target.kind, target.unit, rounds=rounds)
             if is_annotated and target.kind == "time" and not 0 <= fitted.nanos < DAY:
                 raise DataError("the value is not a time of day before 24:00")

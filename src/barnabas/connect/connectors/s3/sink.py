@@ -21,18 +21,13 @@ from barnabas.connect.connectors.s3.layout import Layout, check_topic, period_st
 from barnabas.connect.connectors.s3.projection import NewestSchemas
 from barnabas.connect.connectors.s3.settings import S3Settings
 from barnabas.connect.data import DataError, SinkRecord
-from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.bucket import Bucket
 from barnabas.storage.bucket.cloud import CloudBucket
 from barnabas.storage.bucket.errors import BucketError, Unavailable
 
-_log: Final = get_logger("barnabas.connect")
-
 
 class _Partition:
-    def __init__(self, checkpoints: Checkpoints, topic_id: str) -> None:
-        self.has_other_topic = bool(topic_id) and checkpoints.current.topic_id not in ("", topic_id)
-        """Until the group's offset tells a copy of the checkpoint's topic from a new topic, which begins at 0."""
+    def __init__(self, checkpoints: Checkpoints) -> None:
         self.checkpoints: Final = checkpoints
         self.next_offset = checkpoints.current.offset or 0
         self.schemas: Final = NewestSchemas()
@@ -88,17 +83,18 @@ class S3Sink(Sink[S3Settings]):
 
     def open(self, partitions: Sequence[Place]) -> None:
         for place in partitions:
+            topic_id = self.context.topic_id(place[0]).hex()
             if place not in self._partitions:
                 with _asking_the_store():
-                    self._partitions[place] = _Partition(
-                        self._take_over(self._bucket, place), self.context.topic_id(place[0]).hex()
-                    )
-            partition = self._partitions[place]
-            if (offset := partition.checkpoints.current.offset) is not None and not partition.has_other_topic:
-                self.context.rewind({place: offset})
+                    self._partitions[place] = _Partition(self._take_over(self._bucket, place, topic_id))
+            current = self._partitions[place].checkpoints.current
+            # In another topic the group's offset counts, and `put` refuses one that is before the checkpoint.
+            if current.offset is not None and topic_id in ("", current.topic_id):
+                self.context.rewind({place: current.offset})
 
-    def _take_over(self, bucket: Bucket, place: Place) -> Checkpoints:
+    def _take_over(self, bucket: Bucket, place: Place, topic_id: str = "") -> Checkpoints:
         checkpoints = Checkpoints(bucket, self.settings.name, place, self.settings.s3_part_size)
+        checkpoints.topic_id = topic_id
         checkpoints.take_over()
         return checkpoints
 
@@ -109,24 +105,14 @@ class S3Sink(Sink[S3Settings]):
     def put(self, records: Sequence[SinkRecord]) -> None:
         first, now_ms = records[0], self.now_ms()
         partition = self._partitions[place := (first.original_topic, first.original_partition)]
-        if partition.has_other_topic and first.offset:
-            _log.warning(
-                "the topic has another id than at the checkpoint; unless it is a copy, choose another topics.dir",
-                connector=self.settings.name,
-                topic=place[0],
-                goes_on_at=partition.next_offset,
-            )
-            partition.has_other_topic = False
-            self.context.rewind({place: partition.next_offset})
-            return
         if first.offset < partition.next_offset:
             raise FatalError(
                 f"{first.original_topic}-{first.original_partition} is back at offset {first.offset}, but was written "
                 f"up to {partition.next_offset}. If the topic was created anew, choose another topics.dir. "
                 "If it is a copy, give the connector that offset"
             )
-        partition.has_other_topic = False
-        partition.checkpoints.topic_id = partition.checkpoints.topic_id or self.context.topic_id(place[0]).hex()
+        if not partition.next_offset:  # never later, because records of a deleted topic may still be waiting
+            partition.checkpoints.topic_id = self.context.topic_id(place[0]).hex()
         self._commit_ended()
         with _asking_the_store():  # before any record is kept, because after a failure they all come again
             for record in records:
