@@ -84,6 +84,13 @@ def test_both_refuse_a_block_that_breaks_the_format(block, flag):
     assert (ours(frame), theirs(frame)) == (None, None)
 
 
+def test_a_match_at_offset_0_gives_zeros_as_in_kafka_and_nothing_of_the_block_before():
+    header = lz4.frame.compress(b"", block_linked=False, store_size=False)[:7]
+    blocks = [lz4.block.compress(b"x" * 100, store_size=False), b"\x1aa\0\0\x50bcdef", b""]
+    frame = header + b"".join(len(block).to_bytes(4, "little") + block for block in blocks)
+    assert ours(frame) == b"x" * 100 + b"a" + bytes(14) + b"bcdef"
+
+
 def test_a_frame_has_one_buffer_and_shares_it_with_no_other():
     frames = [lz4.frame.compress(letter * 200_000, block_linked=False) for letter in (b"a", b"b")]
     pairs = list(zip(*(decompress_pieces(Compression.LZ4, frame, 1 << 20) for frame in frames), strict=True))
