@@ -27,7 +27,7 @@ from barnabas.protocol.types import Part
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import ServerStatistics
 from barnabas.runtime.principal import ANONYMOUS, Principal
-from barnabas.server.requests.outbox import Outbox
+from barnabas.server.requests.outbox import FailedSender, Outbox
 from barnabas.server.requests.response_order import MAX_BYTES, MAX_IN_FLIGHT, Pipeline, Slot
 from barnabas.server.timers import Timer, Timers
 
@@ -374,7 +374,7 @@ class Connection:
         try:  # no other reply can leave with this one, so it passes the queues
             count = self._transport.send_nowait(parts)
         except (OSError, MemoryError) as error:
-            self._lost(error)
+            self._outbox.add(FailedSender(self._lost, error))
             return
         self.active_at = self.clock()
         if count < slot.size:

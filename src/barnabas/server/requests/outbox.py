@@ -6,6 +6,7 @@ of a client.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Protocol
 
 
@@ -13,6 +14,17 @@ class Sender(Protocol):
     """A connection."""
 
     def send_replies(self) -> None: ...
+
+
+class FailedSender:
+    """Closes a connection whose reply could not be sent. Its close hooks must not change state under a handler."""
+
+    def __init__(self, close: Callable[[OSError | MemoryError], None], error: OSError | MemoryError) -> None:
+        self._close = close
+        self._error = error.with_traceback(None)
+
+    def send_replies(self) -> None:
+        self._close(self._error)
 
 
 class Outbox:

@@ -7,6 +7,7 @@ import threading
 import pytest
 from trio.testing import wait_all_tasks_blocked
 
+from barnabas.net.memory import MemoryTransport
 from barnabas.protocol import framing
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
@@ -65,6 +66,31 @@ async def test_the_replies_for_another_connection_leave_with_one_send(harness, s
     await other.send(encoded(LeaveGroupRequest()))
     assert await answered(client, 20) == list(range(20))
     assert len(sends) == 1
+
+
+@pytest.mark.parametrize("count", [1, 2])
+async def test_a_reply_that_cannot_be_sent_runs_no_close_hook_inside_a_handler(harness, monkeypatch, count):
+    held, events = [], []
+
+    def reset(self, parts):
+        events.append("send")
+        raise ConnectionResetError
+
+    def release(request):
+        monkeypatch.setattr(MemoryTransport, "send_nowait", reset)
+        held[0].connection.on_close(lambda _: events.append("closed"))
+        held[0].reply(HeartbeatResponse())
+        events.append("handled")
+
+    harness.table.register(ApiKey.HEARTBEAT, held.append)
+    harness.table.register(ApiKey.LEAVE_GROUP, release)
+    await harness.start()
+    client, other = await harness.connect(), await harness.connect()
+    await client.send(encoded(*[HEARTBEAT] * count))
+    await wait_all_tasks_blocked()
+    await other.send(encoded(LeaveGroupRequest()))
+    await wait_all_tasks_blocked()
+    assert (sorted(events[:-1]), events[-1]) == (["handled", "send"], "closed")
 
 
 async def test_a_deferred_step_is_done_before_another_api_and_at_the_end(harness):
