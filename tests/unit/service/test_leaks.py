@@ -12,7 +12,7 @@ from barnabas.operations.declared.declaration import WantedConnector
 from barnabas.operations.declared.state import RealConnector
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.process import NodeProcess
-from barnabas.runtime.settings.provided_values import hidden, note_provided
+from barnabas.runtime.settings.provided_values import hidden, hidden_in_log, note_provided
 from barnabas.runtime.settings.settings import Settings
 from barnabas.service.access.audit import audit
 from barnabas.service.masking import MASK, Masker
@@ -137,3 +137,11 @@ async def test_what_a_plugin_prints_is_masked(capsys):
         print("ter22")
         sys.stderr.buffer.write(b"b hunter22")
     assert capsys.readouterr() == (f"a {MASK}\n", f"b {MASK}")
+
+
+@pytest.mark.parametrize(("password", "shown"), [("hunter", "sink-1 [hidden]"), ("sink-1", "[hidden] hunter")])
+def test_a_connector_that_is_named_like_its_user_keeps_its_name_in_the_log(password, shown):
+    login = f'ScramLoginModule required username="sink-1" password="{password}";'
+    Secrets({"consumer.override.sasl.jaas.config": login}, Plugins()).hide_in_logs()
+    assert hidden_in_log("sink-1 hunter") == shown
+    assert hidden_in_log(login) == "[hidden]"

@@ -24,6 +24,8 @@ _DIRECTS: Final = re.compile(
     re.IGNORECASE,
 )
 """The names of settings that say who gets a secret, or how it travels."""
+_USER: Final = re.compile(r"""\busername\s*=\s*\\?["']?([\w.@-]+)""")
+"""In a JAAS entry. Connectors and topics often have the same name."""
 
 
 class Secrets(Masker):
@@ -97,7 +99,7 @@ class Secrets(Masker):
     def hide_in_logs(self) -> None:
         """From now on the process logs a mask for them, even if a plugin is careless."""
         for secret in self.secrets():
-            note_provided(MASK, secret)
+            note_provided(MASK, secret, public=_USER.findall(secret))
             note_short(MASK, secret)
 
     def hide_provided_in_logs(self) -> None:

@@ -14,7 +14,7 @@ from __future__ import annotations
 import base64
 import json
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any, Final
 
 _SHORTEST: Final = 4
@@ -39,11 +39,11 @@ _short: Final[dict[str, str]] = {}
 """What the log shows for each pattern of `note_short`."""
 
 
-def note_provided(reference: str, value: str, *, is_in_word: bool = False) -> None:
-    """Hide this value from now on. `is_in_word` says that a setting joins it to other letters or digits."""
+def note_provided(reference: str, value: str, *, is_in_word: bool = False, public: Collection[str] = ()) -> None:
+    """Hide this value, and its pieces that are not `public`. `is_in_word` says that a setting joins it to a word."""
     global _pattern, _references
     _values[reference] = _values.get(reference, frozenset()) | {value.strip()}
-    forms = {form for piece in _pieces(value) for form in _forms(piece)}
+    forms = {form for piece in _pieces(value) if piece not in public for form in _forms(piece)}
     in_words = {form for form in forms if is_in_word or _is_no_word(form)} - _in_words
     if (new := forms - _references.keys()) or in_words:
         _in_words.update(in_words)
