@@ -194,6 +194,7 @@ class Commits:
 
         def commit(consumer: Consumer) -> list[float]:
             times: list[float] = []
+            consumer.committed([TopicPartition(topic, 0)], TIMEOUT)  # unlike a commit, it waits for a new coordinator
             while (began := time.monotonic()) < until or not times:
                 offsets = [TopicPartition(topic, index, next(self._offsets)) for index in range(PARTITIONS)]
                 for answer in consumer.commit(offsets=offsets, asynchronous=False):
