@@ -308,12 +308,15 @@ class ReplicaFetcher:
         return request
 
     def _topics_of(self, wanted: list[FetchedPartition]) -> list[FetchRequest.FetchTopic]:
-        by_topic: dict[bytes, list[FetchRequest.FetchPartition]] = {}
+        """Without a session the leader serves partitions in this order, so a topic may appear more than once."""
+        topics: list[FetchRequest.FetchTopic] = []
         for partition in wanted:
             partition.sent = (partition.leader_epoch, partition.offset)
             partition.sent_in = self._requests_made
             partition.in_session = True
-            by_topic.setdefault(partition.key[0], []).append(
+            if not topics or topics[-1].topic_id != partition.key[0]:
+                topics.append(FetchRequest.FetchTopic(topic_id=partition.key[0]))
+            topics[-1].partitions.append(
                 FetchRequest.FetchPartition(
                     partition=partition.key[1],
                     current_leader_epoch=partition.leader_epoch,
@@ -323,7 +326,7 @@ class ReplicaFetcher:
                     partition_max_bytes=self._limits.partition_max_bytes,
                 )
             )
-        return [FetchRequest.FetchTopic(topic_id=topic_id, partitions=found) for topic_id, found in by_topic.items()]
+        return topics
 
     def _forgotten_topics(self) -> list[FetchRequest.ForgottenTopic]:
         by_topic: dict[bytes, list[int]] = {}

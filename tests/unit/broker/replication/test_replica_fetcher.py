@@ -328,3 +328,14 @@ def test_without_a_session_partitions_take_turns_to_be_first() -> None:
         follower.answer(part(first, b"x"), session_id=0)
         follower.core.advanced((TOPIC, first), round_number, 3, 0)
     assert firsts == [0, 1, 2, 0]
+
+
+def test_without_a_session_an_idle_partition_does_not_keep_its_topic_first() -> None:
+    follower = Follower(0, 1)
+    idle, busy, other = (TOPIC, 0), (TOPIC, 1), (b"o" * 16, 0)
+    follower.core.add(other, 3, 0, 2, 0)
+    follower.fetch()
+    follower.answer(part(1, b"x"), session_id=0)
+    follower.core.advanced(busy, 1, 3, 0)
+    order = [(topic.topic_id, data.partition) for topic in follower.fetch().topics for data in topic.partitions]
+    assert order == [idle, other, busy]
