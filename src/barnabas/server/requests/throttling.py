@@ -10,7 +10,9 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from barnabas.protocol import framing
+from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.api_keys import ApiKey
+from barnabas.server.rights import on_cluster
 
 if TYPE_CHECKING:
     from barnabas.protocol.framing import RequestHeader
@@ -22,6 +24,7 @@ if TYPE_CHECKING:
 _LONGEST_MS: Final = 2**31 - 1
 _PRODUCE: Final = ApiKey.PRODUCE
 _FETCHES: Final = (ApiKey.FETCH, ApiKey.SHARE_FETCH)
+_AS_NODE: Final = on_cluster(AclOperation.CLUSTER_ACTION)
 _OF_NODES: Final = frozenset(
     {
         ApiKey.WRITE_TXN_MARKERS,
@@ -125,4 +128,7 @@ def _is_from_node(request: Charged) -> bool:
     body, key = request.body, request.header.api_key
     if key == ApiKey.FETCH:
         return bool(body.replica_id >= 0 or body.replica_state.replica_id >= 0)
-    return key in _OF_NODES or bool(key == ApiKey.OFFSET_FOR_LEADER_EPOCH and body.replica_id >= 0)
+    if key in _OF_NODES or (key == ApiKey.OFFSET_FOR_LEADER_EPOCH and body.replica_id >= 0):
+        subject = request.connection.subject
+        return subject is None or subject.may(_AS_NODE)
+    return False

@@ -8,13 +8,18 @@ import pytest
 import trio
 import trio.testing
 
+from barnabas.metadata.authorizer import Authorizer
+from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.quotas import QuotasImage
 from barnabas.metadata.records import ClientQuotaRecord
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
+from barnabas.protocol.messages.offset_for_leader_epoch import OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
+from barnabas.server.authorization.guard import PermissionGuard
 from barnabas.server.requests.dispatch import Request
+from barnabas.server.rights import Rights
 from tests.support.nodes.server_harness import RawClient, ServerHarness
 
 Clock = trio.testing.MockClock
@@ -121,6 +126,23 @@ async def test_time_counts(harness: ServerHarness, client: RawClient, autojump_c
     limit(harness, "request_percentage", 2)
     assert (await took(client, HEARTBEAT, 4))[1] == 0
     assert (await took(client, HEARTBEAT, 4))[1] == 1000, "no longer than a window"
+
+
+@pytest.mark.parametrize(("node", "pause"), [("User:ANONYMOUS", 0), ("User:another", 1000)])
+async def test_a_replica_id_frees_only_a_node_from_paying_for_time(
+    harness: ServerHarness, autojump_clock: Clock, node: str, pause: int
+) -> None:
+    def work(request: Request) -> None:
+        autojump_clock.jump(0.3)
+        request.reply(OffsetForLeaderEpochResponse())
+
+    guard = PermissionGuard("broker", Rights(Authorizer(frozenset({node})), lambda: EMPTY_IMAGE))
+    harness.table.register(ApiKey.OFFSET_FOR_LEADER_EPOCH, guard(ApiKey.OFFSET_FOR_LEADER_EPOCH, work))
+    await harness.start()
+    client = await harness.connect()
+    limit(harness, "request_percentage", 2)
+    pauses = [(await took(client, OffsetForLeaderEpochRequest(replica_id=2), 4))[1] for _ in range(3)]
+    assert pauses[-1] == pause
 
 
 async def test_a_muted_client_may_go(harness: ServerHarness, client: RawClient, autojump_clock: Clock) -> None:
