@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from barnabas.java.dates import DatePattern
+from barnabas.schemas.times import MILLI
 from barnabas.sql.catalog import EventTime, KeyWindow, Source
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.formats import codec, store_codec
@@ -47,7 +48,8 @@ def event_time(source: Source) -> tuple[Callable[[Any], int] | None, bool]:
     if source.timestamp is None:
         return None, False
     keys, values = ([column.name for column in part] for part in (source.key_columns, source.value_columns))
-    name, to_time = source.timestamp.column, time_reader(source.timestamp)
+    name = source.timestamp.column
+    to_time = time_reader(source.timestamp, dict(source.units).get((name,), MILLI))
     is_in_key = name in keys
     position = (keys if is_in_key else values).index(name)
     if is_in_key and source.window:
@@ -55,7 +57,7 @@ def event_time(source: Source) -> tuple[Callable[[Any], int] | None, bool]:
     return (lambda row: to_time(row[position])), is_in_key
 
 
-def time_reader(time: EventTime) -> Callable[[Any], int]:
+def time_reader(time: EventTime, unit: int = MILLI) -> Callable[[Any], int]:
     """Turns the column's value into a record's timestamp, or raises EvaluationError."""
     parse = None if time.pattern is None else DatePattern(time.pattern).parse_millis
 
@@ -65,6 +67,6 @@ def time_reader(time: EventTime) -> Callable[[Any], int]:
         ms: int = value if parse is None else parse(value)
         if ms < 0:
             raise EvaluationError(f"the TIMESTAMP column {time.column} is before 1970")
-        return ms
+        return ms if unit == MILLI else ms * unit // MILLI
 
     return read

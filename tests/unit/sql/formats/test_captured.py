@@ -243,3 +243,10 @@ def test_a_key_that_is_older_than_its_schemas_names_its_unit():
 def test_a_statement_says_that_captured_json_has_no_units(columns, format, is_said):
     found = about_units(Query(f"({columns})", "* FROM s", format).script.catalog.sources["S"])
     assert ["T." in text for text in found] == [True] * is_said
+
+
+def test_rowtime_has_milliseconds_whatever_its_column_counts():
+    script, schema = Script([]), record("R", t={"type": "long", "connect.name": MICROS})
+    head = prefix(script.registry.add("t-value", Schema(json.dumps(schema))))
+    query = Query("", "t, ROWTIME AS ms FROM s", "AVRO", script, more=", timestamp='t'")
+    assert query.send(head + encode_varint(7001)) == [[7001, 7]]
