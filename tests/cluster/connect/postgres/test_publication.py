@@ -162,7 +162,7 @@ def test_a_column_that_new_filters_let_in_is_named(postgres):
         ("RENAME secret TO x", "x"),
         ("ADD x serial", "x"),
         ("ALTER id TYPE bigint", "id"),
-        ("DROP secret, ADD secret text", "secret"),
+        ("DROP secret, ADD secret text; UPDATE a SET secret = id", "secret"),
     ],
 )
 def test_a_column_whose_older_values_no_event_tells_is_named(postgres, change, column):
@@ -200,3 +200,38 @@ def test_a_new_column_that_the_role_may_not_read_does_not_stop_the_stream(postgr
     assert not warned(postgres, {"database.user": role}, offsets := Offsets())
     postgres.sql('ALTER TABLE b ADD "5%" serial; INSERT INTO b VALUES (2)')
     assert warned(postgres, {"database.user": role}, offsets) == {"public.b.5%"}
+
+
+@pytest.mark.parametrize(
+    ("kind", "cure"),
+    [
+        ("text", {"snapshot.mode": "always", "snapshot.include.collection.list": "public.a"}),
+        ("int DEFAULT 9", {"snapshot.mode": "no_data"}),
+        ("text", {"column.exclude.list": "public.a.secret"}),
+        ("serial", {}),
+    ],
+)
+def test_a_column_that_is_added_again_stops_the_task_until_a_cure(postgres, kind, cure):
+    postgres.sql(f"{TWO_TABLES} INSERT INTO a VALUES (1, 'x')")
+    warned(postgres, {}, offsets := Offsets())
+    postgres.sql("ALTER TABLE a DROP secret; INSERT INTO a VALUES (2)")
+    postgres.sql(f"ALTER TABLE a ADD secret {kind}; INSERT INTO a VALUES (3)")
+    for _ in range(2):
+        with pytest.raises(FatalError, match=r"public.a.secret .*added again"):
+            warned(postgres, {}, offsets)
+    if not cure:
+        postgres.sql("UPDATE a SET secret = secret")
+    with Watcher(postgres, cure, offsets=offsets) as watcher:
+        watcher.poll_until(lambda: watcher.records)
+        watcher.drain()
+    assert {id for _, id in summary(watcher.records)} == ({2, 3} if len(cure) == 1 else {1, 2, 3})
+    postgres.sql("INSERT INTO a VALUES (4)")
+    warned(postgres, {}, offsets)
+
+
+def test_an_older_offset_names_once_the_tables_that_may_lack_a_snapshot(postgres):
+    postgres.sql(f"{TWO_TABLES} INSERT INTO a VALUES (1)")
+    warned(postgres, {}, offsets := Offsets())
+    (older := Offsets()).set({"server": "shop"}, offsets.get({"server": "shop"}))
+    assert warned(postgres, {}, older) == {"public.a"}
+    assert not warned(postgres, {}, older)

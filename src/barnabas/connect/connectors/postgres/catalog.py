@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from typing import Any, Final
+from typing import Any, Final, LiteralString
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -72,6 +72,13 @@ _SHARED_VALUE: Final = """
     ) AS older HAVING min(shown) = max(shown) AND max(nulls) = 0
 """
 """Rows that were written after the last ALTER TABLE have events of their own."""
+_OLDER_ROW: Final = """
+    SELECT true FROM {table} WHERE age(xmin) NOT BETWEEN 0 AND coalesce(
+        (SELECT age(xmin) FROM pg_attribute WHERE attrelid = {oid}::oid AND attnum = {column}),
+        (SELECT age(xmin) - 1 FROM pg_class WHERE oid = {oid}::oid)
+    ) LIMIT 1
+"""
+"""A rewrite gives all rows its own transaction. The age of a very old row may have wrapped around."""
 _CANNOT_TELL: Final = (
     errors.QueryCanceled,
     errors.LockNotAvailable,
@@ -180,10 +187,18 @@ class Catalog:
 
     def shared_value(self, table: Relation, column: str) -> str | None:
         """The text that all older rows have in a new column, if the table shows that before the stream times out."""
-        names = {"table": sql.Identifier(table.schema, table.name), "column": sql.Identifier(column)}
+        text: str | None = self._ask_rows(_SHARED_VALUE, table, sql.Identifier(column))
+        return text
+
+    def shows_older_rows(self, table: Relation, number: int | None) -> bool:
+        """Than the last change of the column with this number, or else of the table."""
+        return bool(self._ask_rows(_OLDER_ROW, table, sql.Literal(number)))
+
+    def _ask_rows(self, query: LiteralString, table: Relation, column: sql.Composable) -> Any:
+        names = {"table": sql.Identifier(table.schema, table.name), "column": column}
         self._run(sql.SQL("BEGIN; SET LOCAL statement_timeout = '5s'"))
         try:
-            found = self._query(sql.SQL(_SHARED_VALUE).format(**names, oid=table.oid).as_string().replace("%", "%%"))
+            found = self._query(sql.SQL(query).format(**names, oid=table.oid).as_string().replace("%", "%%"))
         except _CANNOT_TELL:
             found = []
         self._run(sql.SQL("ROLLBACK"))

@@ -42,6 +42,7 @@ _IS_EMPTY: Final = """
     WHERE NOT EXISTS (SELECT FROM pg_locks WHERE relation = %s::oid AND mode = 'AccessExclusiveLock')
 """
 """It gives no row rather than wait for a lock."""
+_CURE: Final = "To send these, start once with snapshot.mode=always and the tables in snapshot.include.collection.list"
 _LOOK_EVERY_SECONDS: Final = 60.0
 
 _log: Final = get_logger("barnabas.connect.postgres")
@@ -75,8 +76,16 @@ class Coverage:
 
     def maybe_begin(self, connection: Connection) -> None:
         """For an offset from Debezium or an earlier release, which comes without the checksums."""
-        if self._history.stored.get(self._partition) is None:
-            self.look(connection, None)
+        if self._history.stored.get(self._partition) is not None:
+            return
+        self.look(connection, None)
+        filled = (it for it in self._leaves(connection) if connection.query(_IS_EMPTY, it.oid, it.oid) != [(True,)])
+        if self._settings.takes_snapshots and (tables := sorted({f"{it.schema}.{it.name}" for it in filled})):
+            _log.warning(
+                "the offset does not say which tables have had a snapshot. If one joined after the connector's first "
+                f"start, its topic lacks its older rows. {_CURE}",
+                tables=tables,
+            )
 
     def maybe_look(self, connection: Connection) -> None:
         if time.monotonic() >= self._due:
@@ -87,9 +96,7 @@ class Coverage:
         settings, stored = self._settings, self._history.stored.get(self._partition) or {}
         [(newest,)] = connection.query(_NEWEST)
         known, covered, lacking = set(stored.get("checksums", "").split()), set[str](), set[str]()
-        for leaf in map(_Leaf._make, connection.query(_LEAVES, settings.publication_name, settings.publication_name)):
-            if not settings.includes_table(leaf.schema, leaf.name):
-                continue
+        for leaf in self._leaves(connection):
             is_new = stored.get("filters") == self._filters and leaf.oid > stored["newest"] and not leaf.joined_later
             is_covered = read is None or leaf.root in read or is_new or leaf.checksum in known
             is_empty = [] if is_covered else connection.query(_IS_EMPTY, leaf.oid, leaf.oid)
@@ -99,11 +106,15 @@ class Coverage:
                 lacking.add(f"{leaf.schema}.{leaf.name}")
         if (offset := {"checksums": " ".join(sorted(covered)), "newest": newest, "filters": self._filters}) != stored:
             self._history.note(self._partition, offset)
-        if lacking - self._named and settings.snapshot_mode not in ("no_data", "never"):
+        if lacking - self._named and settings.takes_snapshots:
             _log.warning(
-                "tables have joined the capture, and their topics may lack their older rows. To send these, start once "
-                "with snapshot.mode=always and the tables in snapshot.include.collection.list",
+                f"tables have joined the capture, and their topics may lack their older rows. {_CURE}",
                 tables=sorted(lacking - self._named),
             )
             self._named.update(lacking)
         self._due = time.monotonic() + _LOOK_EVERY_SECONDS
+
+    def _leaves(self, connection: Connection) -> list[_Leaf]:
+        name = self._settings.publication_name
+        leaves = map(_Leaf._make, connection.query(_LEAVES, name, name))
+        return [leaf for leaf in leaves if self._settings.includes_table(leaf.schema, leaf.name)]

@@ -212,6 +212,10 @@ class PostgresSettings(Settings):
         text = self.unavailable_value_placeholder
         return bytes.fromhex(text.removeprefix("hex:")) if text.startswith("hex:") else text.encode()
 
+    @property
+    def takes_snapshots(self) -> bool:
+        return self.snapshot_mode not in ("no_data", "never")
+
     def includes_table(self, schema: str, table: str) -> bool:
         return self.includes("schema", schema) and self.includes("table", f"{schema}.{table}")
 

@@ -102,7 +102,7 @@ class PostgresSource(Source[PostgresSettings]):
         self._stored, self._timeline = position.lsn, offset.get("timeline")
         if self.settings.snapshot_mode == "always" and position.snapshot is None:
             position = replace(position, snapshot=Progress())
-        self._position = position if self._takes_snapshots else replace(position, snapshot=None)
+        self._position = position if self.settings.takes_snapshots else replace(position, snapshot=None)
 
     def poll(self) -> list[SourceRecord]:
         self._batches = self._batches or (self._capture() if self._streams else self._copy_once())
@@ -142,10 +142,6 @@ class PostgresSource(Source[PostgresSettings]):
     @property
     def _streams(self) -> bool:
         return self.settings.snapshot_mode != "initial_only"
-
-    @property
-    def _takes_snapshots(self) -> bool:
-        return self.settings.snapshot_mode not in ("no_data", "never")
 
     def _new_era(self) -> Truncations | None:
         return None if "t" in self.settings.skipped_operations else Truncations(time.time_ns() // 1_000_000)
@@ -208,7 +204,7 @@ class PostgresSource(Source[PostgresSettings]):
             self._has_slot = self._has_slot or slot is None or not slot.is_active
             if position is None:
                 lsn = view.lsn if view else slot.confirmed if slot else 0
-                position = Position(lsn, snapshot=Progress() if self._takes_snapshots else None)
+                position = Position(lsn, snapshot=Progress() if self.settings.takes_snapshots else None)
                 self._position, self._stored = position, 0
             self._timeline = timeline
             if position.snapshot is None:

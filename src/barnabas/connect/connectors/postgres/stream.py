@@ -10,9 +10,11 @@ from typing import Final, cast
 
 from psycopg import errors, sql
 
+from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.postgres.catalog import Catalog
 from barnabas.connect.connectors.postgres.connection import Connection
 from barnabas.connect.connectors.postgres.events.changes import Changes
+from barnabas.connect.connectors.postgres.events.definitions import Definition
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
 from barnabas.connect.connectors.postgres.events.tables import Table
 from barnabas.connect.connectors.postgres.pgoutput import (
@@ -55,6 +57,8 @@ class Stream:
         self._changes: Final = Changes(envelopes, start, reselection if self._settings.reselect_enabled else None)
         self._received = self._confirmed = 0
         self._next_report = 0.0
+        self._unread: set[int] = set()
+        """The tables that a snapshot will read after this stream."""
         command = sql.SQL("START_REPLICATION SLOT {} LOGICAL {} (proto_version '1', publication_names {}{})").format(
             sql.Identifier(self._settings.slot_name),
             sql.SQL(lsn_text(start.lsn)),  # pyright: ignore[reportArgumentType]
@@ -80,6 +84,7 @@ class Stream:
 
     def catch_up(self, snapshot: Snapshot) -> Iterator[list[SourceRecord]]:
         """The changes up to the snapshot's view, except those that the snapshot will read. That ends the stream."""
+        self._unread = snapshot.tables
         while self.position.lsn < snapshot.lsn:
             records: list[SourceRecord] = []
             for message in self._messages():
@@ -133,12 +138,23 @@ class Stream:
         if not self._settings.includes_table(relation.schema, relation.name):
             return None
         self._catalog.wait_for_commit(self._changes.xid)
-        table = self._envelopes.table(
-            self._catalog.define_relation(relation), partial(self._catalog.shared_value, relation)
-        )
+        definition = self._catalog.define_relation(relation)
+        if self._settings.takes_snapshots and relation.oid not in self._unread:
+            self._check_columns(relation, definition)
+        table = self._envelopes.table(definition, partial(self._catalog.shared_value, relation))
         if not table.old_rows_have_key:
             _log.warning("deletes have no key, because the replica identity lacks it", table=str(table.definition))
         return table
+
+    def _check_columns(self, relation: Relation, table: Definition) -> None:
+        for name, number in self._envelopes.history.added_again(table):
+            is_sent = self._settings.includes("column", f"{table}.{name}")
+            if is_sent and self._catalog.shows_older_rows(relation, number):
+                raise FatalError(
+                    f"the column {table}.{name} was dropped and added again, so copies keep its old values in older "
+                    "rows. Update all rows and restart the task, or start once with snapshot.mode=always and the table "
+                    "in snapshot.include.collection.list. If nobody keeps a copy, set snapshot.mode=no_data"
+                )
 
     def _report(self, flushed: int) -> None:
         self._connection.send(status_update(max(self._received, flushed), flushed, time.time_ns() // 1000))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
 import msgspec
@@ -64,6 +64,21 @@ class ColumnHistory:
         for offsets in (self.stored, self._news):
             offsets.set(partition, offset)
 
+    def added_again(self, table: Definition) -> Iterator[tuple[str, int | None]]:
+        """The columns that have taken the name of another, unless by a rename.
+
+        Each comes with the number of the column whose last change has outdated the rows, or None after a rewrite.
+        """
+        if (stored := self.stored.get(self._partition(table))) is not None:
+            old = msgspec.json.decode(stored["names"], type=_Names)
+            for each in table.columns:
+                if each.number and each.name in old.numbers and each.number not in old.numbers.values():
+                    number = old.numbers[each.name] if each.earlier is None else each.number
+                    yield each.name, number if table.file == old.file else None
+
+    def _partition(self, table: Definition) -> Json:
+        return {"server": self._server, PRIVATE: f"columns of {table}"}
+
     def recalled(
         self,
         table: Definition,
@@ -71,7 +86,7 @@ class ColumnHistory:
         shared_value: Callable[[str], str | None] = lambda _: None,
     ) -> Definition:
         """With the columns that it has lost. Only those that it has gained keep their `earlier`."""
-        partition = {"server": self._server, PRIVATE: f"columns of {table}"}
+        partition = self._partition(table)
         names = tuple(column.name for column in table.columns)
         stored = self.stored.get(partition)
         old = _Names(names) if stored is None else msgspec.json.decode(stored["names"], type=_Names)
