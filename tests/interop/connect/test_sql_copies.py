@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from barnabas.connect.api import ConnectError, RetriableError
+from barnabas.connect.api import ConnectError, FatalError, RetriableError
 from barnabas.connect.connectors.sql.sink import SqlSink
 from barnabas.connect.connectors.sql.source import SqlSource
 from barnabas.connect.converters.json import JsonConverter
@@ -575,3 +575,79 @@ def test_a_default_that_is_no_text_stops_neither_polling_nor_widening(mariadb):
     mariadb.sql("INSERT INTO t (id, é) VALUES (1, 1000)")
     poll_into(mariadb, mariadb)
     assert mariadb.sql("SELECT * FROM copy") == [(1, 1000, b"\xff", b"\xff")]
+
+
+@pytest.mark.filterwarnings("ignore:Did not recognize type 'bpchar'")
+@pytest.mark.parametrize("config", [{}, {"table.whitelist": "", "query": "SELECT * FROM t", "topic.prefix": "t"}])
+def test_polled_padding_reaches_the_copy(postgres, target, config):
+    postgres.sql("""CREATE DOMAIN code AS char(3); CREATE TABLE t (id char(4), d code, b bpchar);
+        INSERT INTO t VALUES ('a', '', 'b ')""")
+    with polling(postgres, config) as source:
+        records = delivered(source.poll())
+    for _ in range(2):
+        with sink(target, BY_VALUE) as driver:
+            driver.put(records)
+    assert target.sql("SELECT * FROM copy") == [("a   ", "   ", "b ")]
+    assert records[0].value["id"] == "a"
+
+
+def test_a_table_with_unpadded_keys_gets_no_padded_one(postgres, target):
+    postgres.sql("CREATE TABLE t (id char(4), n char(4)); INSERT INTO t VALUES ('b', '2'), ('a', '2')")
+    target.sql("CREATE TABLE copy (id varchar(9) PRIMARY KEY, n int)")
+    target.sql("INSERT INTO copy VALUES ('a', 1)")
+    with polling(postgres) as source:
+        records = delivered(source.poll())
+    with sink(target, BY_VALUE) as driver, pytest.raises(DataError, match=r"char\(4\), or add id to round.fields"):
+        driver.put(records[:1])
+    with sink(target, BY_VALUE | {"round.fields": "id"}) as driver:
+        driver.put(records)
+    target.sql(f"ALTER TABLE copy {'ALTER id TYPE' if target is postgres else 'MODIFY id'} char(4)")
+    poll_into(postgres, target)
+    assert target.sql("SELECT rtrim(id), n FROM copy ORDER BY id") == [("a", 2), ("b", 2)]
+
+
+@pytest.mark.parametrize("key", ["'a'::char(4)", "timestamptz '2025-01-01 00:00:00.000001Z'"])
+def test_a_key_that_is_a_single_value_is_whole(postgres, key):
+    postgres.sql(f"CREATE TABLE t AS SELECT {key} id")
+    with polling(postgres) as source:
+        [record] = delivered(source.poll())
+    record.key, record.key_schema = record.value["id"], record.value_schema.fields["id"]
+    with sink(postgres, {"pk.fields": "id"}) as driver, pytest.raises(DataError, match="lacks a part of id"):
+        driver.put([record])
+    with sink(postgres, {"pk.fields": "id", "delete.enabled": False}) as driver:
+        driver.put([record])
+    assert postgres.sql("SELECT * FROM copy") == postgres.sql("SELECT * FROM t")
+
+
+MOMENTS = "CREATE TABLE t AS SELECT 1 id, timestamptz '2025-01-01 00:00:00.000001Z' z, timestamp '2025-01-01' w"
+
+
+@pytest.mark.parametrize("granularity", ["connect_logical", "micros_long"])
+@pytest.mark.parametrize("zone", ["UTC", "Asia/Tokyo"])
+def test_a_created_column_has_a_zone_if_the_polled_one_has(postgres, zone, granularity):
+    postgres.sql(MOMENTS)
+    config = {"db.timezone": zone, "timestamp.granularity": granularity}
+    with polling(postgres, config) as source, sink(postgres, BY_VALUE | {"db.timezone": zone}) as driver:
+        driver.put(delivered(source.poll()))
+    assert texts(postgres, "copy", "zw") == texts(postgres, "t", "zw")
+
+
+def test_an_older_column_without_a_zone_is_still_widened(postgres):
+    postgres.sql(f"{MOMENTS}; CREATE TABLE copy (id int PRIMARY KEY, z timestamp(3))")
+    poll_into(postgres, postgres)
+    assert postgres.sql("SELECT z::text FROM copy") == [("2025-01-01 00:00:00.000001",)]
+
+
+def test_the_offsets_table_tells_a_new_topic_from_a_copy_that_goes_on(postgres):
+    def put(topic_id, offset):
+        with sink(postgres, {"offsets.table": "done"}) as driver:
+            driver.task.context.topic_id = lambda _: topic_id
+            driver.put([SinkRecord("t", {"n": 1}, {"id": f"{topic_id.decode()}{offset}"}, partition=0, offset=offset)])
+
+    for each in (b"", 0), (b"first", 1), (b"copy", 2), (b"copy", 2), (b"", 3):
+        put(*each)
+    with pytest.raises(FatalError, match=r"created anew.*rows in done"):
+        put(b"new", 0)
+    postgres.sql("DELETE FROM done")
+    put(b"new", 0)
+    assert {id for (id,) in postgres.sql("SELECT id FROM copy")} == {"0", "first1", "copy2", "3", "new0"}

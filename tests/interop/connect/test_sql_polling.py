@@ -1,5 +1,6 @@
 """The SQL source misses nothing in silence, whatever the server's zone and defaults are."""
 
+from contextlib import nullcontext
 from datetime import UTC, date, datetime, timedelta
 from zoneinfo import ZoneInfo
 
@@ -9,6 +10,7 @@ from barnabas.connect.api import ConnectError, FatalError, Offsets, SettingError
 from barnabas.connect.changes.headers import ROW
 from barnabas.connect.connectors.sql import census, transactions
 from barnabas.connect.connectors.sql.source import SqlSource
+from barnabas.connect.data import DataError
 from barnabas.connect.driver import SourceDriver
 from tests.support.connect import mariadb_server
 from tests.support.connect.sqlite_file import Sqlite
@@ -310,3 +312,28 @@ def test_confluents_other_settings_are_harmless_or_refused(sqlite):
     source(sqlite, {"poll.linger.ms": 1, "query.suffix": "", "transaction.isolation.mode": "READ_COMMITTED"})
     with pytest.raises(SettingError, match="put conditions into query"):
         source(sqlite, {"query.suffix": "LIMIT 5"})
+
+
+def test_best_fit_rounds_no_number(postgres):
+    postgres.sql("CREATE TABLE t (n numeric(18,2)); INSERT INTO t VALUES (0.1), (1e15)")
+    with source(postgres, {"mode": "bulk", "numeric.mapping": "best_fit"}) as driver:
+        assert [each.value["n"] for each in driver.poll()] == [0.1, 1e15]
+        postgres.sql("UPDATE t SET n = 1234567890123456.78")
+        driver.restart()
+        with pytest.raises(DataError, match=r"column n .*precision_only"):
+            driver.poll()
+    with source(postgres, {"mode": "bulk", "numeric.mapping": "best_fit_eager_double"}) as driver:
+        assert driver.poll()[0].value["n"] == 1234567890123456.8
+
+
+@pytest.mark.parametrize("behavior", ["fail", "warn"])
+def test_a_column_that_returns_stops_polling(postgres, behavior):
+    postgres.sql("CREATE TABLE t (id serial PRIMARY KEY, v int)")
+    with source(postgres, {"mode": "incrementing", "behavior.on.late.rows": behavior}) as driver:
+        for change in ("DROP v", "ADD v int"):
+            postgres.sql("INSERT INTO t DEFAULT VALUES")
+            assert driver.poll()
+            driver.restart()
+            postgres.sql(f"ALTER TABLE t {change}")
+        with pytest.raises(FatalError, match=r"column v .*added again") if behavior == "fail" else nullcontext():
+            driver.poll()

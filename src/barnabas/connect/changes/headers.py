@@ -67,6 +67,8 @@ class SourceColumn(Struct, frozen=True, array_like=True):
     """Whether the bytes are those of the value's text, as for `include.unknown.datatypes`."""
     was_float32: bool = False
     """Whether the column was widened from that type, so that an older 0.1 is now 0.10000000149."""
+    zone: str = ""
+    """For a polled timestamp that has no zone: the one in which the source has read it as an instant."""
 
 
 class RowNotes(Struct, frozen=True, omit_defaults=True):

@@ -213,3 +213,15 @@ def test_a_column_of_base64_keeps_its_scale(lake):
 @pytest.mark.parametrize(("text", "scale", "plain"), [("1.10", 1, False), ("0.0000000110", 9, True)])
 def test_a_numeric_without_a_scale_keeps_its_digits(lake, text, scale, plain):
     assert (write(lake, unscaled(text, scale, plain=plain)), column(lake)) == ({}, [text])
+
+
+@pytest.mark.parametrize("is_new", [False, True])
+@pytest.mark.parametrize(
+    ("kind", "zone", "has_zone"),
+    [("timestamptz", "", True), ("timestamptz", "UTC", False), ("timestamptz", "CET", True), ("timestamp", "", False)],
+)
+def test_a_new_column_has_no_zone_if_the_sources_has_none(lake, is_new, kind, zone, has_zone):
+    record = polled(1)
+    record.headers[0] = COLUMNS.header({"v": SourceColumn(kind, Form.of(Schema.timestamp()), zone=zone)})
+    assert write(lake, *([] if is_new else [polled(0)]), record) == {}
+    assert set(column(lake)) == {datetime(1970, 1, 1, 0, 0, 1, 2, UTC if has_zone or not is_new else None)}

@@ -68,6 +68,22 @@ def _overlaid(guess: Schema, known: Schema | None) -> Schema:
     return known.replace(fields={**known.fields, **guessed})
 
 
+@lru_cache(1000)
+def without_zones(schema: Schema, names: tuple[str, ...]) -> Schema:
+    """For a row or a change event. These fields are instants only because Kafka has no other timestamp."""
+
+    def local(field: Schema) -> Schema:
+        if field.values is not None:
+            return field.replace(values=local(field.values))
+        if (logical := logical_type(field)) is None or logical.kind != "instant":
+            return field
+        return Schema("int64", name="local-timestamp-micros", optional=may_be_null(field))
+
+    fields = {name: local(field) if name in names else field for name, field in schema.fields.items()}
+    rows = {name: without_zones(it, names) for name, it in fields.items() if name in ("before", "after") and it.fields}
+    return schema.replace(fields=fields | rows)
+
+
 def _outline(value: Any, depth: int) -> Any:
     """The names and classes in a value. Many records have the same outline, and it is cheaper than a schema."""
     if depth > _DEEPEST:

@@ -16,11 +16,12 @@ from pyiceberg.schema import Schema as TableSchema
 from pyiceberg.table import Table
 
 from barnabas.connect.api import ConnectError, Place, Sink
+from barnabas.connect.changes.headers import COLUMNS
 from barnabas.connect.connectors.arrow_rows import Rejected
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import known_schema
 from barnabas.connect.connectors.iceberg.catalogs import asking_the_catalog, open_catalog
-from barnabas.connect.connectors.iceberg.columns import Types, check_names, guessed_schema
+from barnabas.connect.connectors.iceberg.columns import Types, check_names, guessed_schema, without_zones
 from barnabas.connect.connectors.iceberg.offsets import Position, key_of
 from barnabas.connect.connectors.iceberg.partitions import partition_spec
 from barnabas.connect.connectors.iceberg.patches import patch_pyiceberg
@@ -193,4 +194,7 @@ def _schema_of(record: SinkRecord) -> Schema:
     known = known_schema(record)
     if known is None or known.type != "struct":
         return guessed_schema(record.value, None)
+    columns = (COLUMNS.read(record) or {}).items()
+    if local := tuple(name for name, it in columns if it.zone.endswith("UTC") or it.type.rstrip("[]") == "timestamp"):
+        known = without_zones(known, local)
     return guessed_schema(record.value, known) if record.value_schema is None else known

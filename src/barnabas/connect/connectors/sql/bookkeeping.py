@@ -12,7 +12,7 @@ import sqlalchemy as sql
 from sqlalchemy import exc
 from sqlalchemy.dialects import mysql
 
-from barnabas.connect.api import RetriableError
+from barnabas.connect.api import FatalError, RetriableError
 from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database
 from barnabas.connect.connectors.sql.epochs import Epochs
@@ -20,6 +20,8 @@ from barnabas.connect.connectors.sql.layout import ask, quoted, read_layout
 from barnabas.connect.data import DataError, SinkRecord
 
 _LONGEST_REASON: Final = 300
+_TOPIC_ID: Final = -1
+"""The topic's id is listed among the refusals, at this offset. So existing tables need no new column."""
 _NAME: Final = sql.String(255).with_variant(mysql.VARCHAR(255, collation="utf8mb4_bin"), "mysql")
 
 
@@ -105,6 +107,7 @@ class OffsetsTable:
             schema=schema or None,
         )
         self._prepared: set[tuple[str, int]] = set()
+        self._topic_ids: dict[tuple[str, int], str] = {}
 
     def prepare(self, connection: sql.Connection, connector: str, record: SinkRecord) -> None:
         """See that the partition has a row, which `advance` can lock."""
@@ -118,7 +121,7 @@ class OffsetsTable:
         self._prepared.add(place)
 
     def advance(
-        self, connection: sql.Connection, connector: str, records: Sequence[SinkRecord]
+        self, connection: sql.Connection, connector: str, records: Sequence[SinkRecord], topic_id: str
     ) -> tuple[int, dict[int, DataError]]:
         """Returns the offset before which all is written, and the refusals whose dead letters may be missing.
 
@@ -127,15 +130,31 @@ class OffsetsTable:
         row, columns = self._row(connector, records[0]), self._table.c
         select = sql.select(columns.next_offset, columns.refused).where(row).with_for_update()
         written, refused = connection.execute(select).one()
-        reached = max(written, records[-1].offset + 1)
-        connection.execute(self._table.update().where(row).values(next_offset=reached, refused=None))
-        return written, {at: DataError(why) for at, why in json.loads(refused or "[]") if at >= records[0].offset}
+        reasons, place = dict(json.loads(refused or "[]")), (records[0].original_topic, records[0].original_partition)
+        known = reasons.get(_TOPIC_ID, "")
+        is_copy = place not in self._topic_ids and records[0].offset >= written  # as after a move to another cluster
+        if known and topic_id and known != topic_id and not is_copy:
+            raise FatalError(
+                f"the topic {place[0]} was created anew, so its records below offset {written} would be skipped: "
+                f"delete its rows in {self._table.fullname}, and let the connector read it from its start. "
+                "If it is a copy with the same offsets, set refused to NULL in those rows instead"
+            )
+        self._topic_ids[place] = topic_id or known
+        reached, text = max(written, records[-1].offset + 1), self._listed(records[0], {})
+        connection.execute(self._table.update().where(row).values(next_offset=reached, refused=text))
+        return written, {at: DataError(why) for at, why in reasons.items() if at >= records[0].offset}
 
     def note(
         self, connection: sql.Connection, connector: str, record: SinkRecord, refused: Mapping[int, DataError]
     ) -> None:
-        text = json.dumps([(at, str(error)[:_LONGEST_REASON]) for at, error in refused.items()])
+        text = self._listed(record, refused)
         connection.execute(self._table.update().where(self._row(connector, record)).values(refused=text))
+
+    def _listed(self, record: SinkRecord, refused: Mapping[int, DataError]) -> str | None:
+        reasons = [(at, str(error)[:_LONGEST_REASON]) for at, error in refused.items()]
+        if topic_id := self._topic_ids[record.original_topic, record.original_partition]:
+            reasons.append((_TOPIC_ID, topic_id))
+        return json.dumps(reasons) if reasons else None
 
     def _row(self, connector: str, record: SinkRecord) -> sql.ColumnElement[bool]:
         columns = self._table.c

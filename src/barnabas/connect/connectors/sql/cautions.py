@@ -19,6 +19,9 @@ WAS_CHANGED: Final = (
     "earlier releases shifted or rounded this column. If one has filled a copy whose key has the column, "
     "fill that copy anew from a new topic, or it will have rows twice"
 )
+ADDED_AGAIN: Final = (
+    "the column {} of {} was dropped and added again, so copies keep its old values in older rows: reset the offsets"
+)
 HIDDEN_ROWS: Final = "row-level security may hide rows from the source; for a whole copy, give its user BYPASSRLS"
 IN_SECONDS: Final = (
     "the column seems to count seconds, but is read as milliseconds since 1970; "

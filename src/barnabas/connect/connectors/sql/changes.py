@@ -124,7 +124,7 @@ class Changes:
                     raise DataError("the key is a single value, so pk.fields must name one column for it")
                 if record.key_schema is None:
                     return _fields(None, {names[0]: record.key}, columns, notes)
-                return {names[0]: Field(record.key_schema, record.key)}
+                return {names[0]: self._single_key(names[0], Field(record.key_schema, record.key), row)}
             row = _fields(record.key_schema, record.key, columns, notes)
         for name in names or row:
             if name not in row or (row[name].value is None and row[name].text is None):
@@ -132,6 +132,19 @@ class Changes:
         if not row:
             raise DataError("the record has no field for the primary key")
         return {name: row[name] for name in names or row}
+
+    def _single_key(self, name: str, key: Field, row: Mapping[str, Field]) -> Field:
+        """The headers describe it only as a field of the row, which a tombstone lacks."""
+        if (own := row.get(name)) is None or own.value != key.value:
+            return key
+        if own.text is None or own.kind == "decimal":
+            return key._replace(source=own.source) if own.source_type == "timestamptz" else key
+        if self._settings.delete_enabled and name not in self._settings.round_fields:
+            raise DataError(
+                f"the key lacks a part of {name}, so a delete would miss its row: leave the key a struct, "
+                f"set delete.enabled=false, or add {name} to round.fields"
+            )
+        return key._replace(source=own.source, text=own.text)
 
 
 def _fields(schema: Schema | None, row: Mapping[Any, Any], columns: _Columns, notes: RowNotes) -> dict[str, Field]:

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import sqlalchemy as sql
 from sqlalchemy.dialects import mysql
 
-from barnabas.connect.api import PRIVATE, Json, Offsets
+from barnabas.connect.api import PRIVATE, FatalError, Json, Offsets
 from barnabas.connect.changes.headers import ROW, RowNotes
 from barnabas.connect.connectors.sql import cautions, transactions, zones
 from barnabas.connect.connectors.sql.census import Census
@@ -41,6 +41,7 @@ _LOOK_AGAIN_SECONDS: Final = 0.2
 _WARN_AFTER_SECONDS: Final = 60.0
 _HAS_NAN: Final = "has NaN"
 _WAS_REAL: Final = "was real"
+_IS_GONE: Final = "is gone"
 _SKEW: Final = timedelta(minutes=5)
 """A writer's clock may be so far ahead without being in another zone."""
 _OTHER_ZONE: Final = (
@@ -48,8 +49,8 @@ _OTHER_ZONE: Final = (
 )
 _BELOW_OFFSET: Final = "all numbers are below the offset; if they have begun anew, reset the offsets"
 _ONLY_IN_HEADER: Final = (
-    "a value is exact only in a header: readers other than Barnabas's sinks get milliseconds, or the nearest value "
-    "of Kafka's type. For timestamps, set timestamp.granularity"
+    "a value is exact only in a header: readers other than Barnabas's sinks get milliseconds, no padding, or the "
+    "nearest value of Kafka's type. For timestamps, set timestamp.granularity"
 )
 
 
@@ -177,19 +178,35 @@ class Feed:
     def _remember_columns(self, remember: Callable[[Json, Json], None]) -> None:
         columns = self._order.columns
         reals = {each.name: _WAS_REAL for each in columns if isinstance(each.type, sql.REAL | mysql.FLOAT)}
-        if (seen := {each.name: True for each in columns} | self._ever_seen | reals) != self._ever_seen:
+        back = {each.name: True for each in columns if self._ever_seen.get(each.name) == _IS_GONE}
+        for name in back:
+            self._check_older_rows(name)
+        gone = dict.fromkeys(self._dropped(), _IS_GONE)
+        if (seen := {each.name: True for each in columns} | self._ever_seen | back | gone | reals) != self._ever_seen:
             self._ever_seen = seen
             remember(self._columns_partition, seen)
 
+    def _check_older_rows(self, column: str) -> None:
+        if self._census is None or self.position == Position():
+            return
+        older = sql.select(sql.literal(1)).select_from(self._from).where(~self._order.after(self.position))
+        if self._database.connection.scalar(older.limit(1)):
+            problem = cautions.ADDED_AGAIN.format(column, self._table)
+            if self._settings.behavior_on_late_rows == "fail":
+                raise FatalError(f"{problem}, or set behavior.on.late.rows=warn")
+            self._warn_once(problem, column)
+
+    def _dropped(self) -> list[str]:
+        folded = {each.name.lower() for each in self._order.columns}  # to some copies, another case is the same column
+        return sorted(name for name in self._ever_seen if self._table and name.lower() not in folded)
+
     def _reader(self) -> RowReader:
         """NaN is null in its field. That stays optional, because a registry would refuse the way back."""
-        folded = {each.name.lower() for each in self._order.columns}  # to some copies, another case is the same column
-        dropped = sorted(name for name in self._ever_seen if self._table and name.lower() not in folded)
         columns = [
             it._replace(nullable=True) if self._ever_seen.get(it.name) == _HAS_NAN else it for it in self._order.columns
         ]
         reals = [name for name, past in self._ever_seen.items() if past == _WAS_REAL]
-        return RowReader(self._table and self._table.name, columns, dropped, reals, self._settings)
+        return RowReader(self._table and self._table.name, columns, self._dropped(), reals, self._settings)
 
     def _warn_once(self, problem: str, column: str) -> None:
         if (problem, column) not in self._warned:

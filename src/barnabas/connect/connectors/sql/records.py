@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any, Final, NamedTuple
 
 import sqlalchemy as sql
+from msgspec.structs import replace
 from sqlalchemy.dialects import mysql, postgresql
 
 from barnabas.connect.changes.headers import COLUMNS, Form, SourceColumn
@@ -68,6 +69,8 @@ class RowReader:
                 type_name, self._readers[each.name] = self._reader(each, schema)
                 was_real = each.name in reals and isinstance(each.type, sql.Double)
                 said[each.name] = SourceColumn(type_name, Form.of(schema), was_float32=was_real)
+            if isinstance(each.type, sql.DateTime) and not (each.type.timezone or type(each.type) is mysql.TIMESTAMP):
+                said[each.name] = replace(said[each.name], zone=str(self._zone))
             if each.name in dates and nulls_zeros:
                 schema = schema.replace(optional=True)
                 self._readers[each.name] = partial(_unless_zero, self._readers[each.name])
@@ -97,6 +100,10 @@ class RowReader:
             return "float4", nearest_float32
         if isinstance(column.type, postgresql.DOMAIN) and isinstance(column.type.data_type, sql.LargeBinary):
             return "bytea", str
+        if isinstance(column.type, sql.CHAR) and self._dialect == "postgresql":
+            return "bpchar", _padded
+        if schema.type == "float64" and self._settings.numbers == "best_fit":
+            return "", _fitting_float
         if schema.type in ("boolean", "float64"):
             return "", _boolean if schema.type == "boolean" else _float
         logical: Mapping[str | None, tuple[str, _Read]] = {
@@ -201,6 +208,19 @@ def _boolean(value: Any) -> bool:
 def _float(value: Any) -> float | _Partly:
     """SQLite's NUMERIC has integers of 64 bits too."""
     return _Partly(float(value), str(value)) if isinstance(value, int) and float(value) != value else float(value)
+
+
+def _fitting_float(value: Any) -> float | _Partly:
+    if isinstance(value, Decimal) and value.is_finite() and Decimal(repr(float(value))) != value:
+        raise ValueError(
+            "a float would round it. Set numeric.mapping to precision_only, or to best_fit_eager_double, which rounds"
+        )
+    return _float(value)
+
+
+def _padded(value: str) -> str | _Partly:
+    """The field has no padding, because stored keys of records and ids of documents were made from it without."""
+    return _Partly(value.rstrip(" "), value) if value.endswith(" ") else value
 
 
 def _integer(value: Any) -> int:

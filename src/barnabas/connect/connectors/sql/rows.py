@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any, Final, NamedTuple
 
 import sqlalchemy as sql
-from sqlalchemy.dialects import mysql
+from sqlalchemy.dialects import mysql, postgresql
 
 from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database
@@ -29,6 +29,7 @@ _POSTGRESQL: Final[Mapping[int, Callable[[], SqlType]]] = {
     23: sql.Integer,
     700: sql.REAL,
     701: sql.Double,
+    1042: sql.CHAR,
     1082: sql.Date,
     1083: sql.Time,
     1114: sql.DateTime,
@@ -79,6 +80,11 @@ def columns_of_table(database: Database, table: TableName) -> list[Column]:
         is_automatic = is_row_id or each.get("autoincrement") is True
         name = database.column_name(each["name"])
         columns.append(Column(name, each["type"], each["nullable"] and not is_row_id, is_automatic))
+    is_unclear = any(isinstance(each.type, postgresql.DOMAIN | sql.types.NullType) for each in columns)
+    if is_unclear and database.dialect == "postgresql":  # a result names the base types
+        whole = sql.Table(table.name, sql.MetaData(), schema=table.schema, quote=True, quote_schema=True)
+        padded = {each.name for each in columns_of_query(database, whole) if isinstance(each.type, sql.CHAR)}
+        return [each._replace(type=sql.CHAR()) if each.name in padded else each for each in columns]
     return columns
 
 
@@ -151,7 +157,7 @@ def selected(column: Column, schema: Schema, dialect: str) -> sql.ColumnElement[
     if isinstance(column.type, mysql.TIMESTAMP):  # the server prints it in its own zone
         seconds = sql.func.coalesce(sql.func.unix_timestamp(plain), 0)
         return sql.case((plain.is_not(None), sql.cast(seconds, sql.DECIMAL(20, 6))))
-    if dialect == "postgresql" and schema.type == "string" and not isinstance(column.type, sql.DateTime):
+    if dialect == "postgresql" and schema.type == "string" and not isinstance(column.type, sql.DateTime | sql.CHAR):
         return sql.cast(plain, sql.Text)  # the driver would make objects of JSON, arrays and the like
     return plain
 

@@ -117,7 +117,8 @@ class SqlSink(Sink[SinkSettings]):
             if not defers:
                 connection.exec_driver_sql("SET CONSTRAINTS ALL IMMEDIATE")
             if self._offsets is not None:
-                written, unreported = self._offsets.advance(connection, self.context.connector, records)
+                topic_id = self.context.topic_id(records[0].original_topic).hex()
+                written, unreported = self._offsets.advance(connection, self.context.connector, records, topic_id)
                 self._refused = {at: error for at, error in self._refused.items() if at >= written} | unreported
                 if records[0].offset < written:
                     self._warn_of_skip("next_offset", topic=records[0].original_topic)

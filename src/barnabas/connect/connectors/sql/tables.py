@@ -19,8 +19,8 @@ from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Shape, Values
 from barnabas.connect.connectors.sql.values.clocks import Rounded
 from barnabas.connect.connectors.sql.values.fields import Field
-from barnabas.connect.connectors.sql.values.older import TEXTS, TIMES, loses_text, other_forms, unit_of_day
-from barnabas.connect.connectors.sql.values.types import ColumnType, column_type, created_type, wider_type
+from barnabas.connect.connectors.sql.values.older import TIMES, loses_text, other_forms, unit_of_day
+from barnabas.connect.connectors.sql.values.types import TEXTS, ColumnType, column_type, created_type, wider_type
 from barnabas.connect.connectors.sql.values.writers import Writer
 from barnabas.connect.data import DataError
 from barnabas.connect.data.text import parse_number
@@ -79,6 +79,7 @@ class Tables:
         self._true_keys: Final[OrderedDict[tuple[TableName, Values], None]] = OrderedDict()
         """The last ones that came with their source's headers, and so are no older form of another."""
         self._sampled: Final[set[tuple[TableName, str]]] = set()
+        self._padded: Final[set[tuple[TableName, str, int]]] = set()
         self._warn_of_policy: Final = FieldWarning(
             _log, "deletes and updates miss the rows that row-level security hides; give the sink's user BYPASSRLS"
         )
@@ -134,7 +135,27 @@ class Tables:
                 self._had_float32.add((change.table, column.name))
         elif column.type.family not in TIMES and field.schema is not None and field.schema.name:
             self._check_form(change, name, column, writer, value)
+        elif field.text and value == field.text and name in change.key and field.has_padding_in_text:
+            self._check_padding(change, name, column, len(field.text))
         return value
+
+    def _check_padding(self, change: Change, name: str, column: Column, width: int) -> None:
+        """Before the first padded key is written, because `round.fields` cannot cure a table that has both forms."""
+        database, place = self._database, (change.table, column.name, width)
+        is_harmless = change.action == "insert" or column.type.declared == "bpchar"
+        if is_harmless or place in self._padded or not self._settings.pk_check_forms:
+            return
+        length = f"{'LENGTH' if database.dialect == 'sqlite' else 'CHAR_LENGTH'}({quoted(database, column.name)})"
+        rows = f"SELECT {length} AS width FROM {quoted(database, *change.table)} LIMIT {_MOST_KEYS}"
+        with database.connection.begin():
+            if ask(database, f"SELECT 1 FROM ({rows}) AS sample WHERE width < {width} LIMIT 1"):
+                cure = "pad them" if database.dialect == "sqlite" else f"give it the type char({width})"
+                raise DataError(
+                    f"the column {column.name} of {change.table} has keys without the source's padding, so their rows "
+                    f"would double: {cure}, or add {name} to round.fields if no key is padded. "
+                    "If the source has such keys, set pk.check.forms=false"
+                )
+        self._padded.add(place)
 
     def _check_form(self, change: Change, name: str, column: Column, writer: Writer, value: Any) -> None:
         field = change.fields[name]

@@ -58,6 +58,10 @@ class Field(NamedTuple):
         """Then "007" is not the number 7."""
         return self.source_type in _TEXTS
 
+    @property
+    def has_padding_in_text(self) -> bool:
+        return self.text is not None and self.source_type == "bpchar" and self.text.rstrip(" ") == self.value
+
     def item(self, value: Any = None, text: str | None = None) -> Field:
         source = self.source and replace(self.source, type=self.source.type.removesuffix("[]"))
         return Field(self.schema and self.schema.values, value, source, text, self.is_plain, self.is_bare)

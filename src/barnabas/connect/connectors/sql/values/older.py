@@ -10,14 +10,13 @@ from typing import Any, Final
 
 from barnabas.connect.connectors.sql.values.fields import Field
 from barnabas.connect.connectors.sql.values.spellings import record_text
-from barnabas.connect.connectors.sql.values.types import ColumnType
+from barnabas.connect.connectors.sql.values.types import TEXTS, ColumnType
 from barnabas.connect.connectors.sql.values.writers import Writer
 from barnabas.connect.data import Schema
 from barnabas.connect.data.text import nearest_float32
 from barnabas.schemas.times import DAY, MICRO, MILLI, NANO
 
 TIMES: Final = ("date", "time", "zoned_time", "timestamp", "instant")
-TEXTS: Final = ("text", "short text", "char", "text affinity")
 _FINER: Final = re.compile(r"\.\d{3}0*[1-9]")
 _NO_CHANCE: Final = 3
 
@@ -42,6 +41,8 @@ def loses_text(field: Field, writer: Writer, written: Any) -> bool:
 def other_forms(field: Field, kind: ColumnType, writer: Writer) -> Iterator[Any]:
     if _is_mariadbs_float(field):
         forms = [field._replace(value=_six_digits(field.value))]
+    elif field.has_padding_in_text:
+        forms = [] if kind.declared == "bpchar" else [coarse(field)]
     elif field.kind in (*TIMES, "bits", "decimal") and field.value is not None:
         forms = [] if field.kind == "bits" else [coarse(field)]
     else:

@@ -120,6 +120,7 @@ _CREATED: Final = {
     "uuid": ("uuid", "varchar(36)", "VARCHAR(36)"),
     "json": ("jsonb", "longtext", "TEXT"),
 }
+TEXTS: Final = ("text", "short text", "char", "text affinity")
 READABLE_TEXTS: Final = ("mediumtext", "varchar(254)", "CLOB")
 """The sink declares these only for values whose types it knows, so no row has a record's count or base64 there."""
 _AS_IN_THE_SOURCE: Final = frozenset(
@@ -165,6 +166,8 @@ def wider_type(old: ColumnType, field: Field, dialect: Dialect) -> ColumnType | 
     if field.schema is None or dialect == "sqlite" or old.is_domain or (old.item or old).is_domain:
         return None
     new = column_type(created_type(field, dialect), dialect)
+    if dialect == "postgresql" and {old.family, new.family} == {"timestamp", "instant"}:
+        return column_type(_CREATED[old.family][0], dialect)
     before, after = (old.item, new.item) if old.item and new.item else (old, new)
     if before.family == "integer" and after.family == "float64":
         return new if (before.size or 0) < 64 else None
@@ -186,8 +189,10 @@ def _kind(field: Field) -> str:
         return "string"
     if schema is None:
         return _INFERRED.get(type(field.value), "json")
-    if schema.logical == TIMESTAMP:
+    if source is not None and source.zone and field.kind == "instant":
         return "timestamp"
+    if schema.logical == TIMESTAMP:
+        return "instant" if field.source_type == "timestamptz" else "timestamp"
     if field.source_type == "varbit":
         return "bits"
     return next((kind for kind in (field.kind, schema.type) if kind in _CREATED), "json")

@@ -21,7 +21,7 @@ from barnabas.connect.connectors.sql.values import clocks
 from barnabas.connect.connectors.sql.values.clocks import Rounded
 from barnabas.connect.connectors.sql.values.fields import Bits, Field
 from barnabas.connect.connectors.sql.values.spellings import float_text, item_text, quoted, record_text, time_text
-from barnabas.connect.connectors.sql.values.types import READABLE_TEXTS, ColumnType, created_type
+from barnabas.connect.connectors.sql.values.types import READABLE_TEXTS, TEXTS, ColumnType, created_type
 from barnabas.connect.data.logical import to_base
 from barnabas.connect.data.text import nearest_float32, parse_number
 from barnabas.schemas.times import Infinity, Interval, Temporal
@@ -60,6 +60,8 @@ class Writer:
         self._convert: Final[Callable[[Writer, Any, Field], Any]] = self._BY_FAMILY.get(kind.family, Writer._text)
 
     def __call__(self, field: Field) -> Any:
+        if field.text and field.has_padding_in_text and (self._may_round or self._kind.family not in (*TEXTS, "any")):
+            field = field._replace(text=None)
         try:
             value = field.meaning()
             if value is None:
