@@ -176,18 +176,18 @@ class FetchTask:
         }
 
     def _request(self, plan: FetchPlan) -> FetchRequest:
-        topics: dict[str, FetchRequest.FetchTopic] = {}
+        """Without a session the broker serves partitions in this order, so a topic may appear more than once."""
+        topics: list[FetchRequest.FetchTopic] = []
         for (name, topic_id, number), wanted in plan.named.items():
-            topic = topics.get(name)
-            if topic is None:
-                topic = topics[name] = FetchRequest.FetchTopic(topic=name, topic_id=topic_id)
+            if not topics or topics[-1].topic != name:
+                topics.append(FetchRequest.FetchTopic(topic=name, topic_id=topic_id))
             partition = FetchRequest.FetchPartition(
                 partition=number,
                 current_leader_epoch=wanted.leader_epoch,
                 fetch_offset=wanted.offset,
                 partition_max_bytes=self._config.max_partition_bytes,
             )
-            topic.partitions.append(partition)
+            topics[-1].partitions.append(partition)
         forgotten: dict[tuple[str, bytes], list[int]] = {}
         for name, topic_id, number in plan.forgotten:
             forgotten.setdefault((name, topic_id), []).append(number)
@@ -198,7 +198,7 @@ class FetchTask:
             isolation_level=int(self._config.read_committed),
             session_id=plan.session_id,
             session_epoch=plan.session_epoch,
-            topics=list(topics.values()),
+            topics=topics,
             forgotten_topics_data=[
                 FetchRequest.ForgottenTopic(topic=name, topic_id=topic_id, partitions=numbers)
                 for (name, topic_id), numbers in forgotten.items()

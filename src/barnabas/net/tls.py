@@ -197,6 +197,10 @@ class TlsTransport:
         await self.below.wait_writable()
 
     def end_sending(self) -> None:
+        """This drops the unread bytes in the SSL object, because OpenSSL's shutdown fails on them."""
+        with suppress(ssl.SSLError):
+            while self._ssl.read(_READ_BYTES):
+                pass
         self._say_goodbye()
         self.below.end_sending()
 

@@ -209,3 +209,12 @@ async def test_a_file_that_was_cut_meanwhile_is_an_error(tmp_path: Path) -> None
     path.write_bytes(b"short")
     with path.open("rb") as file, pytest.raises(OSError, match="the file ends 5 bytes before"):
         server.send_nowait([FileSlice(file.fileno(), 0, 10)])
+
+
+async def test_a_server_that_has_ended_amid_unread_bytes_still_hears_the_client() -> None:
+    client, server = await encrypted_pair()
+    await send_all(client, bytes(50_000))
+    await receive_all(server, 100, 100)
+    server.end_sending()
+    await send_all(client, b"more")
+    assert await receive_all(server, 4) == b"more"
