@@ -12,7 +12,9 @@ from barnabas.sql.catalog import EventTime, KeyWindow, Source
 from barnabas.sql.errors import EvaluationError
 from barnabas.sql.formats import codec, store_codec
 from barnabas.sql.formats.codecs import Codec
+from barnabas.sql.formats.conversions import LAST_MILLIS
 from barnabas.sql.types import Field
+from barnabas.sql.types.inexact import maybe_refuse
 from barnabas.streams.serdes import Serde, session_keys, window_keys
 
 if TYPE_CHECKING:
@@ -67,6 +69,8 @@ def time_reader(time: EventTime, unit: int = MILLI) -> Callable[[Any], int]:
         ms: int = value if parse is None else parse(value)
         if ms < 0:
             raise EvaluationError(f"the TIMESTAMP column {time.column} is before 1970")
-        return ms if unit == MILLI else ms * unit // MILLI
+        if (ms := ms if unit == MILLI else ms * unit // MILLI) > LAST_MILLIS:
+            maybe_refuse(f"the TIMESTAMP column {time.column} is after the year 9999: give it milliseconds")
+        return ms
 
     return read

@@ -24,6 +24,11 @@ from barnabas.sql.types.model import MAX_PRECISION
 
 Convert: TypeAlias = Callable[[Any], Any]
 
+LAST_MILLIS: Final = 253_402_300_799_999
+"""The end of the year 9999. Microseconds since 1970 have passed this number in 1978."""
+_TOO_LATE: Final = (
+    "a TIMESTAMP is after the year 9999. If it counts microseconds and no header says so, declare it as BIGINT"
+)
 RANGES: Final = {
     "INTEGER": range(-(2**31), 2**31),
     "BIGINT": range(-(2**63), 2**63),
@@ -153,6 +158,7 @@ def _integer(type: SqlType, column: str) -> Convert:
     allowed, parse_time = RANGES[type.kind], _TIME_PARSERS.get(type.kind)
     least, beyond = allowed.start, allowed.stop
     warn = FieldWarning(_log, "a fraction is cut off; declare the column as DOUBLE or DECIMAL")
+    latest, warn_of_unit = LAST_MILLIS if type.kind == "TIMESTAMP" else beyond, FieldWarning(_log, _TOO_LATE)
 
     def convert(value: Any) -> Any:
         if isinstance(value, str):
@@ -168,6 +174,8 @@ def _integer(type: SqlType, column: str) -> Convert:
             raise _too_narrow(f"{str(value)[:40]} does not fit into {type}", column)
         if (whole := int(value)) != value:
             warn(column)
+        if whole > latest:
+            warn_of_unit(column)
         return whole
 
     return convert

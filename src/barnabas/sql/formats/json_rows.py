@@ -16,7 +16,7 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
-from barnabas.sql.formats.conversions import RANGES, Convert, converter, fields_converter, finite, matching
+from barnabas.sql.formats.conversions import LAST_MILLIS, RANGES, Convert, converter, fields_converter, finite, matching
 from barnabas.sql.types import ArrayType, Field, MapType, SqlType, StructType, contains
 from barnabas.sql.types.decimals import decimal_text
 from barnabas.sql.types.inexact import without_null_key
@@ -24,7 +24,8 @@ from barnabas.sql.types.inexact import without_null_key
 _MOST_NAMES: Final = 500
 _NO_NAME_FOR_A_STRUCT: Final = re.compile(r'["\\\x00-\x1f]')
 _PLAIN: Final[dict[str, Any]] = {"BOOLEAN": bool, "DOUBLE": float, "STRING": str} | {
-    kind: Annotated[int, msgspec.Meta(ge=allowed.start, le=allowed.stop - 1)] for kind, allowed in RANGES.items()
+    kind: Annotated[int, msgspec.Meta(ge=allowed.start, le=LAST_MILLIS if kind == "TIMESTAMP" else allowed.stop - 1)]
+    for kind, allowed in RANGES.items()
 }
 write_json: Final = msgspec.json.Encoder().encode
 _decode: Final = msgspec.json.Decoder(float_hook=Decimal).decode

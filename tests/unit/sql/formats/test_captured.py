@@ -250,3 +250,18 @@ def test_rowtime_has_milliseconds_whatever_its_column_counts():
     head = prefix(script.registry.add("t-value", Schema(json.dumps(schema))))
     query = Query("", "t, ROWTIME AS ms FROM s", "AVRO", script, more=", timestamp='t'")
     assert query.send(head + encode_varint(7001)) == [[7001, 7]]
+
+
+def test_microseconds_without_any_unit_are_no_rowtime():
+    query = Query("(t BIGINT)", "* FROM s", more=", timestamp='t'")
+    assert not query.send(b'{"t": 1767225600000000}')
+    assert "T is after the year 9999" in query.log
+
+
+def test_microseconds_without_any_unit_are_named_in_a_timestamp():
+    query = Query("(k TIMESTAMP KEY, t TIMESTAMP)", "* FROM s", more=", key_format='JSON'")
+    with capture_logs(every_thread=True) as logs:
+        for count in 1767225600000, 1767225600000, 1767225600000000:
+            assert not logs
+            query.send(b'{"t": %d}' % count, key=b"%d" % count)
+    assert sorted(each["field"] for each in logs if "9999" in each["event"]) == ["K", "T"]
