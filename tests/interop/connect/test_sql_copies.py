@@ -612,8 +612,9 @@ def test_a_key_that_is_a_single_value_is_whole(postgres, key):
     with polling(postgres) as source:
         [record] = delivered(source.poll())
     record.key, record.key_schema = record.value["id"], record.value_schema.fields["id"]
-    with sink(postgres, {"pk.fields": "id"}) as driver, pytest.raises(DataError, match="lacks a part of id"):
-        driver.put([record])
+    for name in "id", "other":
+        with sink(postgres, {"pk.fields": name}) as driver, pytest.raises(DataError, match="lacks a part of id"):
+            driver.put([record])
     with sink(postgres, {"pk.fields": "id", "delete.enabled": False}) as driver:
         driver.put([record])
     assert postgres.sql("SELECT * FROM copy") == postgres.sql("SELECT * FROM t")

@@ -12,7 +12,9 @@ from barnabas.connect.connectors.postgres.events.history import ColumnHistory
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.connect.connectors.postgres.types.codec import ColumnType
 from barnabas.connect.data import DataError, Schema
+from barnabas.connect.transforms import keys
 from barnabas.connect.transforms.debezium import ExtractNewRecordState
+from barnabas.connect.transforms.extract import ValueToKey
 from barnabas.connect.transforms.fields import Flatten, InsertField, MaskField, ReplaceField
 from tests.support.connect.captured import captured
 from tests.support.logs import capture_logs
@@ -128,3 +130,11 @@ def test_a_dropped_truncation_is_logged():
     with capture_logs() as logs:
         assert transformed(record, ExtractNewRecordState, {}) is None
     assert [each["topic"] for each in logs] == [record.topic]
+
+
+@pytest.mark.parametrize(("field", "named"), [("id", []), ("span", ["span"])])
+def test_a_single_key_that_lacks_a_part_of_its_value_is_named(field, named):
+    record = transformed(transformed(event(), ExtractNewRecordState, {}), ValueToKey, {"fields": field})
+    with capture_logs() as logs:
+        transformed(record, keys.ExtractField, {"field": field})
+    assert [each["field"] for each in logs] == named

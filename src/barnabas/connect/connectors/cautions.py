@@ -13,6 +13,7 @@ Warn = Callable[[str, str], None]
 
 CUT: Final = "microseconds are cut, because the target has milliseconds; fill a new one, or see round.fields"
 PLACEHOLDER: Final = "a placeholder stands for an untouched large value; give the source's table REPLICA IDENTITY FULL"
+NO_ZONE: Final = "a polled timestamp has no zone, and is written as an instant by the source's db.timezone"
 BASE64: Final = (
     "a text field gets base64, which shows no scale, as in its older rows; a new table or index gets the digits"
 )

@@ -8,9 +8,11 @@ from typing import Any, Final, Literal
 
 from barnabas.connect.api import SettingError, Transform, setting
 from barnabas.connect.api.transform import R
+from barnabas.connect.changes.headers import ROW
 from barnabas.connect.data import DataError, Record, Schema
 from barnabas.connect.data.checks import replaces_null
 from barnabas.connect.transforms.reshape import CACHED_SCHEMAS, DefaultsSettings, Reshape, schemas_of
+from barnabas.runtime.logging import FieldWarning, get_logger
 
 _STEP: Final = re.compile(r"`(?P<quoted>.*?)(?<!\\)`(?=\.|\Z)|(?P<plain>(?!`)[^.]*)", re.DOTALL)
 
@@ -61,6 +63,12 @@ def _steps(text: str, setting_name: str) -> list[str]:
     return steps
 
 
+_PARTIAL_KEY: Final = (
+    "the key lacks a part of its value, such as microseconds. Leave it a struct, "
+    "or keep the field in the value and name it in the SQL sink's pk.fields"
+)
+
+
 class ExtractFieldSettings(PathSettings):
     field: str = setting("The field to keep.")
 
@@ -76,11 +84,14 @@ class ExtractField(Reshape[ExtractFieldSettings]):
     def __init__(self, settings: ExtractFieldSettings) -> None:
         super().__init__(settings)
         self._path = FieldPath(settings.field, settings, "field")
+        self._warn = FieldWarning(get_logger("barnabas.connect"), _PARTIAL_KEY)
 
     def new_schema(self, schema: Schema) -> Schema:
         return self._path.schema_in(schema)
 
     def new_value(self, value: Any, schema: Schema | None, record: Record) -> Any:
+        if self.on_key and (notes := ROW.read(record)) and notes.texts.get(self._path.text):
+            self._warn(self._path.text)
         return self._path.value_in(value, schema)
 
 

@@ -10,6 +10,7 @@ from barnabas.connect import Schema
 from barnabas.connect.changes.headers import COLUMNS, SourceColumn
 from tests.support.connect.captured import DAY, MICROS, MILLIS, PRICE, captured, polled, refusals, unscaled, warned_of
 from tests.support.connect.s3_sinks import World, format_class, partitioner
+from tests.support.logs import capture_logs
 
 
 def write(world, config, *records):
@@ -154,3 +155,11 @@ def test_keys_in_json_keep_their_first_unit_and_scale(plain):
         record.key, record.key_schema = record.value, record.value_schema
     write(world := World(), {"store.kafka.keys": True, "keys.format.class": format_class("Json")}, *records)
     assert rows(world, "Json") == [{"at": 1, "v": "Alg="}] * 4
+
+
+def test_a_polled_time_without_a_zone_is_named_when_it_becomes_an_instant():
+    record = captured(0, at=(Schema.timestamp(), datetime(1970, 1, 1, tzinfo=UTC)))
+    record.headers = [COLUMNS.header({"at": SourceColumn("timestamptz", zone="UTC")})]
+    with capture_logs(every_thread=True) as logs:
+        write(World(), {"format.class": format_class("Parquet")}, record)
+    assert [each["field"] for each in logs if "db.timezone" in each["event"]] == ["at"]

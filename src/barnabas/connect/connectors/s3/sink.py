@@ -9,7 +9,8 @@ from contextlib import contextmanager, suppress
 from typing import Final
 
 from barnabas.connect.api import ConnectError, FatalError, Place, RetriableError, SettingError, Sink
-from barnabas.connect.connectors.cautions import once_a_field
+from barnabas.connect.changes.headers import COLUMNS
+from barnabas.connect.connectors.cautions import NO_ZONE, once_a_field
 from barnabas.connect.connectors.exact import with_true_row
 from barnabas.connect.connectors.s3.batch import Batch
 from barnabas.connect.connectors.s3.checkpoints import Checkpoints
@@ -78,6 +79,7 @@ class S3Sink(Sink[S3Settings]):
         )
         self._forms: dict[str, Forms] = {}
         self._warn = once_a_field(settings.name)
+        self._last_columns: object = None
         self._layout = Layout(self.settings)
         self._partitions: dict[Place, _Partition] = {}
 
@@ -145,6 +147,10 @@ class S3Sink(Sink[S3Settings]):
         # With its headers beside it, a record loses nothing.
         rounded = ("*",) if self.settings.store_kafka_headers else self.settings.round_fields
         forms = self._forms_of(record.topic)
+        if (columns := COLUMNS.read(record)) and columns is not self._last_columns:
+            self._last_columns = columns
+            for name in (name for name, column in columns.items() if column.zone):
+                self._warn(NO_ZONE, name)
         record = with_true_row(record, rounded, self._warn, keeps_millis=not forms.is_typed)
         if self.settings.schema_compatibility != "NONE":
             record = partition.schemas.projected(record)

@@ -136,6 +136,9 @@ class Changes:
     def _single_key(self, name: str, key: Field, row: Mapping[str, Field]) -> Field:
         """The headers describe it only as a field of the row, which a tombstone lacks."""
         if (own := row.get(name)) is None or own.value != key.value:
+            partial = (it for it, each in row.items() if each.text and each.kind != "decimal" and each[:2] == key[:2])
+            if (origin := next(partial, None)) and name not in self._settings.round_fields:
+                raise DataError(f"the key lacks a part of {origin}: rename that to {name}, or see round.fields")
             return key
         if own.text is None or own.kind == "decimal":
             return key._replace(source=own.source) if own.source_type == "timestamptz" else key
