@@ -13,3 +13,10 @@ def test_confluents_files(name):
     ours = built_in(f"confluent/{name}.proto")
     ours.name = theirs.name
     assert ours.SerializeToString() == theirs.serialized_pb
+
+
+@pytest.mark.parametrize("name", ["protobuf/descriptor", "protobuf/timestamp", "protobuf/struct", "type/date"])
+def test_googles_files(name):
+    theirs = import_module(f"google.{name.replace('/', '.')}_pb2").DESCRIPTOR
+    ours = built_in(f"google/{name}.proto")
+    assert ours == type(ours).FromString(theirs.serialized_pb)

@@ -43,7 +43,8 @@ class BareBytes:
         """The value's own bytes. With `warn`, ambiguous ones count as plain."""
         if self.is_ambiguous(data):
             if warn is None:
-                raise ValueError(f"the first byte of this bare value may be a length: {self._cure}")
+                kind = "decimal" if self._is_decimal else "value"
+                raise ValueError(f"the first byte of this bare {kind} may be a length: {self._cure}")
             if not self._has_warned:
                 self._has_warned = True
                 warn("the first byte of a bare Avro value is read as data, not as a length", cure=self._cure)

@@ -7,16 +7,20 @@ confluent/*         schema/confluent.json
 
 from __future__ import annotations
 
-import ast
 import json
+import re
 from collections.abc import Iterator
 from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
+from typing import Final
 
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
 from barnabas.schemas.protobuf.names import is_built_in
+
+_LITERAL: Final = re.compile(rb"""AddSerializedFile\(\s*b(["'])((?:\\.|[^\\])*?)\1""")
+"""In Python 3.11.7 and some others, `ast.parse` can fail while another thread calls it too."""
 
 
 def built_in(name: str) -> FileDescriptorProto | None:
@@ -52,8 +56,5 @@ def _folders(package: str) -> Iterator[Path]:
 @cache
 def _read(module: Path) -> bytes | None:
     """The file inside a generated module. An import would also add it to the program's own pool."""
-    for node in ast.walk(ast.parse(module.read_bytes())):
-        match node:
-            case ast.Call(func=ast.Attribute(attr="AddSerializedFile"), args=[ast.Constant(value=bytes(data))]):
-                return data
-    return None
+    found = _LITERAL.search(module.read_bytes())
+    return None if found is None else found[2].decode("unicode_escape").encode("latin-1")
