@@ -10,6 +10,7 @@ import pyarrow.parquet
 from pyiceberg.catalog.sql import SqlCatalog
 
 from tests.support.connect.copies.cases import TABLES
+from tests.support.connect.copies.meanings import Micros
 from tests.support.connect.copies.readers import arrow_rows, avro_rows, sqlite_rows
 
 FOLDER = "the file's folder"
@@ -187,7 +188,10 @@ def _search(index, client):
         if client.post(f"/{index}/_refresh").status_code == 404:
             return []
         found = client.get(f"/{index}/_search?size=10000").raise_for_status().json(parse_float=Decimal)
+        fields = client.get(f"/{index}/_mapping").json()[index]["mappings"].get("properties", {})
         client.delete(f"/{index}")
-        return [each["_source"] for each in found["hits"]["hits"]]
+        rows = [each["_source"] for each in found["hits"]["hits"]]
+        dates = [name for name, field in fields.items() if field == {"type": "date"}]  # their numbers are milliseconds
+        return [row | {it: Micros(1000 * row[it]) for it in dates if type(row.get(it)) is int} for row in rows]
 
     return Sink(config, read, archive=True)
