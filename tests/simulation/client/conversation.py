@@ -29,7 +29,6 @@ from tests.simulation.world import scheduler
 from tests.support.kafka.api_versions import EVERY, RELEASES
 
 SECONDS: Final = 60.0
-HEALING_SECONDS: Final = 60.0
 TOPICS: Final = ("t", "u")
 LATE: Final = "late"
 GONE: Final = "gone"
@@ -45,6 +44,7 @@ class Conversation:
 
     troubles: tuple[str, ...] = ("move", "nobody", "cut", "trim", "partition", "late", "gone", "coordinator", "broker")
     list_sizes: tuple[int | None, ...] = (None, 1, 7, 100)
+    healing_seconds = 60.0
 
     def __init__(self, seed: int) -> None:
         rng = self.rng = random.Random(seed)
@@ -82,7 +82,7 @@ class Conversation:
                 clients.start_soon(transact, self.brokers, self._cluster(), self.rng)
                 await self._trouble()
                 self._heal()
-                with trio.move_on_after(HEALING_SECONDS):
+                with trio.move_on_after(self.healing_seconds):
                     while not self._is_over():  # noqa: ASYNC110 - nobody tells
                         await trio.sleep(0.5)
                 self.ledger.check_the_end()

@@ -21,6 +21,7 @@ class CutLogs(Conversation):
 
     troubles = ("cut",)
     list_sizes = (1,)
+    healing_seconds = 300.0  # the application is slow, and may rewind every tenth record
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
