@@ -23,8 +23,8 @@ from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import BACKLOG, Listener, Network, TlsError, Transport
 from barnabas.protocol.types import Buffer, FileSlice, Part
 
-_PIECE: Final = 64 * 1024
-"""The most that is encrypted and sent at once: four TLS records. A connection keeps a buffer for its largest piece."""
+_PIECE: Final = 128 * 1024
+"""The most that is encrypted and sent at once: eight TLS records. A connection keeps a buffer for its largest piece."""
 _READ_BYTES: Final = 64 * 1024
 _OTHER_PROTOCOL: Final = ("WRONG_VERSION_NUMBER", "HTTP_REQUEST", "RECORD_LAYER_FAILURE", "UNEXPECTED_MESSAGE")
 
@@ -49,6 +49,7 @@ class TlsTransport:
     __slots__ = (
         "_has_ended",
         "_incoming",
+        "_inner",
         "_is_verified",
         "_outgoing",
         "_promised",
@@ -69,6 +70,8 @@ class TlsTransport:
         self._incoming: Final = ssl.MemoryBIO()
         self._outgoing: Final = ssl.MemoryBIO()
         self._ssl: Final = context.wrap_bio(self._incoming, self._outgoing, server_side, server_name)
+        self._inner: Final = cast("Any", self._ssl)._sslobj
+        """`_ssl` only passes its calls on to this, and has no `get_verified_chain` before Python 3.13."""
         self._is_verified = self._has_ended = False
         self._unsent = b""  # encrypted, and not yet taken by the transport below
         self._promised = 0  # bytes in `_unsent` that `send_nowait` has not counted yet
@@ -110,16 +113,16 @@ class TlsTransport:
         """The certificates that this handshake has verified, in DER. A resumed session has none."""
         if not self._is_verified:
             return []
-        inner = cast("Any", self._ssl)._sslobj  # the method is public only from Python 3.13 on
-        return [ssl.PEM_cert_to_DER_cert(each.public_bytes()) for each in inner.get_verified_chain() or ()]
+        return [ssl.PEM_cert_to_DER_cert(each.public_bytes()) for each in self._inner.get_verified_chain() or ()]
 
     # -- in ------------------------------------------------------------------------------------------------------
 
     def recv_into_nowait(self, view: memoryview) -> int:
         filled, size, is_drained = 0, len(view), False
+        incoming, read = self._incoming, self._inner.read
         while filled < size:
             # Asking first spares an exception from the SSL object, which costs as much as the decryption.
-            if not (self._incoming.pending or self._ssl.pending() or self._has_ended):
+            if not (incoming.pending or self._inner.pending() or self._has_ended):
                 if is_drained and filled:
                     break
                 try:
@@ -129,7 +132,9 @@ class TlsTransport:
                         break
                     raise
             try:
-                count = int(self._ssl.read(size - filled, view[filled:]))
+                filled += (count := read(size, view[filled:]))
+                while count and incoming.pending and filled < size:  # librdkafka encrypts each large value on its own
+                    filled += (count := read(size, view[filled:]))
             except ssl.SSLWantReadError:
                 continue
             except (ssl.SSLZeroReturnError, ssl.SSLEOFError):  # with or without close_notify; framing detects a cut
@@ -139,7 +144,6 @@ class TlsTransport:
             if not count:
                 self._has_ended = True
                 break
-            filled += count
         return filled
 
     def _receive(self) -> int:

@@ -25,7 +25,7 @@ _posix_fadvise = getattr(os, "posix_fadvise", None)
 
 Buffer: TypeAlias = bytes | bytearray | memoryview
 
-_PIECE: Final = 64 * 1024
+_PIECE: Final = 128 * 1024
 """Operating systems read ahead and evict file data in pieces of roughly this size or more."""
 NO_DESCRIPTOR: Final = (errno.EMFILE, errno.ENFILE)
 SHORTAGES: Final = (*NO_DESCRIPTOR, errno.ENOMEM, errno.ENOBUFS)
