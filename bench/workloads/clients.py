@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from bench.servers.security import client
 from bench.workloads import records
@@ -181,6 +181,13 @@ class Tail:
         return Work(len(times) * len(self._consumers), times)
 
 
+_COORDINATOR_STARTS = (
+    KafkaError.NOT_COORDINATOR,
+    KafkaError.COORDINATOR_LOAD_IN_PROGRESS,
+    KafkaError.COORDINATOR_NOT_AVAILABLE,
+)
+
+
 class Commits:
     """Consumers of different groups. Each commits the offsets of three partitions, and waits for the answer."""
 
@@ -194,11 +201,15 @@ class Commits:
 
         def commit(consumer: Consumer) -> list[float]:
             times: list[float] = []
-            consumer.committed([TopicPartition(topic, 0)], TIMEOUT)  # unlike a commit, it waits for a new coordinator
             while (began := time.monotonic()) < until or not times:
                 offsets = [TopicPartition(topic, index, next(self._offsets)) for index in range(PARTITIONS)]
-                for answer in consumer.commit(offsets=offsets, asynchronous=False):
-                    _delivered(answer.error, None)
+                try:
+                    for answer in consumer.commit(offsets=offsets, asynchronous=False):
+                        _delivered(answer.error, None)
+                except KafkaException as failure:
+                    if failure.args[0].code() in _COORDINATOR_STARTS and not times and began < until + TIMEOUT:
+                        continue
+                    raise
                 times.append((time.monotonic() - began) * 1000)
             return times
 
