@@ -99,7 +99,9 @@ async def test_files_without_sendfile(tmp_path: Path, monkeypatch: pytest.Monkey
             assert await exchange(near, far, [FileSlice(file.fileno(), 1, 699_999)]) == data[1:]
 
 
-async def test_a_large_file_leaves_time_for_others(tmp_path: Path) -> None:
+async def test_a_large_file_leaves_time_for_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # The real limit is above what a socket takes with Linux's defaults.
+    monkeypatch.setattr("barnabas.net.transport._FILE_BYTES_AT_ONCE", 1024 * 1024)
     path = tmp_path / "segment"
     path.write_bytes(bytes(3_000_000))
     with path.open("rb") as file:
