@@ -232,6 +232,7 @@ class BrokerContext:
             | {KNOWS_LINKS: (0, 1)}
             | ({HAS_BUCKET: (0, 1)} if has_bucket(settings) else {}),
             rack=settings.optional_str("broker.rack"),
+            host_id=settings.optional_str("barnabas.host.id") or "",
             log_dirs=[directory.directory_id for directory in logs.online],
         )
         heartbeats = LifecycleDriver(

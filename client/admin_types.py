@@ -54,6 +54,8 @@ class BrokerDescription:
 
     node: Node
     fenced: bool
+    host_id: str | None = None
+    """Brokers on one host have the same. Only Barnabas tells it, to users who may describe the cluster."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -55,6 +55,7 @@ class BrokerIdentity(msgspec.Struct, frozen=True):
     features: dict[str, tuple[int, int]]
     rack: str | None
     log_dirs: Sequence[bytes]
+    host_id: str = ""
 
     def registration(self, previous_broker_epoch: int, failed: Collection[bytes] = ()) -> BrokerRegistrationRequest:
         """The request for it, without the failed log directories."""
@@ -68,6 +69,7 @@ class BrokerIdentity(msgspec.Struct, frozen=True):
                 for name, (low, high) in sorted(self.features.items())
             ],
             rack=self.rack,
+            host_id=self.host_id,
             log_dirs=sorted(set(self.log_dirs).difference(failed)),
             previous_broker_epoch=previous_broker_epoch,
         )

@@ -43,7 +43,7 @@ _Partition = DescribeTopicPartitionsResponse.DescribeTopicPartitionsResponsePart
 
 async def describe_cluster(cluster: Cluster) -> ClusterDescription:
     """The brokers, including fenced ones if the cluster can list them."""
-    message = DescribeClusterRequest(include_fenced_brokers=True)
+    message = DescribeClusterRequest(include_fenced_brokers=True, include_host_ids=True)
     try:
         response = await cluster.ask(message, DescribeClusterResponse)
     except BrokerError as error:
@@ -54,7 +54,7 @@ async def describe_cluster(cluster: Cluster) -> ClusterDescription:
         return ClusterDescription(view.cluster_id or "", view.controller_id, alive)
     check(response.error_code, "the cluster", response.error_message)
     brokers = [
-        BrokerDescription(Node(b.broker_id, b.host, b.port, b.rack), b.is_fenced)
+        BrokerDescription(Node(b.broker_id, b.host, b.port, b.rack), b.is_fenced, b.host_id or None)
         for b in sorted(response.brokers, key=lambda b: b.broker_id)
     ]
     return ClusterDescription(response.cluster_id, response.controller_id, brokers)

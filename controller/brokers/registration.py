@@ -117,6 +117,7 @@ def handle_broker_registration(
             endpoints=_endpoints(request),
             features=features,
             rack=request.rack,
+            host_id=request.host_id or None,
             fenced=existing.fenced if existing is not None and same else True,
             in_controlled_shutdown=existing.in_controlled_shutdown if existing is not None and same else False,
             log_dirs=tuple(request.log_dirs),

@@ -200,6 +200,7 @@ class Balancer:
             BrokerLoad(
                 id=broker_id,
                 rack=registered[broker_id].rack if broker_id in registered else None,
+                host=registered[broker_id].host if broker_id in registered else None,
                 capacity=loads.capacity(broker_id),
                 takes=broker_id in brokers.taking,
                 leaves=broker_id in brokers.leaving,

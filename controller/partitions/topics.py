@@ -207,7 +207,7 @@ def _placed(state: ControllerState, wanted: _Wanted) -> list[tuple[int, ...]]:
 def place(state: ControllerState, count: int, replication_factor: int) -> list[tuple[int, ...]]:
     """Choose replicas for this many new partitions. Each gets at least one active broker."""
     usable = [
-        UsableBroker(broker.id, broker.rack, broker.fenced, state.loads.is_full(broker))
+        UsableBroker(broker.id, broker.rack, broker.fenced, state.loads.is_full(broker), broker.host)
         for _, broker in sorted(state.image.cluster.brokers.items())
         if not broker.in_controlled_shutdown and not broker.is_cordoned
     ]

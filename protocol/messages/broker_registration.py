@@ -21,6 +21,7 @@ class BrokerRegistrationRequest(RequestMessage, kw_only=True):
     is_migrating_zk_broker: bool = False
     log_dirs: list[bytes] = []
     previous_broker_epoch: int = -1
+    host_id: str = ""
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("broker_id", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -32,6 +33,7 @@ class BrokerRegistrationRequest(RequestMessage, kw_only=True):
         ("is_migrating_zk_broker", "bool", (1, 32767), None, None, -1, False, False, True),
         ("log_dirs", "[]uuid", (2, 32767), None, None, -1, (), True, True),
         ("previous_broker_epoch", "int64", (3, 32767), None, None, -1, -1, True, True),
+        ("host_id", "string", (0, 32767), None, (0, 32767), 10000, "", True, True),
     )
     NAME: ClassVar[str] = "BrokerRegistrationRequest"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 4)

@@ -14,11 +14,13 @@ class DescribeClusterRequest(RequestMessage, kw_only=True):
     include_cluster_authorized_operations: bool = False
     endpoint_type: int = 1
     include_fenced_brokers: bool = False
+    include_host_ids: bool = False
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("include_cluster_authorized_operations", "bool", (0, 32767), None, None, -1, False, False, True),
         ("endpoint_type", "int8", (1, 32767), None, None, -1, 1, False, True),
         ("include_fenced_brokers", "bool", (2, 32767), None, None, -1, False, False, True),
+        ("include_host_ids", "bool", (0, 32767), None, (0, 32767), 10000, False, True, True),
     )
     NAME: ClassVar[str] = "DescribeClusterRequest"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 2)
@@ -61,6 +63,7 @@ class DescribeClusterResponse(ResponseMessage, kw_only=True):
         port: int = 0
         rack: str | None = None
         is_fenced: bool = False
+        host_id: str = ""
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("broker_id", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -68,4 +71,5 @@ class DescribeClusterResponse(ResponseMessage, kw_only=True):
             ("port", "int32", (0, 32767), None, None, -1, 0, False, True),
             ("rack", "string", (0, 32767), (0, 32767), None, -1, None, False, True),
             ("is_fenced", "bool", (2, 32767), None, None, -1, False, False, True),
+            ("host_id", "string", (0, 32767), None, (0, 32767), 10000, "", True, True),
         )

@@ -46,6 +46,7 @@ class DescribeClusterHandler:
             )
         view = self._cache.view(listener)
         nodes = view.all_nodes if body.include_fenced_brokers else view.nodes
+        hosts = {id: each.host for id, each in self._cache.image.cluster.brokers.items() if body.include_host_ids}
         return DescribeClusterResponse(
             endpoint_type=BROKER_ENDPOINT,
             cluster_id=self._cluster_id,
@@ -57,6 +58,7 @@ class DescribeClusterHandler:
                     port=node.port,
                     rack=node.rack,
                     is_fenced=node.fenced and version >= 2,
+                    host_id=hosts.get(node.id) or "",
                 )
                 for node in nodes
             ],

@@ -174,6 +174,8 @@ spec:
             - name: BARNABAS_ADVERTISED_LISTENERS
               value: PLAINTEXT://{{ $host }}:9092
                 {{- with $.Values.outside }}{{ if .enabled }},OUTSIDE://{{ .host }}:{{ .port }}{{ end }}{{ end }}
+            - name: BARNABAS_HOST_ID
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             {{- if eq (include "barnabas.zoneFrom" $) "pod" }}
             - name: BARNABAS_BROKER_RACK
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}

@@ -199,13 +199,20 @@ app.add_typer(broker, name="broker")
 
 
 @app.command()
-def server(config: OptionalConfig = None, override: Overrides = None) -> None:
+def server(
+    config: OptionalConfig = None,
+    override: Overrides = None,
+    cores: Annotated[
+        str | None, typer.Option("--cores", metavar="N|auto", help="Run this many brokers, one for each core.")
+    ] = None,
+) -> None:
     """Run a node in the foreground, until SIGTERM or Ctrl-C.
 
     Its settings name its roles (process.roles). They may also come from environment variables, as in the official image
     of Apache Kafka: KAFKA_NODE_ID is node.id.
     """
-    without_typer.exec_program(without_typer.node_command(None, config, override or []))
+    overrides = [*(override or []), *([] if cores is None else [f"barnabas.cores={cores}"])]
+    without_typer.exec_program(without_typer.node_command(None, config, overrides))
 
 
 @app.command()

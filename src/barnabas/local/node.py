@@ -15,22 +15,28 @@ import trio
 from barnabas.broker.process import BrokerHandle, run_broker
 from barnabas.controller.process import ControllerHandle, run_controller
 from barnabas.local.both_roles import run_both_roles
+from barnabas.local.cores.host import run_host
+from barnabas.local.cores.plan import brokers_of, format_new_folders
+from barnabas.local.cores.reports import report_to_host
 from barnabas.net import polling
 from barnabas.protocol import codec
 from barnabas.protocol.first_messages import FIRST_MESSAGES
 from barnabas.runtime import logging
 from barnabas.runtime.environment import Environment
+from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.process import NodeProcess, report, run_process
 from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.runtime.supervised import tell_supervisor, watch_supervisor
 from barnabas.runtime.systemd import keep_systemd_informed
 from barnabas.server.settings.roles import Role, parts_of
 from barnabas.server.startup.auto_format import format_at_first_start
-from barnabas.server.startup.node_checks import check_node, exposes_names, notes
+from barnabas.server.startup.node_checks import check_node, notes, warn_of_exposed_names
 
 log = logging.get_logger("barnabas.cli.node")
 
 Handle: TypeAlias = BrokerHandle | ControllerHandle
+_Liaison: TypeAlias = Callable[[NodeProcess, Callable[[], Handle | None]], Awaitable[None]]
+"""Keeps in touch with whoever has started the process."""
 
 # The modules that nodes import lazily.
 LATE_IMPORTS: Final = ("cramjam", "encodings.idna", "barnabas.runtime.http.node_pages")
@@ -53,14 +59,39 @@ def run_node(
     """
     try:
         settings = Settings.load(config, overrides=overrides, environment=os.environ, with_kafka_variables=role is None)
-        parts = parts_of(settings) or {role or _only_role(settings): settings}
-        _check(parts)
+        parts = _checked_parts(settings, role)
+        brokers = brokers_of(settings, may_be_several="broker" in parts and channel is None)
+        for further in brokers[1:]:
+            _checked_parts(further, "broker")
     except SettingsError as error:
         return report(error)
+    if len(brokers) > 1:
+        preload()
+        return run_host(settings, [each.int("node.id") for each in brokers], partial(_run_core, brokers), when_ready)
+    if channel is None:
+        return _run(settings, parts, _inform_systemd, when_ready)
+    return _run(settings, parts, lambda it, _: watch_supervisor(channel, it.stop), partial(tell_supervisor, channel))
+
+
+def _run_core(brokers: Sequence[Settings], number: int, channel: int) -> int:
+    settings = brokers[number]
+    try:
+        if number:
+            format_new_folders(settings)
+    except NodeFailure as error:
+        return report(error)
+    return _run(settings, parts_of(settings) or {"broker": settings}, partial(report_to_host, channel), None)
+
+
+def _run(
+    settings: Settings, parts: Mapping[Role, Settings], liaison: _Liaison, when_ready: Callable[[], None] | None
+) -> int:
     name = "-".join([*parts, str(settings.int("node.id"))])
-    if channel is not None:
-        when_ready = partial(tell_supervisor, channel)
-    return run_process(partial(_main, settings, parts, channel, when_ready), settings, node=name)
+    return run_process(partial(_main, settings, parts, liaison, when_ready), settings, node=name)
+
+
+async def _inform_systemd(process: NodeProcess, node: Callable[[], Handle | None]) -> None:
+    await keep_systemd_informed(lambda: it.missing() if (it := node()) else ["the log directories"], process.stop)
 
 
 def preload() -> None:
@@ -83,7 +114,8 @@ def _only_role(settings: Settings) -> Role:
     return "broker" if roles == ["broker"] else "controller"
 
 
-def _check(parts: Mapping[Role, Settings]) -> None:
+def _checked_parts(node: Settings, asked: Role | None) -> Mapping[Role, Settings]:
+    parts = parts_of(node) or {asked or _only_role(node): node}
     mistakes: list[str] = []
     for role, settings in parts.items():
         try:
@@ -92,6 +124,7 @@ def _check(parts: Mapping[Role, Settings]) -> None:
             mistakes += error.mistakes
     if mistakes:
         raise SettingsError(list(dict.fromkeys(mistakes)))
+    return parts
 
 
 def _runner(roles: Collection[Role]) -> Callable[..., Awaitable[None]]:
@@ -103,7 +136,7 @@ def _runner(roles: Collection[Role]) -> Callable[..., Awaitable[None]]:
 async def _main(
     settings: Settings,
     parts: Mapping[Role, Settings],
-    channel: int | None,
+    liaison: _Liaison,
     when_ready: Callable[[], None] | None,
     process: NodeProcess,
 ) -> None:
@@ -111,12 +144,7 @@ async def _main(
     process.may_end_at_once = lambda: True
     node: Handle | None = None
     async with trio.open_nursery() as companions:
-        if channel is not None:
-            companions.start_soon(watch_supervisor, channel, process.stop)
-        else:
-            companions.start_soon(
-                keep_systemd_informed, lambda: ["the log directories"] if node is None else node.missing(), process.stop
-            )
+        companions.start_soon(liaison, process, lambda: node)
         await format_at_first_start(settings, Environment())
         async with trio.open_nursery() as nursery:
             run = partial(_runner(parts.keys()), settings, stop=process.stop, metrics=process.metrics)
@@ -126,11 +154,7 @@ async def _main(
             process.started()
             for note in dict.fromkeys(note for role, own in parts.items() for note in notes(own, role)):
                 log.warning("setting has no such effect", reason=note)
-            if exposes_names(settings):
-                log.warning(
-                    "http.listener shows the names of topics and groups to other hosts, whatever the ACLs say",
-                    advice="set barnabas.metrics.password and give it to Prometheus, or listen on 127.0.0.1",
-                )
+            warn_of_exposed_names(settings)
             if when_ready is not None:
                 companions.start_soon(_call_when_ready, when_ready, node.wait_ready)
         companions.cancel_scope.cancel()

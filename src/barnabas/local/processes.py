@@ -12,14 +12,15 @@ import os
 import signal
 import socket
 import sys
-import traceback
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import takewhile
 from pathlib import Path
 from typing import Any, Literal
 
 from barnabas.local import early_signals
+from barnabas.local.children import exit_after
 from barnabas.local.layout import NodeSpec
 
 State = Literal["starting", "ready", "not ready", "paused", "stopping", "stopped", "died"]
@@ -28,7 +29,6 @@ NodeMain = Callable[[NodeSpec, int], int]
 """Runs one node in the forked child: its spec and the descriptor of the channel -> exit code."""
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-CRASHED = 70
 LAST_BYTES = 16_384
 
 
@@ -91,7 +91,7 @@ def fork(node: Node, main: NodeMain, shed: Callable[[], None]) -> None:
     try:
         pid = os.fork()
         if pid == 0:
-            _become(node.spec, main, shed, ours, theirs)
+            exit_after(partial(_become, node.spec, main, shed, ours, theirs))
     finally:
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
     theirs.close()
@@ -101,27 +101,18 @@ def fork(node: Node, main: NodeMain, shed: Callable[[], None]) -> None:
 
 def _become(
     spec: NodeSpec, main: NodeMain, shed: Callable[[], None], ours: socket.socket, theirs: socket.socket
-) -> None:
-    """In the child: run the node; never returns."""
-    code = CRASHED
-    try:
-        os.setsid()
-        signal.set_wakeup_fd(-1)
-        for number in (signal.SIGHUP, signal.SIGCHLD):
-            signal.signal(number, signal.SIG_DFL)
-        early_signals.heed(exit_code=0)
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
-        ours.close()
-        shed()
-        _redirect(spec.log_file)
-        code = main(spec, theirs.fileno())
-    except BaseException:  # noqa: BLE001 - the process exits here, and the log says why
-        traceback.print_exc()
-    finally:
-        with contextlib.suppress(OSError, ValueError):
-            sys.stdout.flush()
-            sys.stderr.flush()
-        os._exit(code)
+) -> int:
+    """In the child: run the node."""
+    os.setsid()
+    signal.set_wakeup_fd(-1)
+    for number in (signal.SIGHUP, signal.SIGCHLD):
+        signal.signal(number, signal.SIG_DFL)
+    early_signals.heed(exit_code=0)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+    ours.close()
+    shed()
+    _redirect(spec.log_file)
+    return main(spec, theirs.fileno())
 
 
 def _redirect(log_file: Path) -> None:

@@ -52,6 +52,7 @@ class BrokerRegistration(msgspec.Struct, frozen=True, kw_only=True):
     directories: tuple[bytes, ...]
     cordoned: tuple[bytes, ...] = ()
     """The ids of the log directories that take no new replicas (KIP-1066)."""
+    host_id: str | None = None
 
     @classmethod
     def from_record(cls, record: RegisterBrokerRecord) -> BrokerRegistration:
@@ -67,6 +68,7 @@ class BrokerRegistration(msgspec.Struct, frozen=True, kw_only=True):
             in_controlled_shutdown=record.in_controlled_shutdown,
             directories=record.log_dirs,
             cordoned=record.cordoned_log_dirs,
+            host_id=record.host_id,
         )
 
     def to_record(self) -> RegisterBrokerRecord:
@@ -82,6 +84,7 @@ class BrokerRegistration(msgspec.Struct, frozen=True, kw_only=True):
             in_controlled_shutdown=self.in_controlled_shutdown,
             log_dirs=self.directories,
             cordoned_log_dirs=self.cordoned,
+            host_id=self.host_id,
         )
 
     def merge(self, change: BrokerRegistrationChangeRecord) -> BrokerRegistration:
@@ -102,6 +105,12 @@ class BrokerRegistration(msgspec.Struct, frozen=True, kw_only=True):
     def active(self) -> bool:
         """Whether the broker may lead and may join an ISR: neither fenced nor in controlled shutdown."""
         return not self.fenced and not self.in_controlled_shutdown
+
+    @property
+    def host(self) -> str | None:
+        """Brokers without a `host_id` share a host if they advertise the same names."""
+        names = {each.host.lower() for each in self.endpoints.values()} - {"localhost", "127.0.0.1", "::1"}
+        return self.host_id or ",".join(sorted(names)) or None
 
     @property
     def is_cordoned(self) -> bool:

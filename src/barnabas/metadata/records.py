@@ -114,6 +114,7 @@ class RegisterBrokerRecord(msgspec.Struct, frozen=True, kw_only=True):
     in_controlled_shutdown: bool = False
     log_dirs: tuple[bytes, ...] = ()
     cordoned_log_dirs: tuple[bytes, ...] = ()
+    host_id: str | None = None
 
 
 class UnregisterBrokerRecord(msgspec.Struct, frozen=True, kw_only=True):

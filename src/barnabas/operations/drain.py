@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from functools import reduce
 from typing import Final
 
 import trio
@@ -112,6 +113,23 @@ async def drain(
     done.stuck = [place for place in done.left if place in load.without_leader]
     done.is_controller = not done.left and await _is_controller(admin, broker)
     return done
+
+
+async def brokers_on_host_of(admin: Admin, broker: int) -> list[int]:
+    hosts = {each.node.id: each.host_id for each in (await admin.describe_cluster()).brokers}
+    if hosts.get(broker) is None:
+        raise OperationError(f"the cluster does not say which host broker {broker} is on: see barnabas.host.id")
+    return [id for id, host in hosts.items() if host == hosts[broker]]
+
+
+async def cordon_together(admin: Admin, brokers: Sequence[int]) -> None:
+    """Before they are drained, so that none gets the replicas of another."""
+    load = reduce(_emptying, brokers, await look(admin, 0))
+    for broker in brokers:
+        _check_others(load, broker)
+    for broker in brokers:
+        if broker not in load.down:
+            await cordon(admin, broker)
 
 
 async def _is_controller(admin: Admin, node: int) -> bool:

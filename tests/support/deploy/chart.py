@@ -57,6 +57,7 @@ def pods(objects: list[dict[str, Any]]) -> Iterator[Pod]:
         for index in range(each["spec"]["replicas"]):
             facts = {
                 "metadata.name": f"{owner}-{index}",
+                "spec.nodeName": f"machine-{index}",
                 "metadata.labels['apps.kubernetes.io/pod-index']": str(index),
                 "metadata.labels['topology.kubernetes.io/zone']": ZONE,
             }

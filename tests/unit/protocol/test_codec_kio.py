@@ -112,6 +112,9 @@ def to_kio(cls: type[Any], value: Any, version: int) -> Any:
 
 
 OUR_OWN = {
+    ("BrokerRegistrationRequest", "host_id"),
+    ("DescribeClusterRequest", "include_host_ids"),
+    ("DescribeClusterResponse.DescribeClusterBroker", "host_id"),
     ("EnvelopeRequest", "request_id"),
     ("EnvelopeResponse", "metadata_offset"),
     ("ReadShareGroupStateRequest.PartitionData", "cuts"),

@@ -25,9 +25,10 @@ from barnabas.operations.balance.planning import (
     plan_to_fill,
 )
 from barnabas.operations.cordon import is_cordoned, uncordon
-from barnabas.operations.drain import Drained, drain, undo_drain
+from barnabas.operations.drain import Drained, brokers_on_host_of, cordon_together, drain, undo_drain
+from barnabas.operations.events import Report
 from barnabas.operations.notation import parse_bytes
-from barnabas.operations.wording import bytes_text, counted, listed_partitions
+from barnabas.operations.wording import bytes_text, counted, listed_partitions, named_brokers
 
 app = noun("Empty a broker, or fill a new one.")
 
@@ -46,6 +47,9 @@ def drain_broker(
             help="Cancel the drain: the broker accepts replicas again, and keeps those that have not left yet.",
         ),
     ] = False,
+    whole_host: Annotated[
+        bool, typer.Option("--whole-host", help="Take all brokers on this one's host. --json then gives a list.")
+    ] = False,
     yes: Yes = False,
     as_json: AsJson = False,
     *,
@@ -56,38 +60,50 @@ def drain_broker(
     All its replicas move to other brokers, and it gets no new partitions. The broker may already be down. If the
     command is interrupted, run it again to continue.
     """
-    if undone:
-        if throttle is not None:
-            raise UsageError("--undo moves nothing, so it takes no --throttle")
-        _undo(access, broker, as_json=as_json)
-        return
+    if undone and throttle is not None:
+        raise UsageError("--undo moves nothing, so it takes no --throttle")
     rate = None if throttle is None else parse_bytes(throttle, "--throttle")
-    wait = wait or rate is not None
-    confirm(access, f"Drain broker {broker}", "All its replicas are copied to other brokers.", yes=yes)
-    done = operate(access, lambda admin, report: drain(admin, broker, rate=rate, wait=wait, report=report))
-    if as_json:
-        facts = move_facts(done.moves)
-        show_json(
-            {
-                "broker": broker,
-                **facts,
-                "partitions": with_errors(facts["partitions"], done.outcomes),
-                "partitions_left": [{"topic": topic, "partition": index} for topic, index in done.left],
-                "can_be_stopped": not done.left,
-            }
-        )
+    brokers = with_admin(access, lambda admin: brokers_on_host_of(admin, broker)) if whole_host else [broker]
+
+    async def drain_all(admin: Admin, report: Report) -> dict[int, Drained]:
+        if whole_host:
+            await cordon_together(admin, brokers)
+        return {id: await drain(admin, id, rate=rate, wait=wait or rate is not None, report=report) for id in brokers}
+
+    drained: dict[int, Drained] = {}
+    if undone:
+        results = [_undo(access, id) for id in brokers]
     else:
-        say(_drained_text(broker, done))
-    if done.stuck:
-        names = listed_partitions(done.stuck)
+        effect = f"All {'their' if len(brokers) > 1 else 'its'} replicas are copied to other brokers."
+        confirm(access, f"Drain {named_brokers(brokers)}", effect, yes=yes)
+        drained = operate(access, drain_all)
+        results = [(_drained_facts(*each), _drained_text(*each)) for each in drained.items()]
+    if as_json:
+        show_json([facts for facts, _ in results] if whole_host else results[0][0])
+    else:
+        for _, text in results:
+            say(text)
+    stuck = {id: done.stuck for id, done in drained.items() if done.stuck}
+    for id, places in stuck.items():
         say(
-            f"barnabas: {names} cannot leave broker {broker}: no broker that is up has all their records. "
-            "`barnabas topic describe` names those that have them; start one of them",
+            f"barnabas: {listed_partitions(places)} cannot leave broker {id}: no broker that is up has all their "
+            "records. `barnabas topic describe` names those that have them; start one of them",
             err=True,
         )
-    show_failures(done.outcomes.values())
-    if done.stuck:
+    show_failures([outcome for done in drained.values() for outcome in done.outcomes.values()])
+    if stuck:
         raise typer.Exit(EXIT_FAILED)
+
+
+def _drained_facts(broker: int, done: Drained) -> dict[str, object]:
+    facts = move_facts(done.moves)
+    return {
+        "broker": broker,
+        **facts,
+        "partitions": with_errors(facts["partitions"], done.outcomes),
+        "partitions_left": [{"topic": topic, "partition": index} for topic, index in done.left],
+        "can_be_stopped": not done.left,
+    }
 
 
 def _drained_text(broker: int, done: Drained) -> str:
@@ -111,14 +127,12 @@ def _drained_text(broker: int, done: Drained) -> str:
     )
 
 
-def _undo(access: Access, broker: int, *, as_json: bool) -> None:
+def _undo(access: Access, broker: int) -> tuple[dict[str, object], str]:
     stayed = operate(access, lambda admin, report: undo_drain(admin, broker, report=report))
-    if as_json:
-        places = [{"topic": topic, "partition": index} for topic, index in stayed]
-        show_json({"broker": broker, "partitions_kept": places})
-        return
+    places = [{"topic": topic, "partition": index} for topic, index in stayed]
     kept = f", and keeps {counted(len(stayed), 'partition')} that had not left yet" if stayed else ""
-    say(f"broker {broker} takes replicas again{kept}; `barnabas broker add {broker}` gives it a fair share")
+    text = f"broker {broker} takes replicas again{kept}; `barnabas broker add {broker}` gives it a fair share"
+    return {"broker": broker, "partitions_kept": places}, text
 
 
 @app.command("add")

@@ -82,6 +82,9 @@ def pod(addresses: Addresses, member: Member) -> Object:
     ]
     revision = hashlib.sha256(msgspec.json.encode(form, order="deterministic")).hexdigest()[:16]
     made["metadata"]["annotations"][names.REVISION] = revision
+    if BROKER in member.roles:  # after the revision, so that a newer operator restarts no broker for it
+        host = {"name": "BARNABAS_HOST_ID", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}
+        made["spec"]["containers"][0]["env"].insert(0, host)
     return {
         "apiVersion": "v1",
         "kind": "Pod",

@@ -8,7 +8,7 @@
 The aims, the most important first:
 
 1. No replica is on a broker that is leaving.
-2. The replicas of a partition are in as many racks as possible.
+2. The replicas of a partition are in as many racks as possible, and on as many hosts.
 3. Each broker has its fair share of bytes, traffic and replicas. `fair_shares.py` says what is fair.
 4. Each broker leads as many partitions as the others, with the same total traffic.
 
@@ -31,6 +31,7 @@ import msgspec
 
 from barnabas.metadata.placement.draft import PlacementDraft
 from barnabas.metadata.placement.fair_shares import Tolerance
+from barnabas.metadata.placement.hosts import host_of
 from barnabas.metadata.placement.leader_balance import LeaderBalance
 from barnabas.metadata.placement.replica_balance import ReplicaBalance
 
@@ -56,6 +57,7 @@ class BrokerLoad(msgspec.Struct, frozen=True):
     """Whether it is to be emptied. Then it takes nothing."""
     rooms: tuple[int, ...] | None = None
     """The bytes that more replicas may take in each of its log directories. None if unknown."""
+    host: str | None = None
 
 
 class PartitionLoad(msgspec.Struct, Generic[K], frozen=True):
@@ -100,7 +102,8 @@ def balance(
         return []
     replicas = ReplicaBalance(draft, allowed)
     replicas.empty_leaving_brokers()
-    replicas.spread_over_racks()
+    replicas.spread_over(draft.racks)
+    replicas.spread_over(draft.hosts)
     replicas.even_out()
     LeaderBalance(draft, allowed).even_out()
     return [
@@ -138,6 +141,7 @@ def _draft(
     usual = sum(known) / len(known) if known else 1.0
     return PlacementDraft(
         racks={broker.id: broker.rack for broker in listed},
+        hosts={broker.id: host_of(broker.id, broker.rack, broker.host) for broker in listed},
         takers={
             broker.id: (broker.capacity or usual) / usual for broker in listed if broker.takes and not broker.leaves
         },

@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
+from barnabas.metadata.placement.hosts import Host
+
 
 class PlacementDraft:
     """See the module. `takers` are the brokers that may get replicas, each with its relative disk size."""
@@ -20,6 +22,7 @@ class PlacementDraft:
         "before",
         "changed",
         "fixed",
+        "hosts",
         "racks",
         "rates",
         "replicas",
@@ -32,6 +35,7 @@ class PlacementDraft:
         self,
         *,
         racks: Mapping[int, str | None],
+        hosts: Mapping[int, Host],
         takers: Mapping[int, float],
         staying: frozenset[int],
         replicas: Sequence[tuple[int, ...]],
@@ -44,6 +48,7 @@ class PlacementDraft:
         self._rooms: Final = {broker: list(each) for broker, each in (rooms or {}).items()}
         """The bytes that are left in each log directory of the brokers whose room is known."""
         self.racks: Final = racks
+        self.hosts: Final = hosts
         self.takers: Final = takers
         self.staying: Final = staying
         """The brokers that are not to be emptied."""
@@ -91,13 +96,16 @@ class PlacementDraft:
         }
 
     def may_replace(self, number: int, old: int, new: int) -> bool:
-        """Whether the new broker has room and no replica of the partition, and the partition loses no rack."""
+        """Whether the new broker has room and no replica of the partition, and that loses no rack or host."""
         replicas = self.replicas[number]
         if new in replicas or not self.fits(number, new):
             return False
-        racks = self.racks
-        left, gained = racks[old], racks[new]
-        if left == gained:
-            return True
-        others = {racks.get(each) for each in replicas if each != old}
-        return left in others or gained not in others
+        return _loses_none(self.racks, replicas, old, new) and _loses_none(self.hosts, replicas, old, new)
+
+
+def _loses_none(places: Mapping[int, object], replicas: Sequence[int], old: int, new: int) -> bool:
+    left, gained = places[old], places[new]
+    if left == gained:
+        return True
+    others = [places.get(each) for each in replicas if each != old]
+    return left in others or gained not in others

@@ -1,6 +1,6 @@
 """Chooses the brokers for the replicas of new partitions.
 
-The aims, the most important first: the replicas of a partition are in different racks, if there are racks. Unfenced
+The aims, the most important first: the replicas of a partition are in different racks, and on different hosts. Unfenced
 brokers are preferred. Leaders and replicas are spread evenly over brokers. Partitions do not all share the same sets of
 brokers. Two things are required: no broker has two replicas of a partition, and the first replica, which becomes the
 leader, is on an unfenced broker. Brokers with full disks get no replicas if the others meet the first two aims as well.
@@ -11,17 +11,21 @@ partition. The racks supply one broker each, round-robin, with the leader's own 
 ring too, with the fenced ones last. The stripes would repeat after as many partitions as there are brokers that may
 lead, so all rings except the leaders' are shuffled then. All rings start at random positions, which also spreads topics
 with a single partition.
+
+Neighbours in a rack's ring are on different hosts. A broker whose host has a replica already waits for all others.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator, MutableSequence
-from itertools import zip_longest
+from collections.abc import Callable, Iterable, Iterator, Mapping, MutableSequence
+from functools import partial
+from itertools import chain, islice
 from typing import Any, Generic, Protocol, TypeVar
 
 import msgspec
 
+from barnabas.metadata.placement.hosts import Host, host_of
 from barnabas.protocol.errors import ErrorCode, WireError
 
 _T = TypeVar("_T")
@@ -47,6 +51,7 @@ class UsableBroker(msgspec.Struct, frozen=True):
     fenced: bool
     is_full: bool = False
     """Whether its disks have no room for another replica."""
+    host: str | None = None
 
 
 class _Circle(Generic[_T]):
@@ -76,13 +81,40 @@ class _Circle(Generic[_T]):
         """A new order."""
         random.shuffle(self._items)
 
+    def rearrange(self, order: Callable[[Iterable[_T]], Iterable[_T]]) -> None:
+        self._items = deque(order(self._items))
+
+
+def _hosts_apart(hosts: Mapping[int, Host], brokers: Iterable[int]) -> Iterator[int]:
+    """The first broker of each host, then the second of each, and so on. Each round has the same order of hosts."""
+    waiting: dict[Host, list[int]] = {}
+    for broker in brokers:
+        if (host := hosts[broker]) in waiting:
+            waiting[host].append(broker)
+        else:
+            waiting[host] = []
+            yield broker
+    yield from _in_turns(waiting.values())
+
+
+def _in_turns(groups: Iterable[Iterable[int]]) -> Iterator[int]:
+    """One from each group, round after round. It reads no further than it must."""
+    waiting = deque(map(iter, groups))
+    while waiting:
+        if (broker := next(waiting[0], None)) is None:
+            waiting.popleft()
+        else:
+            yield broker
+            waiting.rotate(-1)
+
 
 class _Rack:
     """The brokers of one rack."""
 
-    def __init__(self, brokers: Iterable[UsableBroker], random: Randomness) -> None:
+    def __init__(self, brokers: Iterable[UsableBroker], hosts: Mapping[int, Host], random: Randomness) -> None:
+        self._apart = partial(_hosts_apart, hosts)
         in_order = sorted(brokers, key=lambda broker: broker.id)
-        self.unfenced = tuple(broker.id for broker in in_order if not broker.fenced)
+        self.unfenced = tuple(self._apart(broker.id for broker in in_order if not broker.fenced))
         self._unfenced = _Circle(self.unfenced, random)
         self._fenced = _Circle((broker.id for broker in in_order if broker.fenced), random)
 
@@ -99,6 +131,7 @@ class _Rack:
     def shuffle(self, random: Randomness) -> None:
         """A new order."""
         self._unfenced.shuffle(random)
+        self._unfenced.rearrange(self._apart)
         self._fenced.shuffle(random)
 
 
@@ -107,10 +140,10 @@ class _Stripes:
 
     def __init__(self, brokers: list[UsableBroker], random: Randomness) -> None:
         names = sorted({broker.rack for broker in brokers}, key=lambda rack: (rack is not None, rack or ""))
-        racks = [_Rack((broker for broker in brokers if broker.rack == name), random) for name in names]
+        self._hosts = {each.id: host_of(each.id, each.rack, each.host) for each in brokers}
+        racks = [_Rack((broker for broker in brokers if broker.rack == name), self._hosts, random) for name in names]
         self._rack_of = {broker_id: rack for rack in racks for broker_id in rack.unfenced}
-        side_by_side = zip_longest(*(rack.unfenced for rack in racks))
-        self._leaders = _Circle((id_ for ids in side_by_side for id_ in ids if id_ is not None), random)
+        self._leaders = _Circle(_in_turns(rack.unfenced for rack in racks), random)
         self._racks = _Circle(racks, random)
         self._random = random
         self._placed = 0
@@ -122,17 +155,9 @@ class _Stripes:
         self._placed += 1
         leader, *_ = self._leaders.turn()
         leading = self._rack_of[leader]
-        waiting = deque(rack.turn() for rack in self._racks.turn() if rack is not leading)
-        waiting.append(leading.behind(leader))
-        replicas = [leader]
-        while len(replicas) < replication_factor:
-            broker_id = next(waiting[0], None)
-            if broker_id is None:
-                waiting.popleft()
-            else:
-                replicas.append(broker_id)
-                waiting.rotate(-1)
-        return tuple(replicas)
+        others = [rack.turn() for rack in self._racks.turn() if rack is not leading]
+        candidates = chain([leader], _in_turns([*others, leading.behind(leader)]))
+        return tuple(islice(_hosts_apart(self._hosts, candidates), replication_factor))
 
     def _shuffle(self) -> None:
         self._placed = 0
@@ -156,11 +181,12 @@ def place_replicas(
 
 
 def _with_room(brokers: list[UsableBroker], replication_factor: int) -> list[UsableBroker]:
-    """Leave out full brokers, unless that costs a partition a rack or an unfenced replica."""
+    """Leave out full brokers, unless that costs a partition a rack, a host or an unfenced replica."""
     roomy = [broker for broker in brokers if not broker.is_full]
 
     def spread(among: list[UsableBroker]) -> list[int]:
-        counts = (len(among), sum(not each.fenced for each in among), len({each.rack for each in among}))
+        hosts = {host_of(each.id, each.rack, each.host) for each in among}
+        counts = (len(among), len(hosts), sum(not each.fenced for each in among), len({each.rack for each in among}))
         return [min(count, replication_factor) for count in counts]
 
     return roomy if spread(roomy) == spread(brokers) else brokers

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Final, TypeAlias
 
@@ -66,35 +66,38 @@ class ReplicaBalance:
         for number in sorted(leaving, key=lambda number: (-draft.sizes[number], number)):
             for old in draft.before[number]:
                 if old not in staying and draft.has_room_for(number):
-                    racks = {draft.racks.get(each) for each in draft.replicas[number] if each != old}
-                    self._place(number, old, racks)
+                    self._place(number, old)
 
-    def spread_over_racks(self) -> None:
-        """Where two replicas are in one rack, one of them goes to a rack that has none."""
+    def spread_over(self, places: Mapping[int, object]) -> None:
+        """Where two replicas are in one rack or on one host, one of them goes to one that has none."""
         draft = self._draft
-        racks = {draft.racks[broker] for broker in draft.takers}
-        if len(racks) < 2:
+        usable = {places[broker] for broker in draft.takers}
+        if len(usable) < 2:
             return
         for number in draft.movable():
             while draft.has_room_for(number):
                 replicas = draft.replicas[number]
-                times = Counter(draft.racks.get(each) for each in replicas)
-                if len(times) == len(replicas) or racks <= times.keys():
+                used = [places[each] for each in replicas if each in draft.staying]
+                if len(set(used)) == len(used) or usable.issubset(used):
                     break
-                if not any(draft.racks[each] not in times and draft.fits(number, each) for each in draft.takers):
+                if not any(places[each] not in used and draft.fits(number, each) for each in draft.takers):
                     break
-                doubled = [each for each in replicas if each in self._loads and times[draft.racks[each]] > 1]
+                doubled = [each for each in replicas if each in self._loads and used.count(places[each]) > 1]
                 if not doubled:
                     break
-                self._place(number, max(doubled, key=lambda each: (self._crowding(each, number), each)), set(times))
+                hosts = Counter(map(draft.hosts.get, replicas))
+                *_, worst = max((hosts[draft.hosts[each]], self._crowding(each, number), each) for each in doubled)
+                self._place(number, worst)
 
-    def _place(self, number: int, old: int, racks: set[str | None]) -> None:
-        """Move a replica to the least loaded broker, if possible in none of these racks."""
-        replicas = self._draft.replicas[number]
-        free = [broker for broker in self._loads if broker not in replicas and self._draft.fits(number, broker)]
+    def _place(self, number: int, old: int) -> None:
+        """Move a replica to the least loaded broker, if possible away from the others' racks and hosts."""
+        draft = self._draft
+        others = [each for each in draft.replicas[number] if each != old and each in draft.staying]
+        racks, hosts = {draft.racks[each] for each in others}, Counter(draft.hosts[each] for each in others)
+        free = [broker for broker in self._loads if broker not in draft.replicas[number] and draft.fits(number, broker)]
         if free:
-            best = min(free, key=lambda each: (self._draft.racks[each] in racks, self._crowding(each, number), each))
-            self._replace(number, old, best)
+            ranks = ((draft.racks[it] in racks, hosts[draft.hosts[it]], self._crowding(it, number), it) for it in free)
+            self._replace(number, old, min(ranks)[-1])
 
     def _crowding(self, broker: int, number: int) -> float:
         """How bad it is for a broker to have one more replica: the more it has, the worse."""
@@ -268,7 +271,9 @@ def _bands(
     alike = [dict.fromkeys(rack, 1.0) for rack in racks.values()]
     shares = [
         fair_shares(
-            {factor: sums[aim] for factor, sums in amounts.items()}, alike if aim == _TRAFFIC else list(racks.values())
+            {factor: sums[aim] for factor, sums in amounts.items()},
+            alike if aim == _TRAFFIC else list(racks.values()),
+            draft.hosts,
         )
         for aim in _AIMS
     ]

@@ -112,13 +112,19 @@ def _rooms(disks: BrokerDisks, owed: int) -> tuple[int, ...] | None:
 def _broker(broker: BrokerDescription, disks: BrokerDisks | ClientError | None, owed: int) -> BrokerLoad:
     """A broker that is down or silent keeps its replicas. A broker whose directories are all cordoned is drained."""
     if not isinstance(disks, BrokerDisks):
-        return BrokerLoad(broker.node.id, broker.node.rack, takes=False)
+        return BrokerLoad(broker.node.id, broker.node.rack, takes=False, host=broker.host_id)
     working = [directory for directory in disks.log_directories if directory.error is None]
     cordoned = bool(working) and all(directory.cordoned for directory in working)
     known = [directory.total_bytes for directory in working if directory.total_bytes > 0]
     capacity = sum(known) if known and len(known) == len(working) else None
     return BrokerLoad(
-        broker.node.id, broker.node.rack, capacity, takes=not cordoned, leaves=cordoned, rooms=_rooms(disks, owed)
+        broker.node.id,
+        broker.node.rack,
+        capacity,
+        takes=not cordoned,
+        leaves=cordoned,
+        rooms=_rooms(disks, owed),
+        host=broker.host_id,
     )
 
 

@@ -122,8 +122,9 @@ async def _change_replicas(
     admin: Admin, plans: Sequence[TopicPlan], results: Mapping[str, Result], *, validate_only: bool = False
 ) -> None:
     moves = await admin.list_partition_reassignments()
-    live = {each.node.id: each.node.rack for each in (await admin.describe_cluster()).brokers if not each.fenced}
-    racks = {broker: rack for broker, rack in live.items() if not await is_cordoned(admin, broker)}
+    live = {each.node.id: each for each in (await admin.describe_cluster()).brokers if not each.fenced}
+    racks = {broker: each.node.rack for broker, each in live.items() if not await is_cordoned(admin, broker)}
+    hosts = {broker: each.host_id for broker, each in live.items()}
     for plan in plans:
         result, current, factor = results[plan.wanted.name], _placed(plan), plan.replicas or 0
         if targets := {place: moves[place].target for place in current if place in moves}:
@@ -134,7 +135,7 @@ async def _change_replicas(
         elif factor > len(racks):
             result.refusals.append(f"{factor} replicas need as many brokers, and the cluster can use {len(racks)}")
         elif not validate_only:
-            errors = await admin.alter_partition_reassignments(proposed(current, racks, factor))
+            errors = await admin.alter_partition_reassignments(proposed(current, racks, factor, hosts))
             result.note(next(filter(None, errors.values()), None))
             result.waits.append(MOVING)
 

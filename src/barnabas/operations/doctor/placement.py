@@ -1,4 +1,4 @@
-"""Checks the placement of partitions: preferred leaders, equal shares for brokers, and racks."""
+"""Checks the placement of partitions: preferred leaders, equal shares for brokers, racks and hosts."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from barnabas.client.metadata import NO_LEADER, PartitionView
+from barnabas.metadata.placement.hosts import leaves_out_a_host, shared_host
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
 from barnabas.operations.wording import counted, listed, named_brokers
 
@@ -30,6 +31,7 @@ def check(seen: Examination) -> Iterator[Finding]:
     yield from _skew(seen, "replica", replicas)
     yield from _skew(seen, "leader", leaders)
     yield from _one_rack(seen)
+    yield from _shared_hosts(seen)
 
 
 def _active(seen: Examination) -> list[int]:
@@ -161,3 +163,20 @@ def _one_rack(seen: Examination) -> Iterator[Finding]:
 def _is_in_one_rack(partition: PartitionView, racks: Mapping[int, str | None]) -> bool:
     found = {racks.get(broker) for broker in partition.replicas}
     return len(partition.replicas) > 1 and len(found) == 1 and None not in found
+
+
+def _shared_hosts(seen: Examination) -> Iterator[Finding]:
+    hosts, unavoidable = {broker.node.id: broker.host_id for broker in seen.snapshot.cluster.brokers}, 0
+    why = "if that host fails, they lose several replicas at once"
+    for topic in seen.snapshot.topics:
+        sharing = {number: it.replicas for number, it in topic.partitions.items() if shared_host(it.replicas, hosts)}
+        needless = sorted(number for number, replicas in sharing.items() if leaves_out_a_host(replicas, hosts))
+        unavoidable += len(sharing) - len(needless)
+        if needless:
+            problem = f"{counted(len(needless), 'partition')} with several replicas on one host: {listed(needless)}"
+            advice = "`barnabas balance` moves them apart"
+            yield Finding(Severity.WARNING, "shared-host", f"topic {topic.name}", problem, why, advice)
+    if unavoidable:
+        problem = f"has too few hosts, so replicas of {counted(unavoidable, 'partition')} share one"
+        advice = "add hosts; if brokers on different hosts advertise the same name, set barnabas.host.id"
+        yield Finding(Severity.NOTE, "few-hosts", "the cluster", problem, why, advice)

@@ -21,6 +21,7 @@ from barnabas.operations.reassignment.plan import (
     Plan,
     lost_racks,
     problems_of,
+    shared_hosts,
 )
 from barnabas.operations.reassignment.progress import Movements, current_replicas, former_replicas, look_twice
 
@@ -57,7 +58,8 @@ async def generate_plan(
     """Plan to spread these topics, or all, over these brokers with as few moves as possible. Nothing is changed."""
     brokers, topics = broker_ids(brokers, "brokers"), texts(topics, "topics")
     replication_factor = optional(whole(1))(replication_factor, "replication_factor")
-    racks = {each.node.id: each.node.rack for each in (await admin.describe_cluster()).brokers}
+    registered = (await admin.describe_cluster()).brokers
+    racks = {each.node.id: each.node.rack for each in registered}
     unknown = [broker for broker in brokers if broker not in racks]
     if unknown:
         raise OperationError(f"there is no broker {unknown[0]}; the brokers are {','.join(map(str, sorted(racks)))}")
@@ -68,7 +70,7 @@ async def generate_plan(
     most = max((replication_factor or len(replicas) for replicas in planned.values()), default=0)
     if most > len(chosen):
         raise TooFewBrokers(most, len(chosen))
-    target = proposed(planned, chosen, replication_factor)
+    target = proposed(planned, chosen, replication_factor, {each.node.id: each.host_id for each in registered})
     return Proposal(await former_replicas(admin, current, ongoing), target)
 
 
@@ -184,7 +186,8 @@ async def _check(admin: Admin, target: Plan, paths: Directories, report: Report)
     if problems:
         raise OperationError("; ".join(problems) + ". Nothing was started.")
     current = await current_replicas(admin, target)
-    for warning in lost_racks(target, current, brokers):
+    hosts = {each.node.id: each.host_id for each in registered}
+    for warning in (*lost_racks(target, current, brokers), *shared_hosts(target, hosts)):
         report(Notice(warning))
     new = {broker for place, replicas in target.items() for broker in replicas if broker not in current.get(place, ())}
     for broker in (each.node.id for each in registered if each.fenced and each.node.id in new):

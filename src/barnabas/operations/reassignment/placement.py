@@ -17,26 +17,37 @@ from barnabas.operations.reassignment.plan import Plan
 _NONE: Final = Tolerance(leaders=0, replicas=0)
 
 
-def proposed(current: Plan, racks: Mapping[int, str | None], factor: int | None = None) -> dict[Place, tuple[int, ...]]:
+def proposed(
+    current: Plan,
+    racks: Mapping[int, str | None],
+    factor: int | None = None,
+    hosts: Mapping[int, str | None] | None = None,
+) -> dict[Place, tuple[int, ...]]:
     """The proposed replicas of each partition on these brokers. `factor` is their number, or None to keep the current
     number.
 
     There must be enough brokers.
     """
-    before = {place: tuple(_resized(replicas, racks, factor or len(replicas))) for place, replicas in current.items()}
-    brokers = [BrokerLoad(broker, rack) for broker, rack in racks.items()]
+    hosts = hosts or {}
+    before = {place: tuple(_resized(each, racks, hosts, factor or len(each))) for place, each in current.items()}
+    brokers = [BrokerLoad(broker, rack, host=hosts.get(broker)) for broker, rack in racks.items()]
     moves = balance(brokers, [PartitionLoad(*each) for each in before.items()], tolerance=_NONE)
     return before | {move.key: move.after for move in moves}
 
 
-def _resized(replicas: Sequence[int], racks: Mapping[int, str | None], factor: int) -> Iterator[int]:
-    """Yield `factor` replicas. If there are too many, prefer those on wanted brokers and in different racks. Missing
-    replicas get negative broker ids.
+def _resized(
+    replicas: Sequence[int], racks: Mapping[int, str | None], hosts: Mapping[int, str | None], factor: int
+) -> Iterator[int]:
+    """Yield `factor` replicas. If there are too many, prefer those on wanted brokers, in different racks and on
+    different hosts. Missing replicas get negative broker ids.
     """
-    left, taken = list(replicas), set[str | None]()
+    left, taken, used = list(replicas), set[str | None](), set[object]()
     for _ in range(min(factor, len(replicas))):
-        best = min(left, key=lambda broker: (broker not in racks, racks.get(broker) in taken))
+        best = min(
+            left, key=lambda broker: (broker not in racks, racks.get(broker) in taken, hosts.get(broker) in used)
+        )
         left.remove(best)
         taken.add(racks.get(best))
+        used.add(hosts.get(best) or best)
         yield best
     yield from islice(count(-1, -1), max(factor - len(replicas), 0))

@@ -19,6 +19,7 @@ from typing import Any, Final
 
 from barnabas.client.offsets import Place
 from barnabas.client.text_files import UnreadableText, read_text
+from barnabas.metadata.placement.hosts import leaves_out_a_host, shared_host
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.reassignment.directories import Directories
 from barnabas.operations.wording import name_of
@@ -175,6 +176,13 @@ def problems_of(plan: Plan, partitions: Mapping[str, int], brokers: Mapping[int,
         if unknown:
             known = ", ".join(map(str, sorted(brokers)))
             yield f"{name_of(place)}: there is no broker {unknown[0]}; the brokers are {known}"
+
+
+def shared_hosts(plan: Plan, hosts: Mapping[int, str | None]) -> Iterator[str]:
+    """The partitions that would be on fewer hosts than they could be."""
+    for place, replicas in sorted(plan.items()):
+        if (shared := shared_host(replicas, hosts)) and leaves_out_a_host(replicas, hosts):
+            yield f"{name_of(place)} would have {shared[1]} replicas on the host {shared[0]}"
 
 
 def lost_racks(plan: Plan, current: Plan, brokers: Mapping[int, str | None]) -> Iterator[str]:

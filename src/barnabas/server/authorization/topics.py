@@ -111,12 +111,14 @@ def cluster_operations(request: Request) -> int:
 
 @rule()
 def describe_cluster(request: Request) -> bool:
-    """Everybody may know the brokers. The answer says what the client may do."""
+    """Everybody may know the brokers, but not the names of their hosts. The answer says what the client may do."""
 
     def describe(answer: Any) -> None:
         if answer.cluster_authorized_operations == ON_CLUSTER:
             answer.cluster_authorized_operations = cluster_operations(request)
 
+    if request.body.include_host_ids:
+        request.body.include_host_ids = subject_of(request).may(on_cluster(AclOperation.DESCRIBE))
     request.amend(describe)
     return True
 

@@ -16,6 +16,7 @@ from barnabas.metadata.tiered_topics import check_local_retention
 from barnabas.metadata.topic_configs import MIN_INSYNC_REPLICAS, BrokerConfigs
 from barnabas.net.addresses import is_loopback, parse_host_port
 from barnabas.protocol.errors import WireError
+from barnabas.runtime.logging import get_logger
 from barnabas.runtime.principal import ANONYMOUS
 from barnabas.runtime.settings.endpoints import (
     advertised_listeners,
@@ -103,6 +104,14 @@ def notes(settings: Settings, role: Role) -> Iterator[str]:
         yield (
             f"{settings.place(name)}: {name} ({most}) is less than the {_CLIENTS_TRANSACTION_TIMEOUT_MS} that "
             "producers ask for by default: these are refused"
+        )
+
+
+def warn_of_exposed_names(settings: Settings) -> None:
+    if exposes_names(settings):
+        get_logger("barnabas.cli.node").warning(
+            "http.listener shows the names of topics and groups to other hosts, whatever the ACLs say",
+            advice="set barnabas.metrics.password and give it to Prometheus, or listen on 127.0.0.1",
         )
 
 

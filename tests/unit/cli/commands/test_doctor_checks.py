@@ -413,3 +413,13 @@ def test_only_the_share_coordinator_deletes_from_its_topic(wrong, mended):
     internal = topic("__share_group_state", partition(1, 2, 3), internal=True)
     found = settings.check(seen(internal, configs={"cleanup.policy": "delete", "retention.ms": "-1", **wrong}))
     assert [f"--config {mended}`" in each.advice for each in found] == [True] * bool(wrong)
+
+
+@pytest.mark.parametrize(
+    ("hosts", "found"),
+    [("abc", []), ("aab", [("warning", "shared-host", "topic t")]), ("aaa", [("note", "few-hosts", "the cluster")])],
+)
+def test_replicas_that_share_a_host(hosts, found):
+    cluster = [BrokerDescription(each.node, False, host) for each, host in zip(brokers().brokers, hosts, strict=True)]
+    views = topic("t", partition(1, 2), partition(3, 1))
+    assert told(placement.check(seen(views, cluster=ClusterDescription("c", 1, cluster)))) == found

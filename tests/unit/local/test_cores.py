@@ -1,0 +1,84 @@
+"""What one file means for several brokers."""
+
+import pytest
+from prometheus_client.parser import text_string_to_metric_families
+
+from barnabas.local.cores.plan import automatic_count, brokers_of, format_new_folders, usable_cpus
+from barnabas.local.cores.reports import merged
+from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.settings.settings import Settings, SettingsError
+from barnabas.server.startup.format import format_directory
+
+NODE = {
+    "process.roles": "broker,controller",
+    "node.id": 7,
+    "listeners": "PLAINTEXT://[::1]:9092,CONTROLLER://h:9093",
+    "advertised.listeners": "PLAINTEXT://h:19092",
+    "controller.listener.names": "CONTROLLER",
+    "controller.quorum.voters": "7@h:9093",
+    "log.dirs": "/a,/b",
+    "http.listener": "127.0.0.1:9292",
+    "barnabas.cores": "3",
+}
+
+
+def brokers(changes):
+    return brokers_of(Settings.of(NODE | changes), may_be_several=True)
+
+
+def test_one_core_changes_nothing():
+    settings = Settings.of(NODE | {"barnabas.cores": "1"})
+    assert brokers_of(settings, may_be_several=False) == [settings]
+
+
+def test_a_further_broker_shares_no_id_port_or_folder():
+    first, _, third = brokers({"broker.id": 7, "metadata.log.dir": "/m", "cordoned.log.dirs": "/b"})
+    assert (first.int("node.id"), first.list("log.dirs")) == (7, ["/a", "/b"])
+    assert {name: each.text for name, each in third.given.items()}.items() >= {
+        "process.roles": "broker",
+        "node.id": "2007",
+        "listeners": "PLAINTEXT://[::1]:9112",
+        "advertised.listeners": "PLAINTEXT://h:19112",
+        "controller.quorum.bootstrap.servers": "h:9093",
+        "log.dirs": "/a/core.2007,/b/core.2007",
+        "metadata.log.dir": "/m/core.2007",
+        "cordoned.log.dirs": "/b/core.2007",
+    }.items()
+
+
+@pytest.mark.parametrize(
+    ("changes", "mistake"),
+    [
+        ({"barnabas.cores": "0"}, "must be auto, or a number"),
+        ({"barnabas.cores": "21"}, "port 9292 to two"),
+        ({"barnabas.cores.port.step": 1}, "port 9093 to two"),
+        ({"barnabas.cores.id.step": 7}, "must be above every node.id"),
+    ],
+)
+def test_mistakes(changes, mistake):
+    with pytest.raises(SettingsError, match=mistake):
+        brokers(changes)
+
+
+def test_a_disk_that_is_not_mounted_gets_no_folder(tmp_path):
+    first, second, _ = brokers({"log.dirs": f"{tmp_path}/a,{tmp_path}/b"})
+    format_directory(first.changed({"log.dirs": f"{tmp_path}/a"}), cluster_id="c", new_uuid=lambda: b"1" * 16)
+    (tmp_path / "b").mkdir()
+    format_new_folders(second)
+    assert list(tmp_path.glob("*/core.*")) == [tmp_path / "a/core.1007"]
+
+
+def test_auto_keeps_to_a_containers_quota(tmp_path):
+    (quota := tmp_path / "cpu.max").write_text("50000 100000")
+    assert usable_cpus(quota) == 1
+    assert list(map(automatic_count, [1, 2, 4, 16, 64])) == [1, 1, 3, 12, 20]
+
+
+def test_pages_of_metrics_become_one():
+    metrics = Metrics()
+    metrics.gauge("plain", "A.", lambda: 1)
+    metrics.counter("named", "B.", lambda: {('a{\r\n"',): 2}, ["topic"])
+    page = merged({1: metrics.render(), 1001: metrics.render(), 2001: b""})
+    plain, named, *_ = text_string_to_metric_families(page.decode())
+    assert [each.labels for each in plain.samples] == [{"node_id": "1"}, {"node_id": "1001"}]
+    assert [each.labels for each in named.samples] == [{"node_id": id, "topic": 'a{\r\n"'} for id in ("1", "1001")]
