@@ -24,6 +24,7 @@ from bench.run import Run, Scenario
 from bench.scenarios import coordinators, lifecycle, scale
 from bench.scenarios.connect import CONNECT_TABLE
 from bench.scenarios.console import console
+from bench.scenarios.cores import cores
 from bench.scenarios.handlers import handlers
 from bench.scenarios.moves import ReassignRun
 from bench.scenarios.permissions import permissions
@@ -55,6 +56,7 @@ def scenarios(seconds: float = 0.0, gigabytes: float = 0.0) -> dict[str, Scenari
         "partitions": scale.partitions,
         "connections": scale.connections,
         "more-brokers": scale.more_brokers,
+        "cores": cores,
         "memory": scale.MemoryRun(seconds),
         "groups": coordinators.groups,
         "handlers": handlers,

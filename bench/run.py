@@ -36,7 +36,7 @@ OTHER_SECONDS = {"kill": 100.0, CLIENT_TABLE: 110.0}
 TURNS_SECONDS = 40.0
 """What a load takes apart from Kafka's warm-up."""
 LEAST_WARM_SECONDS = 20.0
-ONLY_BARNABAS = ("console", "embedded", "pipeline", "registry")
+ONLY_BARNABAS = ("console", "cores", "embedded", "pipeline", "registry")
 
 
 def warm_allowance(seconds_left: float, later_steps: float) -> float:

@@ -25,7 +25,7 @@ from barnabas.protocol.types import uuid_text
 from barnabas.testing.ports import claimed
 from bench.servers import security
 from bench.servers.contenders import Contender
-from bench.servers.processes import compiler_cpu_of, cpu_of, rss_of
+from bench.servers.processes import compiler_cpu_of, cpu_of, family_of, rss_of
 
 HOST = "127.0.0.1"
 CONTROLLER_PORTS = 100
@@ -56,6 +56,8 @@ class Cluster:
     processes: dict[int, subprocess.Popen[bytes]] = field(default_factory=dict)
     began: float = 0.0
     """The monotonic time at which the first process started. Formatting comes before it."""
+    cores: int = 1
+    """The brokers of each node."""
 
     @property
     def name(self) -> str:
@@ -126,6 +128,9 @@ class Cluster:
     def kill(self, node: int) -> None:
         """End a node with SIGKILL."""
         process = self.processes.pop(node)
+        brokers = family_of(process.pid)[1:] if self.cores > 1 else []
+        for pid in brokers:
+            os.kill(pid, signal.SIGKILL)
         process.kill()
         process.wait()
 
@@ -152,7 +157,7 @@ class Cluster:
     def wait_ready(self, login: Mapping[str, Any]) -> None:
         """Return when a client sees all brokers."""
         deadline = time.monotonic() + START_SECONDS
-        while not (all(map(self._listens, self.nodes)) and self._brokers_seen(login) == self.size):
+        while not (all(map(self._listens, self.nodes)) and self._brokers_seen(login) == self.size * self.cores):
             self.check_alive()
             if time.monotonic() > deadline:
                 raise NodeFailure(f"{self.name} did not start\n{self.last_words()}")
@@ -214,11 +219,17 @@ class Cluster:
 
 @contextlib.contextmanager
 def started(
-    contender: Contender, size: int = 3, settings: Mapping[str, str] = NOTHING, login: Mapping[str, Any] = NOTHING
+    contender: Contender,
+    size: int = 3,
+    settings: Mapping[str, str] = NOTHING,
+    login: Mapping[str, Any] = NOTHING,
+    cores: int = 1,
 ) -> Iterator[Cluster]:
     """A new cluster that is ready. `settings` have Kafka's names; `login` has librdkafka's, if clients need one."""
-    with tempfile.TemporaryDirectory(prefix="bench-") as directory, claimed(size, min(3, size)) as port:
-        cluster = Cluster(contender, size, Path(directory), port)
+    with tempfile.TemporaryDirectory(prefix="bench-") as directory, claimed(size * cores, min(3, size)) as port:
+        cluster = Cluster(contender, size, Path(directory), port, cores=cores)
+        if cores > 1:
+            settings = {**settings, "barnabas.cores": str(cores), "barnabas.cores.port.step": str(size)}
         cluster.format(settings)
         try:
             cluster.began = time.monotonic()
