@@ -354,12 +354,29 @@ DASHBOARDS = {
 }
 
 
+def _by_broker(panel: Panel) -> Panel:
+    """With `barnabas.cores`, one instance has several brokers."""
+    title, unit, queries = panel
+    return (
+        title,
+        unit,
+        {
+            legend.replace("{{instance}}", "{{instance}} {{node_id}}"): query.replace(
+                "by (instance", "by (instance, node_id"
+            )
+            for legend, query in queries.items()
+        },
+    )
+
+
 def dashboard(name: str, panels: Sequence[Panel]) -> dict[str, Any]:
     """The dashboard in Grafana's JSON format."""
     width = 24 // _COLUMNS
     of_each_node = "barnabas_registry_ready" if name == "registry" else "barnabas_metadata_offset"
     if name in SERVICES:
         of_each_node = f'barnabas_service_ready{{role="{name}"}}'
+    elif name != "registry":
+        panels = [*map(_by_broker, panels)]
     return {
         "uid": f"barnabas-{name}",
         "title": f"Barnabas: {name}",

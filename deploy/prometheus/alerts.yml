@@ -81,12 +81,12 @@ groups:
         annotations: {summary: "One broker leads {{ $value }} partitions, far more than the others"}
       - alert: BarnabasSlowProduce
         expr: |
-          histogram_quantile(0.99, sum by (instance, le) (rate(barnabas_request_latency_seconds_bucket{api="Produce"}[5m]))) > 0.5
+          histogram_quantile(0.99, sum by (instance, node_id, le) (rate(barnabas_request_latency_seconds_bucket{api="Produce"}[5m]))) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "1% of produce requests take over {{ $value }} s on {{ $labels.instance }}"}
       - alert: BarnabasEventLoopBusy
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(barnabas_event_loop_delay_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (instance, node_id, le) (rate(barnabas_event_loop_delay_seconds_bucket[5m]))) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has too little CPU"}
