@@ -46,6 +46,7 @@ def test_nodes_accept_their_settings(objects: list[dict[str, Any]], tmp_path: Pa
         assert settings.ignored == []
         assert settings.str("barnabas.cluster.id") == CLUSTER_ID
         assert role == "controller" or settings.str("broker.rack") == ZONE
+        assert role == "controller" or settings.str("barnabas.host.id").startswith("machine-")
         ids.add(settings.int("node.id"))
     assert len(ids) == len([*pods(objects)])
 
@@ -180,3 +181,8 @@ def test_the_login_survives_other_providers_and_goes_to_no_other_registry(role: 
     assert settings["config.providers"] == "env,chart"
     assert settings[login].startswith("services:${chart:")
     assert login not in settings_with(f"{prefix}.url=http://elsewhere")
+
+
+def test_a_pod_runs_one_broker() -> None:
+    done = helm("template", str(CHART), "--set", rf"clusterId={CLUSTER_ID},brokers.settings.barnabas\.cores=2")
+    assert "a pod runs one broker" in done.stderr

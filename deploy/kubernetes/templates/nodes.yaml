@@ -1,6 +1,9 @@
 {{- /* Controllers and brokers differ in their settings and in the names that they advertise. */ -}}
 {{- range $role := list "controller" "broker" }}
 {{- $own := index $.Values (printf "%ss" $role) }}
+{{- if or (hasKey $.Values.settings "barnabas.cores") (hasKey $own.settings "barnabas.cores") }}
+{{- fail "barnabas.cores: a pod runs one broker, so raise brokers.replicas instead" }}
+{{- end }}
 {{- $name := printf "%s-%s" (include "barnabas.name" $) $role }}
 {{- $labels := include "barnabas.labels" (list $ $role) }}
 {{- $selector := include "barnabas.selector" (list $ $role) }}

@@ -24,7 +24,7 @@ _OWN: Final = re.compile(
     r"|listener\..*|http\.listener|inter\.broker\.listener\.name|security\.inter\.broker\.protocol|super\.users"
     r"|controller\.(listener\.names|quorum\.(voters|bootstrap\.servers|auto\.join\.enable))|authorizer\.class\.name"
     r"|ssl\.(keystore\..*|truststore\..*|key\.password|client\.auth|principal\.mapping\.rules)"
-    r"|sasl\.enabled\.mechanisms|principal\.builder\.class|barnabas\.(cluster\.id|auto\.format|first\.users)"
+    r"|sasl\.enabled\.mechanisms|principal\.builder\.class|barnabas\.(cluster\.id|auto\.format|first\.users|host\.id)"
 )
 _OPEN: Final = ("config.providers.", "rsm.config.", "rlmm.config.")
 _DNS_LABEL: Final = re.compile(r"[a-z]([a-z0-9-]{0,61}[a-z0-9])?")
@@ -80,6 +80,8 @@ def _setting(name: str, value: Any) -> Iterator[str]:
     definition, text = node_definitions().get(name), text_of(value)
     if _OWN.fullmatch(name):
         yield "the operator sets this itself"
+    elif name == "barnabas.cores":
+        yield "a pod runs one broker, so raise the number of replicas instead"
     elif value is None or isinstance(value, dict):
         yield "needs a text, a number, true or false"
     elif definition is None:

@@ -120,6 +120,7 @@ async def test_only_a_fixed_setting_restarts_a_node(autojump_clock):
         ({"config": {"log.retension.ms": 1}}, "did you mean log.retention.ms"),
         ({"config": {"num.partitions": "many"}}, "num.partitions"),
         ({"config": {"controller.quorum.voters": "1@a:1"}}, "the operator sets this itself"),
+        ({"config": {"barnabas.cores": 2}}, "a pod runs one broker"),
         ({"replicas": 0}, "needs a controller"),
         ({"storage": {}}, "needs a size"),
         ({"storage": {"type": "jbod"}}, "go together"),
