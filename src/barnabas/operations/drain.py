@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from functools import reduce
 from typing import Final
 
 import trio
@@ -24,7 +23,7 @@ from barnabas.operations.cordon import cordon, is_cordoned, uncordon
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report, ignore
 from barnabas.operations.reassignment import execution, throttles
-from barnabas.operations.wording import listed_partitions
+from barnabas.operations.wording import listed_partitions, named_brokers
 from barnabas.protocol.errors import ErrorCode
 
 _HEARTBEAT_SECONDS: Final = 3.0
@@ -52,15 +51,20 @@ class Drained:
 
 async def plan_drain(admin: Admin, broker: int) -> tuple[ClusterLoad, list[Move[Place]]]:
     """The load, and the moves with which `drain` would begin. Nothing is changed."""
-    load = await _look_before(admin, broker)
-    return load, await trio.to_thread.run_sync(_moves_away, load, broker)
+    return await plan_drain_together(admin, [broker])
 
 
-async def _look_before(admin: Admin, broker: int) -> ClusterLoad:
+async def plan_drain_together(admin: Admin, brokers: Sequence[int]) -> tuple[ClusterLoad, list[Move[Place]]]:
+    load = await _look_before(admin, brokers)
+    return load, await trio.to_thread.run_sync(_moves_away, load, set(brokers))
+
+
+async def _look_before(admin: Admin, brokers: Sequence[int]) -> ClusterLoad:
     load = await look(admin, 0)
-    check_known(load, broker)
-    load = _emptying(load, broker)
-    _check_others(load, broker)
+    for broker in brokers:
+        check_known(load, broker)
+    load = _emptying(load, brokers)
+    _check_others(load, brokers)
     return load
 
 
@@ -78,28 +82,44 @@ async def drain(
     `rate` limits the copying, in bytes per second on each broker. Without `wait`, the throttles remain until
     `verify_plan` removes them. `planned` has the moves to begin with, from `plan_drain`.
     """
-    rate = checked_rate(rate)  # before the broker is cordoned
-    load = await _look_before(admin, broker)
+    return (await drain_together(admin, [broker], rate=rate, wait=wait, report=report, planned=planned))[broker]
+
+
+async def drain_together(
+    admin: Admin,
+    brokers: Sequence[int],
+    *,
+    rate: int | None,
+    wait: bool,
+    report: Report,
+    planned: Sequence[Move[Place]] | None = None,
+) -> dict[int, Drained]:
+    """Like `drain`. None of the brokers gets the replicas of another."""
+    rate = checked_rate(rate)  # before a broker is cordoned
+    load = await _look_before(admin, brokers)
     check_unchanged(load, planned or ())
-    if broker in load.down:
-        report(Notice(f"broker {broker} is down: its replicas are rebuilt from the others", is_warning=False))
-    else:
-        await cordon(admin, broker)
-    known = trio.current_time() + (0 if broker in load.down else _HEARTBEAT_SECONDS)
+    for broker in brokers:
+        if broker in load.down:
+            report(Notice(f"broker {broker} is down: its replicas are rebuilt from the others", is_warning=False))
+        else:
+            await cordon(admin, broker)
+    known = trio.current_time() + (0 if load.down.issuperset(brokers) else _HEARTBEAT_SECONDS)
     is_limited = rate is not None or bool(load.moving)
-    done = Drained(is_down=broker in load.down, is_unregistered=broker in load.unregistered)
+    drained = {id: Drained(is_down=id in load.down, is_unregistered=id in load.unregistered) for id in brokers}
     while True:
-        plan, planned = _moves_away(load, broker) if planned is None else list(planned), None
-        is_again = broker not in load.down and any(move.key in done.outcomes for move in plan)
-        if is_again and not await is_cordoned(admin, broker):
-            raise OperationError(f"the drain of broker {broker} was undone, so its remaining replicas stay")
+        plan, planned = _moves_away(load, set(brokers)) if planned is None else list(planned), None
+        for broker, done in drained.items():
+            is_again = broker not in load.down and any(move.key in done.outcomes for move in plan)
+            if is_again and not await is_cordoned(admin, broker):
+                raise OperationError(f"the drain of broker {broker} was undone, so its remaining replicas stay")
         started = await carry_out(admin, load, plan, rate=rate, report=report) if plan else {}
-        done.moves += plan
-        done.outcomes |= started
-        done.left = held(load, broker)
-        moving = [
-            place for place in done.left if (started[place] is None if place in started else place in load.moving)
-        ]
+        for broker, done in drained.items():
+            others = {move.key for move in plan if len(brokers) > 1 and broker not in move.before}
+            done.moves += [move for move in plan if move.key not in others]
+            done.outcomes |= {place: error for place, error in started.items() if place not in others}
+            done.left = held(load, broker)
+        left = dict.fromkeys(place for done in drained.values() for place in done.left)
+        moving = [place for place in left if (started[place] is None if place in started else place in load.moving)]
         if moving:
             if not wait:
                 break
@@ -109,10 +129,11 @@ async def drain(
             await trio.sleep_until(known)
         else:
             break
-        load = _emptying(await look(admin, 0), broker)
-    done.stuck = [place for place in done.left if place in load.without_leader]
-    done.is_controller = not done.left and await _is_controller(admin, broker)
-    return done
+        load = _emptying(await look(admin, 0), brokers)
+    for broker, done in drained.items():
+        done.stuck = [place for place in done.left if place in load.without_leader]
+        done.is_controller = not done.left and await _is_controller(admin, broker)
+    return drained
 
 
 async def brokers_on_host_of(admin: Admin, broker: int) -> list[int]:
@@ -120,16 +141,6 @@ async def brokers_on_host_of(admin: Admin, broker: int) -> list[int]:
     if hosts.get(broker) is None:
         raise OperationError(f"the cluster does not say which host broker {broker} is on: see barnabas.host.id")
     return [id for id, host in hosts.items() if host == hosts[broker]]
-
-
-async def cordon_together(admin: Admin, brokers: Sequence[int]) -> None:
-    """Before they are drained, so that none gets the replicas of another."""
-    load = reduce(_emptying, brokers, await look(admin, 0))
-    for broker in brokers:
-        _check_others(load, broker)
-    for broker in brokers:
-        if broker not in load.down:
-            await cordon(admin, broker)
 
 
 async def _is_controller(admin: Admin, node: int) -> bool:
@@ -164,30 +175,32 @@ def held(load: ClusterLoad, broker: int) -> list[Place]:
     ]
 
 
-def _emptying(load: ClusterLoad, broker: int) -> ClusterLoad:
-    return load.with_broker(broker, takes=False, leaves=True)
+def _emptying(load: ClusterLoad, brokers: Sequence[int]) -> ClusterLoad:
+    for broker in brokers:
+        load = load.with_broker(broker, takes=False, leaves=True)
+    return load
 
 
-def _moves_away(load: ClusterLoad, broker: int) -> list[Move[Place]]:
-    others = {each.key for each in load.partitions if broker not in each.replicas}
+def _moves_away(load: ClusterLoad, brokers: set[int]) -> list[Move[Place]]:
+    others = {each.key for each in load.partitions if brokers.isdisjoint(each.replicas)}
     plan = balance(load.brokers.values(), load.partitions, tolerance=_ONLY_LEADERS, fixed=others | load.without_leader)
-    return load.possible(move for move in plan if broker not in move.after)
+    return load.possible(move for move in plan if brokers.isdisjoint(move.after))
 
 
-def _check_others(load: ClusterLoad, broker: int) -> None:
-    """Raise OperationError if there are too few other brokers to take this broker's replicas."""
+def _check_others(load: ClusterLoad, brokers: Sequence[int]) -> None:
+    """Raise OperationError if there are too few other brokers to take these brokers' replicas."""
     takers = [each.id for each in load.brokers.values() if each.takes]
     if not takers:
         raise OperationError(
-            f"no other broker takes the replicas of broker {broker}; start one first. Nothing was changed."
+            f"no other broker takes the replicas of {named_brokers(brokers)}; start one first. Nothing was changed."
         )
-    here = set(held(load, broker))
+    here = {place for broker in brokers for place in held(load, broker)}
     reasons = stranded(load.brokers.values(), load.partitions)
     kept = [place for place in reasons if place in here]
     if kept:
         names = listed_partitions(kept)
         raise OperationError(
-            f"broker {broker} cannot be emptied: {reasons[kept[0]]} ({names}). Start another broker, or have fewer "
-            f"replicas: `barnabas reassign generate --brokers {','.join(map(str, sorted(takers)))} "
+            f"{named_brokers(brokers)} cannot be emptied: {reasons[kept[0]]} ({names}). Start another broker, or have "
+            f"fewer replicas: `barnabas reassign generate --brokers {','.join(map(str, sorted(takers)))} "
             f"--replication-factor {len(takers)}`. Nothing was changed."
         )

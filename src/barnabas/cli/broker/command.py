@@ -25,7 +25,7 @@ from barnabas.operations.balance.planning import (
     plan_to_fill,
 )
 from barnabas.operations.cordon import is_cordoned, uncordon
-from barnabas.operations.drain import Drained, brokers_on_host_of, cordon_together, drain, undo_drain
+from barnabas.operations.drain import Drained, brokers_on_host_of, drain_together, undo_drain
 from barnabas.operations.events import Report
 from barnabas.operations.notation import parse_bytes
 from barnabas.operations.wording import bytes_text, counted, listed_partitions, named_brokers
@@ -66,9 +66,7 @@ def drain_broker(
     brokers = with_admin(access, lambda admin: brokers_on_host_of(admin, broker)) if whole_host else [broker]
 
     async def drain_all(admin: Admin, report: Report) -> dict[int, Drained]:
-        if whole_host:
-            await cordon_together(admin, brokers)
-        return {id: await drain(admin, id, rate=rate, wait=wait or rate is not None, report=report) for id in brokers}
+        return await drain_together(admin, brokers, rate=rate, wait=wait or rate is not None, report=report)
 
     drained: dict[int, Drained] = {}
     if undone:

@@ -7,14 +7,16 @@ from typing import Final
 from barnabas.client.admin import Admin
 from barnabas.console.brokers import plans
 from barnabas.console.configs.table import Owner
-from barnabas.console.frame import AS_USER, Action, Form, Job, Plan, Problem, Visit
+from barnabas.console.frame import AS_USER, Action, Field, Form, Job, Plan, Problem, Visit
 from barnabas.console.frame.refusals import check_accepted
 from barnabas.console.sweep.shared import sweep_of
 from barnabas.operations.balance.load import look
 from barnabas.operations.balance.planning import check_known, check_up, left_alone, summary
 from barnabas.operations.cordon import SETTING, cordon, is_cordoned
-from barnabas.operations.drain import Drained, drain, held, plan_drain, undo_drain
-from barnabas.operations.wording import counted, listed_partitions
+from barnabas.operations.drain import Drained, brokers_on_host_of, drain_together, held, plan_drain_together, undo_drain
+from barnabas.operations.wording import counted, listed_partitions, named_brokers
+
+_WHOLE_HOST: Final = Field("whole_host", kind="hidden")
 
 
 async def _can_cordon(admin: Admin, broker: int) -> bool:
@@ -47,11 +49,23 @@ async def _plan_cordon(visit: Visit, form: Form) -> Plan:
     )
 
 
+async def _chosen(admin: Admin, form: Form) -> tuple[list[int], list[str]]:
+    """The brokers, and the command that drains them."""
+    broker = plans.broker_of(form)
+    command = ["broker", "drain", str(broker)]
+    if form.flag(_WHOLE_HOST.name):
+        return await brokers_on_host_of(admin, broker), [*command, "--whole-host"]
+    return [broker], command
+
+
 async def _plan_drain(visit: Visit, form: Form) -> Plan:
     broker, (rate, options), admin = plans.broker_of(form), plans.throttle_of(form), visit.admin
-    load, moves = await plan_drain(admin, broker)
+    brokers, command = await _chosen(admin, form)
+    load, moves = await plan_drain_together(admin, brokers)
     warnings = list(left_alone(load))
-    if broker in load.down:
+    if len(brokers) > 1:
+        first = "The host's running brokers are cordoned, and get no new replicas."
+    elif broker in load.down:
         first = "The broker is down, so its replicas are rebuilt from the others."
     else:
         first = "The broker is cordoned, and gets no new replicas."
@@ -60,12 +74,13 @@ async def _plan_drain(visit: Visit, form: Form) -> Plan:
 
     async def work(job: Job) -> str:
         job.note(plans.IF_STOPPED)
-        return _outcome(broker, await drain(admin, broker, rate=rate, wait=True, report=job.report, planned=moves))
+        drained = await drain_together(admin, brokers, rate=rate, wait=True, report=job.report, planned=moves)
+        return " ".join(_outcome(*each) for each in drained.items())
 
     moving = [f"This moves {summary(moves)}.", plans.throttle_text(rate)] if moves else []
     return Plan(
-        f"Drain broker {broker}",
-        command=["broker", "drain", str(broker), *options, "--yes"],
+        f"Drain {named_brokers(brokers)}",
+        command=[*command, *options, "--yes"],
         job=work,
         then=visit.url("brokers", broker),
         changes=[first, *moving, "Replicas that reach the broker in the meantime move away too."],
@@ -92,23 +107,29 @@ def _outcome(broker: int, done: Drained) -> str:
 async def _plan_undo(visit: Visit, form: Form) -> Plan:
     broker = plans.broker_of(form)
     load = await look(visit.admin, 0)
-    check_up(load, broker)
-    leaving = sorted(place for place, each in load.moving.items() if broker in each.removing)
-    if not leaving and not await is_cordoned(visit.admin, broker):
+    brokers, command = await _chosen(visit.admin, form)
+    for id in brokers:
+        check_up(load, id)
+    leaving = sorted(place for place, each in load.moving.items() if any(id in each.removing for id in brokers))
+    if not leaving and not [id for id in brokers if await is_cordoned(visit.admin, id)]:
         return Plan(f"Broker {broker} is not cordoned, and no replica is leaving it")
 
-    async def run() -> str:
-        stayed = await undo_drain(visit.admin, broker)
-        await sweep_of(visit).refresh()
+    async def undo(id: int) -> str:
+        stayed = await undo_drain(visit.admin, id)
         kept = f", and keeps {counted(len(stayed), 'partition')} that had not left yet" if stayed else ""
-        return f"Broker {broker} takes replicas again{kept}."
+        return f"Broker {id} takes replicas again{kept}."
+
+    async def run() -> str:
+        outcomes = [await undo(id) for id in brokers]
+        await sweep_of(visit).refresh()
+        return " ".join(outcomes)
 
     cancelled = (
         [f"The moves of {listed_partitions(leaving)} are cancelled, and lose their throttles."] if leaving else []
     )
     return Plan(
-        f"Let broker {broker} take replicas again",
-        command=["broker", "drain", str(broker), "--undo"],
+        f"Let {named_brokers(brokers)} take replicas again",
+        command=[*command, "--undo"],
         run=run,
         then=visit.url("brokers", broker),
         changes=[
@@ -151,6 +172,8 @@ async def _plan_forget(visit: Visit, form: Form) -> Plan:
 
 
 CORDON: Final = Action("broker-cordon", "Cordon broker", AS_USER, _plan_cordon, fields=[plans.BROKER])
-DRAIN: Final = Action("broker-drain", "Drain broker", AS_USER, _plan_drain, fields=[plans.BROKER, plans.THROTTLE])
-UNDO: Final = Action("broker-undo", "Undo cordon or drain", AS_USER, _plan_undo, fields=[plans.BROKER])
+DRAIN: Final = Action(
+    "broker-drain", "Drain broker", AS_USER, _plan_drain, fields=[plans.BROKER, _WHOLE_HOST, plans.THROTTLE]
+)
+UNDO: Final = Action("broker-undo", "Undo cordon or drain", AS_USER, _plan_undo, fields=[plans.BROKER, _WHOLE_HOST])
 FORGET: Final = Action("broker-forget", "Unregister broker", AS_USER, _plan_forget, fields=[plans.BROKER])

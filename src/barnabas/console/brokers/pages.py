@@ -43,11 +43,12 @@ async def broker_list(visit: Visit) -> Response:
         [] if picture is None else picture.brokers,
         sorts={
             "id": lambda each: each.id,
+            "host": lambda each: each.host_id or "",
             "leaders": lambda each: each.leaders,
             "replicas": lambda each: each.replicas,
             "size": lambda each: each.size or 0,
         },
-        text=lambda each: f"{each.id} {each.node.host} {each.node.rack or ''}",
+        text=lambda each: f"{each.id} {each.node.host} {each.node.rack or ''} {each.host_id or ''}",
         default="id",
     )
     activity = None if picture is None else await activity_of(visit, picture)
@@ -79,7 +80,14 @@ async def _common(visit: Visit, broker: int) -> dict[str, Any]:
     if picture is not None and row is None:
         advice = "Apache Kafka before 4.0 does not list a broker while it is down."
         raise Problem(f"There is no broker {broker}.", status=404, advice=advice)
-    return {"broker": broker, "picture": picture, "row": row, "cordoned": row is not None and is_cordoned(row)}
+    hosts = [] if picture is None else [each.host_id for each in picture.brokers if each.host_id]
+    return {
+        "broker": broker,
+        "picture": picture,
+        "row": row,
+        "cordoned": row is not None and is_cordoned(row),
+        "shares_host": row is not None and hosts.count(row.host_id or "") > 1,
+    }
 
 
 async def broker_page(visit: Visit, broker: int) -> Response:

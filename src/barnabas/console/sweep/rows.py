@@ -84,6 +84,7 @@ class BrokerRow(Struct, frozen=True, gc=False):
     size: int | None
     rate: float | None
     disks: tuple[Disk, ...]
+    host_id: str | None = None
 
 
 class Totals(Struct, frozen=True, gc=False):

@@ -221,6 +221,7 @@ class Tally:
                 _sum(disk.size for disk in survey.disks.get(broker, ())),
                 None if self._broker_rates is None else self._broker_rates.get(broker, 0.0),
                 survey.disks.get(broker, ()),
+                each.host_id,
             )
             for each in survey.cluster.brokers
         )
