@@ -1,11 +1,17 @@
 """What one file means for several brokers."""
 
+import socket
+
+import msgpack
 import pytest
+import trio
+import trio.testing
 from prometheus_client.parser import text_string_to_metric_families
 
 from barnabas.local.cores.plan import automatic_count, brokers_of, format_new_folders, usable_cpus
-from barnabas.local.cores.reports import merged
+from barnabas.local.cores.reports import merged, report_to_host
 from barnabas.runtime.monitoring.metrics import Metrics
+from barnabas.runtime.process import NodeProcess
 from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.startup.format import format_directory
 
@@ -82,3 +88,18 @@ def test_pages_of_metrics_become_one():
     plain, named, *_ = text_string_to_metric_families(page.decode())
     assert [each.labels for each in plain.samples] == [{"node_id": "1"}, {"node_id": "1001"}]
     assert [each.labels for each in named.samples] == [{"node_id": id, "topic": 'a{\r\n"'} for id in ("1", "1001")]
+
+
+def test_a_broker_shows_signs_of_life_while_it_stops():
+    async def main(host, broker):
+        process, reports = NodeProcess(Settings.of(NODE)), msgpack.Unpacker()
+        host.shutdown(socket.SHUT_WR)
+        with trio.move_on_after(3):
+            await report_to_host(broker.fileno(), process, lambda: None)
+        reports.feed(host.recv(1 << 16))
+        assert process.stop.requested
+        assert len(list(reports)) >= 3
+
+    host, broker = socket.socketpair()
+    with host, broker:
+        trio.run(main, host, broker, clock=trio.testing.MockClock(autojump_threshold=0))

@@ -54,7 +54,7 @@ async def report_to_host(channel: int, process: NodeProcess, node: Callable[[], 
                 with trio.move_on_after(_OTHERWISE if report.missing else _WHILE_READY):
                     if not (asked := await stream.receive_some()):
                         process.stop.request("the host stops")
-                        await trio.sleep_forever()
+                        await trio.sleep_forever()  # until the next report: the host kills a silent broker
         process.stop.request("the host's process is gone")
 
 

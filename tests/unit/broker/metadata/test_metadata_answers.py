@@ -352,6 +352,9 @@ def test_describe_cluster() -> None:
     assert [node.broker_id for node in answer.brokers] == [1, 2]
     assert answer.controller_id in (1, 2)
     assert answer.cluster_authorized_operations == NONE_ASKED
+    assert not any(node.host_id for node in answer.brokers)
+    with_hosts = handler.answer(DescribeClusterRequest(include_host_ids=True), 2, "PLAINTEXT")
+    assert all(node.host_id for node in with_hosts.brokers)
     fenced = handler.answer(DescribeClusterRequest(include_fenced_brokers=True), 2, "PLAINTEXT")
     assert [(node.broker_id, node.is_fenced) for node in fenced.brokers] == [(1, False), (2, False), (3, True)]
 

@@ -25,6 +25,7 @@ from barnabas.protocol.framing import RequestHeader
 from barnabas.protocol.message import ResponseMessage, Struct
 from barnabas.protocol.messages import request_class, response_class
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest
+from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest
 from barnabas.protocol.messages.metadata import MetadataRequest
 from barnabas.protocol.schema import snake_case
 from barnabas.runtime.principal import Principal
@@ -144,6 +145,12 @@ def test_each_permission(node: Any, key: ApiKey) -> None:
     if needed:
         got, _ = asked(node, key, version, [], super_users=frozenset({"User:x"}))
         assert got is not None
+
+
+@pytest.mark.parametrize(("granted", "is_told"), [("DESCRIBE TOPIC", False), ("DESCRIBE CLUSTER", True)])
+def test_the_names_of_hosts_need_describe_on_the_cluster(granted: str, is_told: bool) -> None:
+    got, _ = asked("broker", ApiKey.DESCRIBE_CLUSTER, 2, [granted], DescribeClusterRequest(include_host_ids=True))
+    assert got.include_host_ids == is_told
 
 
 @pytest.mark.parametrize("name", [None, "x"])
