@@ -64,12 +64,12 @@ def size(
     ] = "125MB",
     segment_size: Annotated[str, typer.Option(metavar="BYTES", help="Segment size, as in segment.bytes.")] = "1GiB",
     fill: Annotated[
-        float, typer.Option(min=0.1, max=1, metavar="NUMBER", help="Usable fraction of disk and network.")
+        float, typer.Option(min=0.1, max=1, metavar="NUMBER", help="Usable fraction of disk, network and CPU.")
     ] = 0.7,
     spare: Annotated[int, typer.Option(min=0, metavar="NUMBER", help="Brokers that may be down.")] = 1,
     as_json: AsJson = False,
 ) -> None:
-    """Calculate the partitions, disk, network and brokers that a load needs, and show the formulas.
+    """Calculate the partitions, disk, network, brokers and cores that a load needs, and show the formulas.
 
     `barnabas perf` measures what a partition and a consumer can do on your machines.
     """
@@ -134,6 +134,8 @@ _SHOWN: Final[_Lines] = (
     ("broker_disk", "disk of a broker", bytes_text),
     ("broker_network_in", "network into a broker", _rate),
     ("broker_network_out", "network out of a broker", _rate),
+    ("cores", "cores in all", _count),
+    ("broker_cores", "--cores for each host", _count),
 )
 _SHOWN_OF_TIERS: Final[_Lines] = (
     ("bucket", "in the bucket", bytes_text),
@@ -151,6 +153,6 @@ def _show(found: Size | Tiers, lines: _Lines) -> None:
 
 
 def _json(found: Size | Tiers) -> dict[str, Any]:
-    """Each figure with its formula; partitions and brokers are whole numbers."""
+    """Each figure with its formula; partitions, brokers and cores are whole numbers."""
     figures = {field.name: getattr(found, field.name) for field in fields(found)}
     return {name: {"value": figure.value, "formula": figure.formula} for name, figure in figures.items()}

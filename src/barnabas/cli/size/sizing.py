@@ -1,4 +1,4 @@
-"""How many partitions and brokers, and how much disk and network, a load needs. Pure arithmetic.
+"""How many partitions, brokers and cores, and how much disk and network, a load needs. Pure arithmetic.
 
 With T the bytes produced a second, C the compression ratio, R the replication factor, G the groups that read it all:
 
@@ -8,6 +8,9 @@ With T the bytes produced a second, C the compression ratio, R the replication f
     network in   T / C x growth x R              producers to leaders, leaders to followers
     network out  T / C x growth x (R - 1 + G)    leaders to followers and to each group
     brokers      the most that disk, network or the number of replicas asks for, and spare ones, but never fewer than R
+    cores        (network in + network out) x C / what a core moves / fill
+
+A broker here is a host with its disk and its network. `barnabas server --cores` lets it use several cores.
 
 With tiered storage, the disks hold only the local retention, and the leaders also send everything to the bucket:
 
@@ -29,6 +32,11 @@ from barnabas.operations.wording import bytes_text
 
 _MS: Final = 1000
 _GB: Final = 10**9
+
+EVENT_CPU_MICROSECONDS: Final = 20.0
+"""The CPU of all nodes for one event, as `make hosts` prints it for the real load."""
+_EVENT_TRAFFIC: Final = 500 * (3 + 2 + 3)
+"""Such an event's bytes go into three replicas, and out to two followers and three groups."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,10 +68,12 @@ class Capacity:
     consumer_bytes_per_second: float
     broker_disk_bytes: float
     broker_network_bytes_per_second: float
+    core_bytes_per_second: float = _EVENT_TRAFFIC / EVENT_CPU_MICROSECONDS * 1e6
+    """In and out together."""
     broker_replicas: int = 4000
     segment_bytes: int = 1 << 30
     fill: float = 0.7
-    """The fraction of disk space and network bandwidth that may be used."""
+    """The fraction of disk space, network bandwidth and CPU that may be used."""
     spare: int = 1
     """Brokers that may be down."""
 
@@ -92,6 +102,8 @@ class Size:
     broker_disk: Figure
     broker_network_in: Figure
     broker_network_out: Figure
+    cores: Figure
+    broker_cores: Figure
 
 
 def calculate(load: Load, capacity: Capacity) -> Size:
@@ -110,6 +122,7 @@ def calculate(load: Load, capacity: Capacity) -> Size:
     )
     brokers = _brokers(load, capacity, partitions, disk, network_in, network_out)
     left = max(int(brokers.value) - capacity.spare, 1)
+    cores = _cores((network_in.value + network_out.value) * load.compression, capacity)
     return Size(
         Figure(
             load.bytes_per_second / load.message_bytes,
@@ -124,6 +137,8 @@ def calculate(load: Load, capacity: Capacity) -> Size:
         _share(disk, int(brokers.value), "brokers", bytes_text),
         _share(network_in, left, "brokers that are left", _rate),
         _share(network_out, left, "brokers that are left", _rate),
+        cores,
+        Figure(_ceil(cores.value / left), f"{cores.value:g} / {left} hosts that are left, rounded up"),
     )
 
 
@@ -205,6 +220,14 @@ def _brokers(
         f"spare; at least {load.replication}, one for each replica"
     )
     return Figure(max(most + capacity.spare, load.replication), formula)
+
+
+def _cores(traffic: float, capacity: Capacity) -> Figure:
+    core = capacity.core_bytes_per_second
+    formula = (
+        f"{_rate(traffic)} in and out, before compression / {_rate(core)} a core / {capacity.fill:g} busy, rounded up"
+    )
+    return Figure(max(_ceil(traffic / core / capacity.fill), 1), formula)
 
 
 def _share(whole: Figure, count: int, of: str, text: Callable[[float], str]) -> Figure:

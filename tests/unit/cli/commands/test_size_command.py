@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from barnabas.cli.size.sizing import Capacity, Load, Prices, calculate, price_tiers
+from barnabas.cli.size.sizing import EVENT_CPU_MICROSECONDS, Capacity, Load, Prices, calculate, price_tiers
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.notation import parse_bytes
 from barnabas.operations.wording import bytes_text
@@ -64,6 +64,21 @@ def test_whatever_is_scarcest_decides(load: Load, capacity: Capacity, partitions
     assert (size.partitions.value, size.brokers.value) == (partitions, brokers)
 
 
+def test_cores_worked_out_by_hand() -> None:
+    capacity = replace(CAPACITY, core_bytes_per_second=100 * MB)
+    size = calculate(LOAD, capacity)
+    assert size.cores.value == 9  # (300 MB/s + 400 MB/s) / 100 MB/s / 0.8 = 8.75
+    assert size.cores.formula == "700 MB/s in and out, before compression / 100 MB/s a core / 0.8 busy, rounded up"
+    assert size.broker_cores.value == 3  # by the four that are left
+    assert calculate(replace(LOAD, compression=4.0, growth=2.0), capacity).cores.value == 18
+    assert calculate(replace(LOAD, bytes_per_second=0.001), capacity).broker_cores.value == 1
+
+
+def test_the_measured_load_gets_the_measured_cores(run: Run) -> None:
+    found = run("size", "--rate", "10000000", "--record-size", "500", "--groups", "3", "--fill", "1", "--json").json
+    assert found["cores"]["value"] == pytest.approx(10 * EVENT_CPU_MICROSECONDS, abs=1)
+
+
 def test_a_whole_number_is_not_rounded_up() -> None:
     size = calculate(replace(LOAD, bytes_per_second=0.3, consumers=1), replace(CAPACITY, consumer_bytes_per_second=0.1))
     assert size.partitions.value == 3
@@ -76,7 +91,10 @@ def test_it_is_shown_with_its_formulas(run: Run) -> None:
         *("--segment-size", "1GB", "--fill", "0.8"),
     )
     assert result.code == 0
-    assert result.out.splitlines() == [
+    *lines, cores, host_cores = result.out.splitlines()
+    assert cores.startswith("cores in all ")
+    assert host_cores.startswith("--cores for each host ")
+    assert lines == [
         "messages a second            100,000   = 100 MB/s / 1 kB",
         "partitions                        20   = max(100 MB/s / 10 MB/s a partition = 10, 100 MB/s / 5 MB/s a consumer"
         " = 20, 12 consumers) x 1 growth, rounded up",
