@@ -47,7 +47,7 @@ interop: $(VENV)/installed-dev ## test beside Apache Kafka, other clients, datab
 	$(SIDE_BY_SIDE) --dist loadgroup --tier interop $(or $(TESTS),tests/interop)
 
 hosts: $(VENV)/installed-dev ## let hosts in network namespaces fail; needs root, ip and nft
-	$(PYTEST) -s --tier hosts tests/hosts
+	$(PYTEST) -s --tier hosts $(or $(TESTS),tests/hosts)
 
 lint: $(VENV)/installed-dev ## run ruff, mypy, pyright and import-linter
 	$(BIN)/ruff format --check $(SOURCES)

@@ -113,6 +113,16 @@ class Unit:
         self._process: forked.Process | subprocess.Popen[str] | None = None
         self._log: Lines | None = None
 
+    @property
+    def pid(self) -> int:
+        assert self._process is not None
+        return self._process.pid
+
+    @property
+    def log(self) -> Lines:
+        assert self._log is not None
+        return self._log
+
     def start(self) -> None:
         """Returns at once; `wait_ready` waits as `systemctl start` does."""
         self._channel = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)

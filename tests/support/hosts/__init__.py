@@ -1,0 +1,1 @@
+"""Clusters and clients on network namespaces, for `make hosts`."""
