@@ -30,6 +30,7 @@ from barnabas.client.errors import (
 )
 from barnabas.client.metadata import ClusterView, Node, TopicView
 from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost, WrongNode, connect
+from barnabas.client.network.silence import SilenceWatch
 from barnabas.client.network.traffic import Traffic
 from barnabas.client.retries import retry_pause
 from barnabas.client.security import SecuritySettings, security_of
@@ -55,6 +56,8 @@ Bootstrap = str | Address | Iterable[str | Address]
 _CONNECT_TIMEOUT: Final = 10.0
 _ANSWER_PATIENCE: Final = 5.0
 """Seconds after which another broker is asked for metadata, because this one may hang."""
+_WITNESS: Final = "witness"
+"""The purpose of the connections over which `SilenceWatch` asks."""
 TOPIC_PATIENCE: Final = 5.0
 """Seconds to wait for the broker to learn of a new topic. Once it knows the topic, the full timeout applies."""
 _UNKNOWN_TOPIC: Final = frozenset({ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID})
@@ -69,7 +72,7 @@ class Backoff:
         """`jitter` gives numbers from 0 to 1."""
         self._jitter, self._what, self._timeout = jitter, what, timeout
         self._deadline: Final = trio.current_time() + timeout
-        self._attempts = 0
+        self.attempts = 0
 
     @property
     def remaining(self) -> float:
@@ -78,8 +81,8 @@ class Backoff:
 
     async def wait(self, why: object) -> None:
         """Wait before the next attempt. TimedOut if there is no time left for one; `why` is the last error."""
-        pause = retry_pause(self._attempts, self._jitter())
-        self._attempts += 1
+        pause = retry_pause(self.attempts, self._jitter())
+        self.attempts += 1
         if pause > self._deadline - trio.current_time():
             raise TimedOut(f"{self._what}: given up after {self._timeout:g} s; last: {why}")
         await trio.sleep(pause)
@@ -132,12 +135,14 @@ class Cluster(TrioClient):
         self._connecting: Final[dict[tuple[Address, str], trio.Lock]] = {}
         self._asking: Final[dict[str, trio.Lock]] = {}
         self._learnt_at: Final[dict[str, float]] = {}
+        self.silence: Final = SilenceWatch(self.view, self.bootstrap, self._ask_witness, self.rng)
         self._stack: Final = AsyncExitStack()
         self._nursery: trio.Nursery | None = None
 
     async def __aenter__(self) -> Self:
         check_trio()
         self._nursery = await self._stack.enter_async_context(Background())
+        self._nursery.start_soon(self.silence.run, self._nursery)
         return self
 
     async def __aexit__(
@@ -215,15 +220,25 @@ class Cluster(TrioClient):
         return response
 
     async def ask(
-        self, message: RequestMessage, answer: type[M], *, broker: int | None = None, patience: float = float("inf")
+        self,
+        message: RequestMessage,
+        answer: type[M],
+        *,
+        broker: int | None = None,
+        patience: float = float("inf"),
+        avoid: Node | None = None,
     ) -> M:
         """Ask any broker, or the one with this id. Repeats the request until the timeout if connections fail.
 
-        If a broker does not answer within `patience` seconds, another one is asked.
+        If a broker does not answer within `patience` seconds, another one is asked. The broker to `avoid`, and the
+        others on its host, come last.
         """
         self.asked.set()
         backoff = self.backoff(message.NAME)
         tries: Counter[Address] = Counter()
+        if avoid is not None:
+            known = {*self.bootstrap, *((node.host, node.port) for node in self.view.nodes.values())}
+            tries.update([(avoid.host, avoid.port), *(each for each in known if each[0] == avoid.host)])
         while True:
             try:
                 with trio.move_on_after(patience):
@@ -254,6 +269,8 @@ class Cluster(TrioClient):
         attempts: list[tuple[str, str]] = []
         nodes = {(node.host, node.port): node for node in self.view.nodes.values()}
         for address in self._candidates(tries):
+            if attempts and not nodes and self.view.nodes:
+                break  # a witness has named the live brokers meanwhile
             tries[address] += 1  # before connecting, because a silent host may use up the caller's patience
             try:
                 node = nodes.get(address)
@@ -279,6 +296,18 @@ class Cluster(TrioClient):
 
     async def _connection(self, key: tuple[Address, str], node: Node | None = None) -> ClientConnection:
         """The connection to an address for a purpose. If a node is named, no other node may answer there."""
+        with self.silence.connecting(key[0], node):
+            return await self._open(key, node)
+
+    async def _ask_witness(self, address: Address) -> MetadataResponse:
+        connection = await self._open((address, _WITNESS), None)
+        try:
+            return await self.request(connection, MetadataRequest(topics=[]), MetadataResponse)
+        except trio.Cancelled:
+            connection.close()  # the next question must not wait behind this one
+            raise
+
+    async def _open(self, key: tuple[Address, str], node: Node | None) -> ClientConnection:
         async with self._connecting.setdefault(key, trio.Lock()):
             known = self._connections.get(key)
             connection = self._ready(key)
@@ -287,6 +316,8 @@ class Cluster(TrioClient):
                     known.retire()
                 connection = self._connections[key] = await self._connect(key[0], lasting=key[1] in self._lasting)
                 connection.on_close(lambda closed: self._forget_connection(key, closed))
+                if key[1] != _WITNESS:
+                    self.silence.add(connection, key[0])
             if node is not None and connection.identity != (self.view.cluster_id, node.id):
                 await connection.identify(self.view.cluster_id, node.id)
             return connection

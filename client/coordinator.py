@@ -49,6 +49,7 @@ class Coordinator:
         self._kind: Final = kind
         self._key: Final = key
         self._node: Node | None = None
+        self._departures = 0
 
     def __str__(self) -> str:
         return f"{self._kind.name.lower()} {self._key}"
@@ -56,6 +57,13 @@ class Coordinator:
     def forget(self) -> None:
         """This is no longer the coordinator. Look for it again at the next request."""
         self._node = None
+
+    def _known(self) -> Node | None:
+        """The coordinator, unless the client has left that broker since it was found."""
+        node = self._node
+        if node is not None and self._cluster.silence.departures.get((node.host, node.port), 0) != self._departures:
+            self.forget()
+        return self._node
 
     async def request(
         self,
@@ -68,7 +76,7 @@ class Coordinator:
         """Ask once. `patience` is in seconds. Raises ConnectionLost, and forgets the coordinator, if there is no
         answer. Raises BrokerError if the coordinator is not found in time or does not support the request.
         """
-        node = self._node or await self.find()
+        node = self._known() or await self.find()
         try:
             connection = await self._cluster.to(node, purpose=self._purpose)
             return await self._cluster.request(connection, message, answer, version, request_timeout=patience)
@@ -97,7 +105,7 @@ class Coordinator:
         while True:
             why: object = "no answer"
             try:
-                if self._node is None:
+                if self._known() is None:
                     await self.find()
                 with trio.move_on_after(backoff.remaining if in_order else float("inf")):
                     patience = None if in_order else backoff.remaining
@@ -107,6 +115,7 @@ class Coordinator:
                         self.forget()
                     elif code not in _WAIT:
                         return response
+                    self._cluster.silence.put_off(self._node, backoff.attempts + 1)
                     why = BrokerError(code, str(self))
             except ConnectionLost as error:
                 why = error
@@ -114,18 +123,24 @@ class Coordinator:
 
     async def connection(self) -> ClientConnection:
         """The connection to the coordinator, with its features and API versions. Raises ConnectionLost."""
-        return await self._cluster.to(self._node or await self.find(), purpose=self._purpose)
+        return await self._cluster.to(self._known() or await self.find(), purpose=self._purpose)
 
-    async def find(self) -> Node:
+    async def has_moved(self) -> bool:
+        """Whether another broker names a new coordinator. The old one does not know that if it is cut off."""
+        before = self._node
+        return await self.find(avoid=before) != before
+
+    async def find(self, *, avoid: Node | None = None) -> Node:
         """The broker that coordinates. Asks until there is one, and raises TimedOut if there is none in time."""
         backoff = self._cluster.backoff(f"the coordinator of {self}")
         message = FindCoordinatorRequest(key_type=self._kind, coordinator_keys=[self._key])
         while True:
-            response = await self._cluster.ask(message, FindCoordinatorResponse)
+            response = await self._cluster.ask(message, FindCoordinatorResponse, avoid=avoid)
             found = next(iter(response.coordinators), None)
             code = ErrorCode.COORDINATOR_NOT_AVAILABLE if found is None else ErrorCode.of(found.error_code)
             if found is not None and not code:
                 self._node = Node(found.node_id, found.host, found.port)
+                self._departures = self._cluster.silence.departures[found.host, found.port]
                 return self._node
             error = BrokerError(code, str(self), None if found is None else found.error_message)
             if not error.retriable:

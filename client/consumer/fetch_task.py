@@ -161,8 +161,9 @@ class FetchTask:
             response = await self._cluster.request(connection, request, FetchResponse, version)
         finally:
             self._resting.pop(node.id, None)
+        has_records = any(p.records for topic in response.responses for p in topic.partitions)
+        self._cluster.silence.fetched(connection, has_records=has_records)
         if self.wait_at_rest and request.min_bytes <= 1:  # otherwise a longer wait would delay records
-            has_records = any(p.records for topic in response.responses for p in topic.partitions)
             self._empty[node.id] = set(positions), 0 if has_records else count + 1
         return response
 

@@ -76,9 +76,10 @@ class RequestTimedOut(ConnectionLost):
 class Reply:
     """A request that was sent. `await reply.wait()` returns its response. Only one task may call it, once."""
 
-    __slots__ = ("_callback", "_result", "_task", "request", "sent_at")
+    __slots__ = ("_callback", "_result", "_task", "due", "request", "sent_at")
 
-    def __init__(self, request: OpenRequest, sent_at: float) -> None:
+    def __init__(self, request: OpenRequest, sent_at: float, due: float) -> None:
+        self.due: Final = due
         self.request: Final = request
         self.sent_at: Final = sent_at
         self._task: trio.lowlevel.Task | None = None
@@ -148,6 +149,8 @@ class ClientConnection:
         self.close_reason: str | None = None
         self.fresh_until = float("inf")
         """From this time on (trio's clock) the connection should be retired, because the login will soon expire."""
+        self.expect: Callable[[RequestMessage, float], float] | None = None
+        """Gets each request and the time of sending, and returns when the response is `due`."""
         self._traffic: Final = traffic
         if traffic is not None:
             traffic.opened += 1
@@ -174,6 +177,11 @@ class ClientConnection:
     def in_flight(self) -> int:
         """The number of requests that wait for a response."""
         return self._core.in_flight
+
+    @property
+    def due(self) -> float:
+        """When the next response should have come. Infinite if no request is open."""
+        return next((reply.due for reply in self._replies.values()), float("inf"))
 
     def versions_of(self, api_key: ApiKey) -> tuple[int, int] | None:
         """The lowest and highest version of an API that the node serves. None if it does not, or was not asked."""
@@ -202,7 +210,8 @@ class ClientConnection:
         sent_at = max(self._clock(), self._muted_until)
         deadline = sent_at + (self.request_timeout if request_timeout is None else request_timeout)
         opened, parts = self._core.send(message, version, deadline)
-        reply = self._replies[opened] = Reply(opened, sent_at)
+        due = deadline if self.expect is None else self.expect(message, sent_at)
+        reply = self._replies[opened] = Reply(opened, sent_at, due)
         if self._traffic is not None:
             self._traffic.requests += 1
             self._traffic.in_flight += 1
@@ -253,6 +262,10 @@ class ClientConnection:
     def close(self, why: str = "closed by us") -> None:
         """Close at once; open requests raise ConnectionLost. May be called again."""
         self._end(ConnectionLost(self.address, why), is_error=False)
+
+    def give_up(self, why: str) -> None:
+        """Like `close`, but the statistics count an error."""
+        self._end(ConnectionLost(self.address, why))
 
     async def negotiate(self) -> None:
         """Ask the node which versions it serves (ApiVersions), so that `request` can choose."""

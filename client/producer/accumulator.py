@@ -346,6 +346,8 @@ class Batcher:
             batch.retry_at = now
         elif verdict is Verdict.RETRY and answer.code not in _LEADER_STAYS:
             return Verdict.RETRY_ELSEWHERE
+        if answer.code == ErrorCode.CONCURRENT_TRANSACTIONS:  # lasts for a whole failover, and ends with it
+            batch.retry_at = min(batch.retry_at, now + retry_pause(2, 1.0))
         return verdict
 
     def _has_lost_before(self, batch: Batch, code: ErrorCode) -> bool:

@@ -224,6 +224,8 @@ class Sender:
             match self._batcher.answered(batch, answer, now):
                 case Verdict.ENDED | Verdict.IN_PIECES:
                     self._finish([batch])
+                case Verdict.RETRY:
+                    self._cluster.silence.put_off(self._cluster.view.leader(*_name(batch)), batch.attempts)
                 case Verdict.RETRY_ELSEWHERE:
                     self._cluster.view.forget_leader(batch.topic, batch.partition)
         if self.ended or self._batcher.needs_producer_id:

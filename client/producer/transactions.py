@@ -292,6 +292,8 @@ class Transactions:
 
     async def _end(self, *, commit: bool) -> None:
         response = await self._ask_for_end(commit=commit)
+        if response.error_code == ErrorCode.INVALID_TXN_STATE and await self._coordinator.has_moved():
+            response = await self._ask_for_end(commit=commit)  # the leaders began the transaction at the new one
         if response.error_code == ErrorCode.TRANSACTION_ABORTABLE and commit:
             self.state = TransactionState.OPEN
         if response.error_code == ErrorCode.INVALID_TXN_STATE and not (commit or self._batcher.wrote):

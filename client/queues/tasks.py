@@ -221,6 +221,8 @@ class ShareTasks:
             exchange.asked_at = trio.current_time()
             if isinstance(request, ShareFetchRequest):
                 response = await self._cluster.request(connection, request, ShareFetchResponse)
+                has_records = any(p.records for topic in response.responses for p in topic.partitions)
+                self._cluster.silence.fetched(connection, has_records=has_records)
             else:
                 response = await self._cluster.request(connection, request, ShareAcknowledgeResponse)
             check(response.error_code, f"share group {self._member.group}", response.error_message)

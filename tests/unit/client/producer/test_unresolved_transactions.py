@@ -16,8 +16,9 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest, AddPartitionsToTxnResponse
 from barnabas.protocol.messages.end_txn import EndTxnRequest, EndTxnResponse
+from barnabas.protocol.messages.find_coordinator import FindCoordinatorResponse
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
-from tests.support.client.fake_brokers import FakeCluster
+from tests.support.client.fake_brokers import FIRST_PORT, FakeCluster
 from tests.support.client.fake_group import FakeGroup
 
 REQUEST_TIMEOUT = 2.0
@@ -120,6 +121,21 @@ def written(brokers: FakeCluster) -> list[tuple[int, bytes]]:
     """Epochs and values of all that was written."""
     batches = brokers.topics["t"][0].batches
     return [(batch.producer_epoch, bytes(record.value or b"")) for batch in batches for record in batch.records()]
+
+
+async def test_the_refusal_of_a_replaced_coordinator_is_not_final(
+    producer: Producer, transactions: FakeTransactions, brokers: FakeCluster, autojump_clock: MockClock
+) -> None:
+    def name_the_second(answer: object, version: int) -> None:
+        if isinstance(answer, FindCoordinatorResponse) and brokers.requests[-1][0] == 2:
+            answer.coordinators[0].node_id, answer.coordinators[0].port = 2, FIRST_PORT + 1
+
+    await brokers.start(2)
+    async with producer.transaction():
+        await producer.send("t", b"one")
+        brokers.twist, transactions.error = name_the_second, ErrorCode.INVALID_TXN_STATE
+    assert transactions.ends == [(0, True)]
+    assert brokers.count(ApiKey.END_TXN, 2) == 1
 
 
 async def test_a_commit_without_an_answer_can_only_be_repeated(

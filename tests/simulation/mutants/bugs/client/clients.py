@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 
 import trio
@@ -9,6 +10,8 @@ import trio
 from barnabas.broker.handlers.cluster.create_topics import CreateTopicsHandler
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.metadata.relay import MetadataRelay
+from barnabas.client.network.silence import SilenceWatch
+from tests.simulation.client import silent_brokers
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing
 from tests.simulation.scripted.controllers import early_clients, lost_controllers
 
@@ -22,6 +25,20 @@ async def _wait_for_nobody(self: CreateTopicsHandler, *_: Any) -> bool:
 
 
 MUTANTS: Final = (
+    Mutant(
+        "clients wait for a broker that is fenced",
+        (Patch(SilenceWatch, "_leave", nothing),),
+        promise="still at a silent broker: producer",
+        seed=1,
+        alone=silent_brokers.leave,
+    ),
+    Mutant(
+        "readers trust the empty fetches of a leader that is cut off",
+        (Patch(SilenceWatch, "fetched", nothing),),
+        promise="still at a silent broker: .*reader",
+        seed=1,
+        alone=partial(silent_brokers.leave, fault="cut off"),
+    ),
     Mutant(
         "a broker without controllers asks nobody who leads",
         (Patch(MetadataRelay, "run", _ask_nobody),),
