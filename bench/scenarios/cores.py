@@ -13,11 +13,11 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from statistics import median
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
-from confluent_kafka import TopicPartition
-from confluent_kafka.admin import AdminClient, OffsetSpec
+from confluent_kafka.admin import AdminClient
 
+from barnabas.client.blocking import Producer
 from barnabas.protocol.framing import encode_request
 from barnabas.protocol.messages.produce import ProduceRequest
 from barnabas.protocol.records.builder import build_batch
@@ -53,7 +53,7 @@ class Turn(NamedTuple):
 
 
 class _Writer:
-    """The only producer of a partition, so it knows each answer in advance."""
+    """Writes all records of a partition but the first, so it knows each answer in advance."""
 
     def __init__(self, connection: socket.socket, topic: str, partition: int) -> None:
         now = int(time.time() * 1000)
@@ -61,7 +61,7 @@ class _Writer:
         data = [ProduceRequest.PartitionProduceData(index=partition, records=batch)]
         named = ProduceRequest.TopicProduceData(name=topic, partition_data=data)
         request = ProduceRequest(acks=-1, timeout_ms=60_000, topic_data=[named])
-        frame = b"".join(encode_request(0, "bench", request, _VERSION))
+        frame = b"".join(cast("list[bytes]", encode_request(0, "bench", request, _VERSION)))
         self._size, self._frames = len(frame), memoryview(frame * (_WAITING + 1))
         self._connection, self._partition = connection, partition
         self._bytes_sent, self._received = 0, b""
@@ -81,7 +81,7 @@ class _Writer:
     def _check(self, data: bytes) -> None:
         whole = len(data) - len(data) % _ANSWER.size
         for answer in _ANSWER.iter_unpack(data[:whole]):
-            if answer != (_ANSWER.size - 4, self._partition, 0, self.answered * RECORDS):
+            if answer != (_ANSWER.size - 4, self._partition, 0, 1 + self.answered * RECORDS):
                 raise ClientFailure(f"answer {self.answered} has this length, partition, error and offset: {answer}")
             self.answered += 1
         self._received = data[whole:]
@@ -91,11 +91,11 @@ class _Writer:
 def _writers(host: Cluster) -> Iterator[list[_Writer]]:
     topic = os.urandom(_TOPIC_LENGTH // 2).hex()
     topics.create(host, topic, PARTITIONS)
-    admin = AdminClient(client(host.bootstrap))
+    with Producer(host.bootstrap) as producer:  # it retries until each leader is ready
+        for index in range(PARTITIONS):
+            producer.send(topic, b"first", partition=index)
     with ExitStack() as stack:
-        ends = {TopicPartition(topic, index): OffsetSpec.latest() for index in range(PARTITIONS)}
-        topics.wait_until(lambda: not any(each.exception() for each in admin.list_offsets(ends).values()), "leaders")
-        found = admin.list_topics(topic, timeout=topics.TIMEOUT)
+        found = AdminClient(client(host.bootstrap)).list_topics(topic, timeout=topics.TIMEOUT)
         leaders = {index: found.brokers[each.leader] for index, each in found.topics[topic].partitions.items()}
         yield [
             _Writer(stack.enter_context(socket.create_connection((leader.host, leader.port))), topic, index)
