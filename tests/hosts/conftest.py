@@ -22,6 +22,6 @@ def tables(pytestconfig: pytest.Config) -> Tables:
     return pytestconfig.stash.setdefault(_TABLES, Tables())
 
 
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+def pytest_unconfigure(config: pytest.Config) -> None:
     for line in config.stash.get(_TABLES, Tables()).markdown():
-        terminalreporter.write_line(line)
+        print(line)

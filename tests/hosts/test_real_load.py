@@ -1,7 +1,7 @@
 """A security pipeline's load: events of 500 bytes, 48 partitions, three replicas, acks=all, TLS and three groups.
 
 Barnabas carries it for `MINUTES`, while retention deletes segments and hosts fail in turn. Kafka then carries the same
-rate for four minutes at most, without faults. `RATE` gives the events a second; without it, a ramp finds them.
+rate for `KAFKA_MINUTES`, without faults. `RATE` gives the events a second; without it, a ramp finds them.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from pathlib import Path
 
 import pytest
 
+from bench.servers.contenders import JVM
 from bench.servers.processes import compiler_cpu_of, cpu_of, rss_of
 from tests.support.hosts import event_group, event_source
 from tests.support.hosts.cluster import BARNABAS, CLIENTS, KAFKA, SYSTEMS, Cluster, Fault, frozen, killed, vanished
@@ -28,7 +29,7 @@ from tests.support.waiting import eventually
 FULL_RATE = 200_000
 GROUPS = 3
 RUN_SECONDS = 60 * float(os.environ.get("MINUTES") or 20)
-KAFKA_SECONDS = min(RUN_SECONDS, 240)
+KAFKA_SECONDS = 60 * float(os.environ.get("KAFKA_MINUTES") or min(RUN_SECONDS / 60, 4))
 RETENTION_SECONDS = min(max(RUN_SECONDS / 6, 30), 90)
 """A group that falls further behind loses events."""
 SEGMENT_SECONDS = RETENTION_SECONDS / 3
@@ -36,6 +37,7 @@ CHECK_SECONDS = 5
 WARM_SECONDS = RETENTION_SECONDS + SEGMENT_SECONDS + CHECK_SECONDS
 """From then on, the logs no longer grow."""
 FAULT_SECONDS = 12
+CATCH_UP_SECONDS = 75
 STEP_SECONDS = 6
 HEADROOM = 0.75
 """The part of the ramp's best rate that is kept. A host that has returned needs the rest to catch up."""
@@ -86,7 +88,7 @@ class Pipeline:
         self._tables.put("the real load", what, self._cluster.system, text)
 
     def set_rate(self, rate: float) -> None:
-        self._rate = rate
+        self.rate = rate
         self._source.call("set_rate", rate)
 
     def arrived(self) -> int:
@@ -96,7 +98,7 @@ class Pipeline:
     def run(self, seconds: float) -> None:
         deadline = time.monotonic() + seconds
         while (left := deadline - time.monotonic()) > 0:
-            self._check_disk()
+            self._watch()
             time.sleep(min(left, 1))
 
     def find_rate(self) -> float:
@@ -114,8 +116,19 @@ class Pipeline:
         return min(round(best * HEADROOM, -2), FULL_RATE)
 
     def recover(self) -> None:
-        self._wait_until(self._cluster.is_whole, "the cluster is whole; is RATE too high?")
-        self._wait_until(lambda: self._backlog() < self._rate, "the groups have caught up; is RATE too high?")
+        """Wait until replicas and groups have caught up. If that takes long, the machine does not keep the rate."""
+        since = time.monotonic()
+
+        def has_recovered() -> bool:
+            nonlocal since
+            if time.monotonic() - since > CATCH_UP_SECONDS:
+                since = time.monotonic()
+                self.set_rate(0.8 * self.rate)
+                self.say(f"has not caught up, and goes on with {self.rate:,.0f} events a second")
+                self.report("lowered to, because it did not catch up", f"{self.rate:,.0f}")
+            return self._backlog() < 2 * self.rate and self._cluster.is_whole()
+
+        self._wait_until(has_recovered, "replicas and groups have caught up")
 
     def measure(self) -> None:
         """A stretch without faults, in which each partition rolls one segment and deletes one."""
@@ -125,18 +138,21 @@ class Pipeline:
             for (name, node), samples in self._samples.items():
                 samples.append(GAUGES[name](self._cluster.units[self._cluster.nodes[node - 1]].pid))
         self._stretches.append([now - then for now, then in zip(self._counters(), before, strict=True)])
-        seconds, events, nodes, clients = self._stretches[-1]
+        seconds, events, nodes, clients, compilers = self._stretches[-1]
         assert events, "no event arrives"
         gauges = "; ".join(f"{name} {[round(self._samples[name, n][-1]) for n in SURVIVORS]}" for name in GAUGES)
         self.say(
             f"{events / seconds:,.0f} events a second, {1e6 * nodes / events:.1f} µs each; cores: nodes"
-            f" {nodes / seconds:.2f}, clients {clients / seconds:.2f}; {self._backlog():,} on their way; {gauges};"
+            f" {nodes / seconds:.2f}, clients {clients / seconds:.2f}, Java's compilers {compilers / seconds:.2f};"
+            f" {self._backlog():,} on their way; {gauges};"
             f" {shutil.disk_usage(self._cluster.directory).free / 1e9:.0f} GB free"
         )
-        seconds, events, nodes, _ = map(sum, zip(*self._stretches, strict=True))
+        last = 1e6 * nodes / events
+        seconds, events, nodes, *_ = map(sum, zip(*self._stretches, strict=True))
         self.report("seconds measured without faults", f"{seconds:.0f}")
         self.report("events a second in them", f"{events / seconds:,.0f}")
         self.report("CPU of all nodes for an event, in µs", f"{1e6 * nodes / events:.1f}")
+        self.report("the same in the last stretch", f"{last:.1f}")
         self.report(f"cores for {FULL_RATE:,} events a second, on paper", f"{FULL_RATE * nodes / events:.1f}")
         for (name, node), samples in self._samples.items():
             medians = ", ".join(f"{statistics.median(third):.0f}" for third in _thirds(samples))
@@ -157,7 +173,7 @@ class Pipeline:
         ]
         assert len(replicas) == 3 * PARTITIONS
         # By now, retention is due for everything but the events of the last WARM_SECONDS.
-        due = max(1, min(self._source.call("counts")) - 2 * WARM_SECONDS * self._rate / PARTITIONS)
+        due = max(1, min(self._source.call("counts")) - 2 * WARM_SECONDS * self.rate / PARTITIONS)
         self._wait_until(
             lambda: all(int(segment.stem) >= due for folder in replicas for segment in folder.glob("*.log")),
             "retention has deleted the old segments of every replica",
@@ -170,21 +186,24 @@ class Pipeline:
             assert statistics.median(last) <= 1.1 * max(first), f"growth on node {node}: {name}"
 
     def _counters(self) -> list[float]:
-        """Seconds, events, and the CPU of nodes and clients. Java's compilers do not count."""
-        nodes = sum(cpu_of(unit.pid) - compiler_cpu_of(unit.pid) for unit in self._cluster.units.values())
+        """Seconds, events, and the CPU of nodes, clients and Java's compilers. That of the nodes leaves the last out."""
+        pids = [unit.pid for unit in self._cluster.units.values()]
+        compilers = sum(map(compiler_cpu_of, pids))
         clients = sum(cpu_of(program.pid) for program in (self._source, *self._groups))
-        return [time.monotonic(), self.arrived(), nodes, clients]
+        return [time.monotonic(), self.arrived(), sum(map(cpu_of, pids)) - compilers, clients, compilers]
 
     def _backlog(self) -> int:
         arrived = self.arrived()
         return int(sum(self._source.call("counts"))) - arrived
 
-    def _check_disk(self) -> None:
+    def _watch(self) -> None:
         assert shutil.disk_usage(self._cluster.directory).free > LEAST_FREE_BYTES, "the disk fills up: lower RATE"
+        # Otherwise retention would overtake the groups on a slow machine, which looks like a loss.
+        self._source.call("set_rate", self.rate if self._backlog() < self.rate * RETENTION_SECONDS / 4 else 0)
 
     def _wait_until(self, condition: Callable[[], bool], what: str) -> None:
         def look() -> bool:
-            self._check_disk()
+            self._watch()
             return condition()
 
         eventually(look, what, pause=2)
@@ -204,7 +223,7 @@ def rates() -> list[float]:
 def test_a_security_pipeline(system: str, rates: list[float], tables: Tables, tmp_path: Path) -> None:
     print(f"\n{system} starts. At the end, its logs are in {tmp_path}", flush=True)
     with ExitStack() as stack:
-        cluster = Cluster(stack, system, tmp_path, NODE_SETTINGS, tls=True)
+        cluster = Cluster(stack, system, tmp_path, NODE_SETTINGS, tls=True, jvm=JVM)
         pipeline = Pipeline(stack, cluster, tables)
         if not rates:
             rates.append(pipeline.find_rate())
@@ -214,6 +233,7 @@ def test_a_security_pipeline(system: str, rates: list[float], tables: Tables, tm
         for step in range(1, 11):
             pipeline.set_rate(rates[0] * (min(step / 5, 1) if system == KAFKA else 1))  # a cold JVM falls behind
             pipeline.run(WARM_SECONDS / 10)
+        pipeline.recover()
         pipeline.measure()
         for count, (fault, node) in enumerate(itertools.cycle(TURNS), 1):
             if time.monotonic() - began >= (RUN_SECONDS if system == BARNABAS else KAFKA_SECONDS):
@@ -224,6 +244,7 @@ def test_a_security_pipeline(system: str, rates: list[float], tables: Tables, tm
                     pipeline.run(FAULT_SECONDS)
                 pipeline.recover()
                 pipeline.say(f"whole again; the running controllers count {cluster.fencings()} fencings")
+                rates[0] = pipeline.rate
                 mean = (pipeline.arrived() - before) / (time.monotonic() - began)
                 pipeline.report("failures of hosts", str(count))
                 pipeline.report("events a second, failures included", f"{mean:,.0f}")

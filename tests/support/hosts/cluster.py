@@ -18,7 +18,6 @@ from typing import Any
 import pytest
 
 from barnabas.local.secure.certificates import Authority
-from bench.servers import contenders
 from tests.support.cli.dev_harness import COMMAND, SECONDS, Lines
 from tests.support.deploy.deploy_page import DeployedHost, Unit, format_command, name_of
 from tests.support.hosts import admin, network
@@ -37,8 +36,8 @@ BOOTSTRAP = ",".join(f"{name}:9092" for name in SERVERS)
 class KafkaUnit:
     """A node of Apache Kafka, with the methods of `Unit`."""
 
-    def __init__(self, host: Host, config: Path) -> None:
-        self._command = [*host.prefix, *contenders.kafka().run, str(config)]
+    def __init__(self, host: Host, config: Path, jvm: tuple[str, ...]) -> None:
+        self._command = [*host.prefix, *apache_kafka.java("kafka.Kafka", str(config), jvm=jvm, log_level="INFO")]
 
     def start(self) -> None:
         self._process = subprocess.Popen(self._command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
@@ -62,7 +61,14 @@ class Cluster:
     """Nodes that run until the stack ends. Then their data is removed, and their last logs are in `logs`."""
 
     def __init__(
-        self, stack: ExitStack, system: str, logs: Path, settings: Mapping[str, str] = {}, *, tls: bool = False
+        self,
+        stack: ExitStack,
+        system: str,
+        logs: Path,
+        settings: Mapping[str, str],
+        *,
+        tls: bool = False,
+        jvm: tuple[str, ...] = apache_kafka.TEST_JVM,
     ) -> None:
         if lacking := network.missing() or (system == KAFKA and apache_kafka.missing()):
             pytest.skip(lacking)
@@ -76,7 +82,7 @@ class Cluster:
         self.deployed = {
             host: DeployedHost(number, self.directory, prefix=host.prefix) for number, host in enumerate(self.nodes, 1)
         }
-        self.units = {host: self._install(host, settings) for host in self.nodes}
+        self.units = {host: self._install(host, settings, jvm) for host in self.nodes}
         for host, unit in self.units.items():
             unit.start()
             stack.callback(_end, unit, logs / f"{host.name}.log")
@@ -98,7 +104,7 @@ class Cluster:
             "ssl.truststore.location": str(authority),
         }
 
-    def _install(self, host: Host, settings: Mapping[str, str]) -> Unit | KafkaUnit:
+    def _install(self, host: Host, settings: Mapping[str, str], jvm: tuple[str, ...]) -> Unit | KafkaUnit:
         deployed, role = self.deployed[host], "broker" if host.name == BROKER else "broker,controller"
         deployed.write(role)
         config = deployed.directory / f"{name_of(role)}.properties"
@@ -109,9 +115,12 @@ class Cluster:
         else:
             words = format_command(role)
             options = map(deployed.here, words[words.index("format") + 1 :])
-            command = [*host.prefix, *contenders.kafka().format, *options]
+            command = [
+                *host.prefix,
+                *apache_kafka.java("kafka.tools.StorageTool", "format", *options, log_level="ERROR"),
+            ]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
-        return Unit(deployed, role) if self.system == BARNABAS else KafkaUnit(host, config)
+        return Unit(deployed, role) if self.system == BARNABAS else KafkaUnit(host, config, jvm)
 
     def active_controller(self) -> Host:
         command = [*self.hosts[BROKER].prefix, *COMMAND, "quorum", "describe", "--json", "--bootstrap", BOOTSTRAP]
