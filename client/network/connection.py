@@ -7,7 +7,7 @@ reconnect by itself.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Set
 from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
@@ -182,6 +182,10 @@ class ClientConnection:
     def due(self) -> float:
         """When the next response should have come. Infinite if no request is open."""
         return next((reply.due for reply in self._replies.values()), float("inf"))
+
+    def waits_for(self, api_keys: Set[ApiKey]) -> bool:
+        """Whether a request of one of these APIs is open."""
+        return any(request.api_key in api_keys for request in self._replies)
 
     def versions_of(self, api_key: ApiKey) -> tuple[int, int] | None:
         """The lowest and highest version of an API that the node serves. None if it does not, or was not asked."""

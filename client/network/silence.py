@@ -38,6 +38,9 @@ _OVERDUE: Final = 1.0
 _JOIN_WAIT: Final = 3.0
 """A new group usually waits so long for members. The minutes that a JoinGroup allows are too long to go unchecked."""
 _FETCHES: Final = frozenset({ApiKey.FETCH, ApiKey.SHARE_FETCH})
+_VERBS: Final = ("CREATE_", "DELETE_", "ALTER_", "ELECT_", "EXPIRE_", "UNREGISTER_", "ADD_RAFT_", "REMOVE_RAFT_")
+_CHANGES: Final = frozenset(key for key in ApiKey if key.name.startswith(_VERBS))
+"""Requests that may fail if they are repeated."""
 _PAUSE: Final = 0.2
 _LONG_PAUSE: Final = 1.0
 _BURST: Final = 20
@@ -181,8 +184,8 @@ class SilenceWatch:
         free = self._free(each for each in known if {each} != suspects)
         apart = [each for each in free if each[0] not in hosts] or free
         apart = [each for each in apart if each not in self._nodes or self._nodes[each].rack not in racks] or apart
-        nameless = self._free(sorted((suspects & set(self._connections.values())) - self._nodes.keys()))  # `_missing`
-        return min([*apart[:_WITNESSES], *nameless], key=lambda each: self._asked_at.get(each, -inf), default=None)
+        unproven = self._free(sorted(suspects & self._need_proof()))
+        return min([*unproven, *apart[:_WITNESSES]], key=lambda each: self._asked_at.get(each, -inf), default=None)
 
     def _free(self, addresses: Iterable[Address]) -> list[Address]:
         busy = {address for address, _ in self._asking.values()}
@@ -220,10 +223,18 @@ class SilenceWatch:
         return {}
 
     def _missing(self, alive: dict[int, Node]) -> set[Address]:
-        """A bootstrap address may be another name of a live broker. It only counts if a new connection hangs there."""
         now = trio.current_time()
         hanging = {address for address, due in (*self._connects.values(), *self._asking.values()) if due <= now}
-        return {at for at, node in self._nodes.items() if node.id not in alive} | (hanging - self._nodes.keys())
+        unlisted = {at for at, node in self._nodes.items() if node.id not in alive} | (hanging - self._nodes.keys())
+        return unlisted - (self._need_proof() - hanging)
+
+    def _need_proof(self) -> set[Address]:
+        """These are left only if they do not answer on another connection either.
+
+        A bootstrap address may be another name of a live broker. A broker that is starting is not listed yet, but it
+        passes changes on to the controller.
+        """
+        return {at for each, at in self._connections.items() if at not in self._nodes or each.waits_for(_CHANGES)}
 
     def _leave(self, address: Address) -> None:
         _log.info("leaving %s: %s", host_port_text(*address), _FENCED)

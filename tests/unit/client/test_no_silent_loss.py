@@ -1,5 +1,6 @@
 """A client never skips or drops a record without telling the program."""
 
+import gc
 import logging
 import pickle
 from contextlib import suppress
@@ -157,6 +158,8 @@ async def test_only_a_loss_that_the_program_does_not_see_is_reported(brokers, cl
             [said] = caplog.messages
             assert said.startswith("records were not written, and the program did not check their receipts: 1 records")
 
+    gc.collect()  # the receipts of earlier tests warn when they are collected
+    caplog.clear()
     caplog.set_level(logging.WARNING, "barnabas.client")
     with pytest.raises(barnabas.client.RecordsDropped, match=r"records \(3\)"):
         await send()

@@ -13,13 +13,18 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.producer import Producer
 from barnabas.protocol.api_keys import ApiKey
+from barnabas.protocol.messages.create_topics import CreateTopicsRequest
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 from tests.support.client.fake_brokers import FakeCluster
 
 
 @pytest.fixture
 async def brokers(nursery: trio.Nursery) -> FakeCluster:
+    async def hold(*_: object) -> None:
+        await trio.sleep_forever()
+
     brokers = FakeCluster(nursery, 3)
+    brokers.more[ApiKey.CREATE_TOPICS] = hold
     await brokers.start()
     brokers.create("t")
     return brokers
@@ -104,3 +109,16 @@ async def test_a_bootstrap_broker_falls_silent_before_the_client_knows_its_id(
     async with Cluster([brokers.bootstrap, "127.0.0.1:9093"], network=brokers.network) as cluster:
         with trio.fail_after(3):
             await cluster.ask(MetadataRequest(topics=[]), MetadataResponse)
+
+
+async def test_a_change_stays_with_an_unlisted_broker_while_it_answers(
+    autojump_clock: MockClock, brokers: FakeCluster, cluster: Cluster
+) -> None:
+    connection = await cluster.to(cluster.view.nodes[1])
+    unlist_the_first(brokers, {2, 3})
+    connection.send(CreateTopicsRequest())
+    await trio.sleep(3)
+    assert not connection.closed
+    brokers.hanging = {1}
+    await trio.sleep(2.5)
+    assert connection.closed

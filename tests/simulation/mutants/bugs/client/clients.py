@@ -45,6 +45,7 @@ MUTANTS: Final = (
         promise="nothing was acknowledged, while .* has lost its controllers",
         seed=1,
         alone=lost_controllers.run_seed,
+        circumstances=(Patch(SilenceWatch, "_leave", nothing),),  # like other clients
         in_ci=True,
     ),
     Mutant(
@@ -58,7 +59,7 @@ MUTANTS: Final = (
         "topics do not wait for brokers that are just starting",
         (Patch(CreateTopicsHandler, "_others_than", _wait_for_nobody),),
         promise="cannot be created: .*INVALID_REPLICATION_FACTOR",
-        seed=1,
+        seed=11,
         alone=early_clients.run_seed,
     ),
 )

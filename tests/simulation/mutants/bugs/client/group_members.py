@@ -56,13 +56,13 @@ MUTANTS: Final = (
         "a member that has unsubscribed stays in its group",
         Patch(ConsumerMember, "_resign", lambda _: Wait(inf)),
         promise="should have an owner, or should have none",
-        seed=45,
+        seed=55,
     ),
     _of_consumers(
         "an own assignor moves what is still owned",
         Patch(assignor_runner, "hold_back", lambda given, _: given),
         promise="was given .*, which .* has",
-        seed=4,
+        seed=9,
     ),
     _of_consumers(
         "a member always sends its assignor's first user data",
