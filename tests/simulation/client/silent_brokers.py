@@ -130,7 +130,8 @@ async def _script(fault: str, topic: str, cluster: Cluster) -> None:
     try:
         await until(lambda: not any(cluster.newest_image.cluster.is_active(it.id) for it in silent), 20, "no fencing")
         fenced = trio.current_time()
-        await trio.sleep(_LIMIT)
+        # A broker that is cut off may serve a client until now. The first request that it holds is not late yet.
+        await trio.sleep(_LIMIT + (0.6 if fault == "cut off" else 0))
     finally:
         for node in silent:
             cluster.pauses.resume(node.host)
