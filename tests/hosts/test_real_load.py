@@ -186,7 +186,7 @@ class Pipeline:
             assert statistics.median(last) <= 1.1 * max(first), f"growth on node {node}: {name}"
 
     def _counters(self) -> list[float]:
-        """Seconds, events, and the CPU of nodes, clients and Java's compilers. That of the nodes leaves the last out."""
+        """Seconds, events, and the CPU of nodes, clients and Java's compilers. The nodes' leaves the last out."""
         pids = [unit.pid for unit in self._cluster.units.values()]
         compilers = sum(map(compiler_cpu_of, pids))
         clients = sum(cpu_of(program.pid) for program in (self._source, *self._groups))

@@ -8,7 +8,8 @@ from http.client import HTTPConnection
 from typing import Any
 
 from confluent_kafka import ElectionType, KafkaException
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient
+from confluent_kafka.cimpl import NewTopic
 
 from tests.support.hosts.programs import serve
 from tests.support.waiting import SECONDS

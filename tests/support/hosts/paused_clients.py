@@ -126,7 +126,7 @@ class Clients:
             for partition in range(PARTITIONS):
                 nursery.start_soon(self._write_to, producer, partition)
 
-    async def _write_to(self, producer: Producer[bytes, bytes], partition: int) -> None:
+    async def _write_to(self, producer: Producer[Any, Any], partition: int) -> None:
         number = 0
         while not self._ended.is_set():
             sent = await producer.send(self._topic, b"%d" % number, partition=partition)
