@@ -225,6 +225,8 @@ def test_a_security_pipeline(system: str, rates: list[float], tables: Tables, tm
     with ExitStack() as stack:
         cluster = Cluster(stack, system, tmp_path, NODE_SETTINGS, tls=True, jvm=JVM)
         pipeline = Pipeline(stack, cluster, tables)
+        if system == BARNABAS:
+            cluster.fencings()  # a node's first page of metrics takes memory, which must not count as growth
         if not rates:
             rates.append(pipeline.find_rate())
         pipeline.report("events a second offered", f"{rates[0]:,.0f}")
