@@ -33,6 +33,8 @@ log = get_logger("barnabas.broker.disk_space")
 MOST_KEPT_FREE: Final = 1 << 30
 SHARE_KEPT_FREE: Final = 0.05
 _LOOK_SECONDS: Final = 1.0
+_NEIGHBOURS: Final = 128
+"""A broker uses only its share of a measurement, because the host's other brokers may write to the same disk."""
 _STALLED_SECONDS: Final = 5.0
 """For this long after a copy did not fit, the disk counts as having no room for copies."""
 
@@ -48,18 +50,19 @@ def roomiest(rooms: Mapping[T, float], share: float) -> list[T]:
 class Room:
     """The free space on one disk, as last measured. A core; sizes are in bytes, times in seconds."""
 
-    __slots__ = ("_configured", "_look_at", "free", "kept_free")
+    __slots__ = ("_configured", "_look_at", "_look_below", "free", "kept_free")
 
     def __init__(self, configured: int | None) -> None:
         """`configured`: the bytes to keep free. None means 1 GiB, or 5 % of a small disk."""
         self._configured: Final = configured
         self._look_at = 0.0
+        self._look_below = 0
         self.free = 0
         self.kept_free = 0
 
     def must_look(self, size: int, now: float, *, by_client: bool) -> bool:
         """Whether to ask the disk again: the last answer is old, or says that this much does not fit."""
-        return now >= self._look_at or not self.fits(size, by_client=by_client)
+        return now >= self._look_at or self.free < self._look_below or not self.fits(size, by_client=by_client)
 
     def seen(self, total: int, free: int, now: float) -> None:
         """Record a new measurement of the disk."""
@@ -68,6 +71,7 @@ class Room:
             min(MOST_KEPT_FREE, int(total * SHARE_KEPT_FREE)) if self._configured is None else self._configured
         )
         self._look_at = now + _LOOK_SECONDS
+        self._look_below = free - free // _NEIGHBOURS
 
     def fits(self, size: int, *, by_client: bool) -> bool:
         """Whether this much may be written, by a client or by the cluster itself."""
