@@ -17,7 +17,7 @@ export PATH := $(CURDIR)/.barnabas/helm/bin:$(PATH)
 PYTEST = $(BIN)/python -m pytest -q -ra --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(filter 1,$(NO_SKIPS)),--no-skips) $(OPTIONS)
 SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-worker-restart 0 --hung-after $(or $(HUNG),1200)
 
-KINDS := restored upgrades permissions clients streams connect sql replays journeys mirror lineages
+KINDS := hosts restored upgrades permissions clients streams connect sql replays journeys mirror lineages
 PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts lowest newest)
 
 .PHONY: run demo help test test-long test-proofs interop hosts lint format check simulate mutants fuzz copies proofs

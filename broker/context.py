@@ -21,12 +21,13 @@ from msgspec.structs import replace
 
 from barnabas.broker.background import EventLoopBackground
 from barnabas.broker.channels.controller_channel import ControllerChannel, NodeAddress
-from barnabas.broker.channels.peer_channels import PeerChannels
+from barnabas.broker.channels.peer_channels import CONNECT_TIMEOUT, PeerChannels
 from barnabas.broker.config import replica_config
 from barnabas.broker.dynamic_config import ConfigView
 from barnabas.broker.lifecycle.driver import BrokerIdentity, LifecycleDriver
 from barnabas.broker.lifecycle.heartbeats import BrokerLifecycle
 from barnabas.broker.lifecycle.load_reports import LoadReports
+from barnabas.broker.lifecycle.witness import Witness
 from barnabas.broker.log_directories import LogDirectories
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.metadata.loader import MetadataLoader
@@ -108,6 +109,7 @@ class BrokerContext:
         self._to_controllers: Final = network_to(controller_listener(settings), settings, environment.network)
 
         self.replicas: Final = self._make_replicas()
+        self.witness: Final = self._make_witness()
         self.heartbeats: Final = self._make_heartbeats()
         self.lifecycle: Final = self.heartbeats.core
         self.relay: Final = self._make_relay()
@@ -141,14 +143,15 @@ class BrokerContext:
         self._channels.append(channel)
         return channel
 
-    def channels_to_brokers(self, name: str) -> PeerChannels:
+    def channels_to_brokers(self, name: str, timeout: float | None = None) -> PeerChannels:
         """New connections to the other brokers, each closed when its broker is lost. `name` ends their client id."""
         peers = PeerChannels(
             self.to_brokers,
             self.nursery,
             self.address_of,
             client_id=f"broker-{self.broker_id}-{name}",
-            request_timeout=self.settings.seconds("request.timeout.ms"),
+            request_timeout=timeout or self.settings.seconds("request.timeout.ms"),
+            connect_timeout=timeout or CONNECT_TIMEOUT,
         )
         self._peers.append(peers)
         return peers
@@ -215,6 +218,17 @@ class BrokerContext:
             directory_failed=self._directory_failed,
         )
 
+    def _make_witness(self) -> Witness:
+        is_wanted = not self.settings.is_set("broker.session.timeout.ms")
+
+        def is_watched(peer: int) -> bool:
+            return is_wanted and self.cache.image.cluster.is_active(peer)
+
+        def tell() -> None:
+            self.heartbeats.beat_soon()
+
+        return Witness(self.channels_to_brokers("witness", timeout=2.0), self.timers, self.nursery, is_watched, tell)
+
     def _make_heartbeats(self) -> LifecycleDriver:
         settings, logs = self.settings, self.directories.logs
         lifecycle = BrokerLifecycle(
@@ -244,6 +258,7 @@ class BrokerContext:
             request_timeout=settings.seconds("broker.session.timeout.ms") / 2,
             cordoned=lambda: [each.directory_id for each in logs.online if each.cordoned],
             load=LoadReports(self.replicas, lambda: logs.online, trio.current_time).part,
+            peers=self.witness.peers,
         )
         heartbeats.report(self.replicas.first_records, self.replicas.used_buckets, self.replicas.rooms)
         return heartbeats
@@ -259,6 +274,7 @@ class BrokerContext:
             self.address_of,
             session_timeout=self.settings.seconds("broker.session.timeout.ms"),
             on_unreachable=self.replicas.doubt,
+            lost_peers=lambda: frozenset() if self.witness.peers.heard else self.witness.peers.silent,
         )
 
     def _active_controller(self) -> NodeAddress | None:

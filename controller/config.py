@@ -60,6 +60,8 @@ class ControllerConfig:
     default_replication_factor: int = 1
     delete_topic_enable: bool = True
     session_timeout: float = 9.0
+    believes_witnesses: bool = True
+    """Whether a silent broker may be fenced before its session ends."""
     reconnect_grace: float = 0.25
     leader_rebalance_enable: bool = True
     leader_imbalance_check_interval: float = 300.0

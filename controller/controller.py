@@ -75,6 +75,12 @@ class Counts(msgspec.Struct):
     fenced: int = 0
 
 
+class FellSilent(msgspec.Struct, frozen=True):
+    """This broker was fenced before its session had ended."""
+
+    broker_id: int
+
+
 class Controller:
     """See the module. Times are in seconds on a single clock."""
 
@@ -122,16 +128,20 @@ class Controller:
         self._unclean_at = now + _UNCLEAN_ELECTION_INTERVAL
         self._tokens_at = math.inf if config.tokens is None else now + config.tokens.check_interval
         self.state.heartbeats.clear()
+        self.state.suspicions.clear()
         self.state.loads.clear()
         self.balancer.activate(now)
         for broker in self.image.cluster.brokers.values():
             self.state.heartbeats.inherit(broker.id, broker.fenced, now)
+            if not broker.fenced:
+                self.state.suspicions.inherit(broker.id, now)
         return Result([*bootstrap_records(self.state, formatted)], None)
 
     def deactivate(self) -> None:
         """This node is no longer the active controller."""
         self._active = False
         self.state.heartbeats.clear()
+        self.state.suspicions.clear()
         self._balance_at = self._unclean_at = self._tokens_at = math.inf
         self.state.loads.clear()
         self.balancer.deactivate()
@@ -146,6 +156,7 @@ class Controller:
         """The time of the next decision that is due; infinity if there is none."""
         return min(
             self.state.heartbeats.next_deadline(),
+            self.state.suspicions.next_deadline(),
             self._balance_at,
             self._unclean_at,
             self._tokens_at,
@@ -161,10 +172,13 @@ class Controller:
         stale = heartbeats.next_stale(now)
         if stale is not None:
             return Result([*fence(self.state, stale)], None, atomic=False)
+        if (silent := self.state.suspicions.next_silent(now)) is not None:
+            return self._fence_early(silent, now)
         if self._balance_at <= now:
-            records = [*preferred_elections(self.state)]
-            more = len(records) == MAX_ELECTIONS
-            self._balance_at = now if more else now + self.state.config.leader_imbalance_check_interval
+            waiting = self.state.suspicions.on_probation(now)
+            records = [*preferred_elections(self.state, but=waiting)]
+            later = min([now + self.state.config.leader_imbalance_check_interval, *waiting.values()])
+            self._balance_at = now if len(records) == MAX_ELECTIONS else later
             return Result(records, None, atomic=False)
         if self._unclean_at <= now:
             records = [*unclean_elections(self.state)]
@@ -181,6 +195,16 @@ class Controller:
             changes, decision = self.balancer.decide(self.state, now)
             return Result(changes, decision, atomic=False)
         return Result([], None)
+
+    def _fence_early(self, broker_id: int, now: float) -> Decision:
+        """An unclean election loses records, so it waits for the whole session."""
+        records = [*fence(self.state, broker_id)]
+        changes = (each for each in records if isinstance(each, PartitionChangeRecord))
+        if any(each.leader_recovery_state == LeaderRecoveryState.RECOVERING for each in changes):
+            self.state.suspicions.acquit(broker_id)
+            return Result([], None)
+        self.state.suspicions.fell_silent(broker_id, now)
+        return Result(records, FellSilent(broker_id), atomic=False)
 
     # -- replay --------------------------------------------------------------------------------------------------
 
@@ -218,21 +242,20 @@ class Controller:
 
     def _follow(self, records: Iterable[MetadataRecord], delta: MetadataDelta, last_offset: int) -> None:
         """Update the state outside the image that the active controller keeps."""
-        heartbeats = self.state.heartbeats
+        heartbeats, suspicions = self.state.heartbeats, self.state.suspicions
         for record in records:
             match record:
                 case RegisterBrokerRecord():
                     heartbeats.register(record.broker_id, record.fenced, self._now)
+                    if record.fenced:
+                        suspicions.forget(record.broker_id)
                     self.state.loads.forget(record.broker_id)
                 case UnregisterBrokerRecord():
                     heartbeats.remove(record.broker_id)
+                    suspicions.forget(record.broker_id)
                     self.state.loads.forget(record.broker_id)
                 case BrokerRegistrationChangeRecord():
-                    if record.fenced != FencingChange.NONE:
-                        self.counts.fenced += record.fenced == FencingChange.FENCE
-                        heartbeats.fence_changed(record.broker_id, record.fenced == FencingChange.FENCE)
-                    if record.in_controlled_shutdown == ControlledShutdownChange.IN_CONTROLLED_SHUTDOWN:
-                        heartbeats.shutdown_begun(record.broker_id, last_offset)
+                    self._follow_broker(record, last_offset)
                 case PartitionChangeRecord():
                     if record.cancelled:
                         self.balancer.move_cancelled((record.topic_id, record.partition_id), self._now)
@@ -245,6 +268,18 @@ class Controller:
         soon = self._now + REBALANCE_DELAY
         if self.state.config.leader_rebalance_enable and self._balance_at > soon and _brings_back_a_leader(delta):
             self._balance_at = soon
+
+    def _follow_broker(self, record: BrokerRegistrationChangeRecord, last_offset: int) -> None:
+        state = self.state
+        if record.fenced != FencingChange.NONE:
+            state.heartbeats.fence_changed(record.broker_id, record.fenced == FencingChange.FENCE)
+        if record.fenced == FencingChange.FENCE:
+            self.counts.fenced += 1
+            state.suspicions.fenced(record.broker_id)
+        elif record.fenced == FencingChange.UNFENCE:
+            state.suspicions.unfenced(record.broker_id, self._now)
+        if record.in_controlled_shutdown == ControlledShutdownChange.IN_CONTROLLED_SHUTDOWN:
+            state.heartbeats.shutdown_begun(record.broker_id, last_offset)
 
 
 def decision_of(api_key: ApiKey) -> Decide:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import trio
 
-from barnabas.controller.controller import Controller, Decision
+from barnabas.controller.controller import Controller, Decision, FellSilent
 from barnabas.controller.events import log_balancer, log_broker_changes, log_unclean_elections
 from barnabas.controller.forwarded import handle_once
 from barnabas.controller.partitions.balancer import BalancerDecision
@@ -156,6 +156,12 @@ class ControllerDriver:
         self.controller.heartbeat_connection_closed(broker_id, broker_epoch, trio.current_time())
         self._due.look()
 
+    def fetched(self, node_id: int) -> None:
+        """A node has fetched from the metadata log."""
+        if self._active:
+            self.controller.state.suspicions.fetched(node_id, trio.current_time())
+            self._due.look()
+
     # -- time ----------------------------------------------------------------------------------------------------------
 
     def _decide(self, decide: Callable[[], Decision], done: Callable[[Any], None]) -> None:
@@ -184,6 +190,8 @@ class ControllerDriver:
                 refused.append(outcome)
             elif isinstance(outcome, BalancerDecision):
                 log_balancer(outcome)
+            elif isinstance(outcome, FellSilent):
+                log.warning("neither this controller nor its peers hear a broker", broker=outcome.broker_id)
 
         self._decide(lambda: self.controller.handle_deadline(trio.current_time(), self._clock_ms()), done)
         if refused and self.active:

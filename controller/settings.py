@@ -17,6 +17,7 @@ def controller_config(settings: Settings, cluster_id: str) -> ControllerConfig:
         default_replication_factor=settings.int("default.replication.factor"),
         delete_topic_enable=settings.bool("delete.topic.enable"),
         session_timeout=settings.seconds("broker.session.timeout.ms"),
+        believes_witnesses=not settings.is_set("broker.session.timeout.ms"),
         reconnect_grace=settings.seconds("barnabas.broker.reconnect.grace.ms"),
         leader_rebalance_enable=settings.bool("auto.leader.rebalance.enable"),
         leader_imbalance_check_interval=settings.seconds("leader.imbalance.check.interval.seconds"),

@@ -7,7 +7,8 @@ broker may lead 10,000 partitions, so it sends them in parts, one with each hear
     heartbeat          partitions 0-999     partitions 1000-1420, complete
 
 A heartbeat also names the blank partitions that have got their first record (`broker/partitions/first_records.py`), and
-says how much room each log directory has for more replicas, and in which bucket a partition has its records.
+says how much room each log directory has for more replicas, and in which bucket a partition has its records. It
+names the replication peers that the broker hears, and those that are silent (`broker/lifecycle/witness.py`).
 
 These are tagged fields with numbers far above those that Apache Kafka gives out. A node that does not know them skips
 them: an older broker sends no load, and an older controller never asks for it.
@@ -46,6 +47,8 @@ class Heartbeat(BrokerHeartbeatRequest, kw_only=True):
     written: list[Heartbeat.Written] | None = None
     rooms: list[Heartbeat.Room] = msgspec.field(default_factory=list)
     buckets: list[Heartbeat.Bucket] = msgspec.field(default_factory=list)
+    heard_peers: list[int] = msgspec.field(default_factory=list)
+    silent_peers: list[int] = msgspec.field(default_factory=list)
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *BrokerHeartbeatRequest.FIELDS,
@@ -53,6 +56,8 @@ class Heartbeat(BrokerHeartbeatRequest, kw_only=True):
         ("written", "[]Written", _ALL, _ALL, _ALL, _FIRST_TAG + 1, None, True, True),
         ("rooms", "[]Room", _ALL, None, _ALL, _FIRST_TAG + 2, (), True, True),
         ("buckets", "[]Bucket", _ALL, None, _ALL, _FIRST_TAG + 3, (), True, True),
+        ("heard_peers", "[]int32", _ALL, None, _ALL, _FIRST_TAG + 4, (), True, True),
+        ("silent_peers", "[]int32", _ALL, None, _ALL, _FIRST_TAG + 5, (), True, True),
     )
     ANSWER: ClassVar[type[ResponseMessage] | None] = HeartbeatAnswer
 

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from barnabas.broker.channels.controller_channel import Locate, NodeAddress
 from barnabas.broker.lifecycle.heartbeats import Beat, BeatAnswer, BrokerLifecycle, BrokerState, Register
+from barnabas.broker.lifecycle.witness import Peers
 from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
@@ -92,6 +93,7 @@ class LifecycleDriver:
         request_timeout: float,
         cordoned: Callable[[], Sequence[bytes]] = tuple,
         load: Callable[[int], Heartbeat.LoadPart | None] = lambda _: None,
+        peers: Peers | None = None,
     ) -> None:
         """`metadata_offset` returns the offset up to which the metadata log was applied, `cordoned` the ids of the log
         directories that take no new replicas. `load` returns the part of the load report that begins with this
@@ -104,6 +106,7 @@ class LifecycleDriver:
         self._metadata_offset = metadata_offset
         self._cordoned = cordoned
         self._load = load
+        self._peers = peers or Peers()
         self._rooms: Callable[[], dict[bytes, int]] = dict
         self._written: Callable[[], Sequence[PartitionKey]] = tuple
         self._buckets: Callable[[], Sequence[tuple[PartitionKey, UsedBucket]]] = tuple
@@ -167,9 +170,9 @@ class LifecycleDriver:
         self._rooms = rooms
         self._written = first_records.written
         self._buckets = buckets.news
-        first_records.on_written = buckets.on_news = self._beat_soon
+        first_records.on_written = buckets.on_news = self.beat_soon
 
-    def _beat_soon(self) -> None:
+    def beat_soon(self) -> None:
         self.core.beat_soon(trio.current_time())
         self._wake()
 
@@ -211,10 +214,13 @@ class LifecycleDriver:
         """
         core = self.core
         has_caught_up = core.state is BrokerState.STARTING and image.offset >= core.broker_epoch >= 0
-        if has_caught_up or any(
-            broker is not None and broker.in_controlled_shutdown for broker in delta.cluster.brokers.values()
+        was_fenced = core.ready and self._identity.broker_id in delta.cluster.lost()
+        if (
+            has_caught_up
+            or was_fenced
+            or any(broker is not None and broker.in_controlled_shutdown for broker in delta.cluster.brokers.values())
         ):
-            self._beat_soon()
+            self.beat_soon()
 
     def is_replaced(self, registration: BrokerRegistration | None) -> bool:
         """Whether the metadata shows that another process has taken this broker's id. If so, this process stops.
@@ -315,6 +321,8 @@ class LifecycleDriver:
                 for (topic, index), (url, uploaded) in self._buckets()
             ],
             rooms=[Heartbeat.Room(directory_id=directory, size=size) for directory, size in self._rooms().items()],
+            heard_peers=self._peers.heard,
+            silent_peers=sorted(self._peers.silent),
         )
 
     def _handle_beat(self, answer: object) -> None:

@@ -69,10 +69,12 @@ class MetadataRelay:
         *,
         session_timeout: float,
         on_unreachable: Callable[[frozenset[int]], None],
+        lost_peers: Callable[[], frozenset[int]] = frozenset,
     ) -> None:
         """`network`, `nursery` and `address_of` are those of `PeerChannels`. `session_timeout` is in seconds.
 
         `on_unreachable` is called repeatedly while there are unreachable brokers, and once more when there are none.
+        `lost_peers` returns the replication peers if all of them are silent. Then this broker is fenced early.
         """
         self.unreachable: frozenset[int] = frozenset()
         """Brokers that do not answer, once this broker has not heard from a controller for a whole session."""
@@ -90,6 +92,7 @@ class MetadataRelay:
         self._hears_controller = hears_controller
         self._session_timeout = session_timeout
         self._on_unreachable = on_unreachable
+        self._lost_peers = lost_peers
         self._asked = 0
         self._answered: set[tuple[Connection, int]] = set()
         """Questions that were answered once while brokers were unreachable: the client's connection, and the API."""
@@ -132,12 +135,16 @@ class MetadataRelay:
             if self._hears_controller():
                 silent_since = trio.current_time()
                 self._failures.clear()
-            else:
-                async with trio.open_nursery() as nursery:
-                    for broker_id in self._next_ones():
-                        nursery.start_soon(self._ask, broker_id)
+                self._tell(frozenset())
+                continue
+            if lost := self._lost_peers():
+                self._tell(self.unreachable | lost)
+            async with trio.open_nursery() as nursery:
+                for broker_id in self._next_ones():
+                    nursery.start_soon(self._ask, broker_id)
             is_over = trio.current_time() - silent_since >= self._session_timeout
-            self._tell(frozenset(each for each, count in self._failures.items() if is_over and count >= _FAILURES))
+            failed = (each for each, count in self._failures.items() if is_over and count >= _FAILURES)
+            self._tell(self._lost_peers().union(failed))
 
     def _tell(self, unreachable: frozenset[int]) -> None:
         if unreachable != self.unreachable:

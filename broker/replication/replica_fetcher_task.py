@@ -81,6 +81,7 @@ class ReplicaFetchers:
         limits: FetchLimits,
         lost_leaders: LostLeaders,
         ask_broker: Callable[[int, RequestMessage], Awaitable[ResponseMessage | None]],
+        heard: Callable[[int, float], None] = lambda leader, now: None,
         request_timeout: float = 30.0,
         connect_timeout: float = 10.0,
     ) -> None:
@@ -95,6 +96,7 @@ class ReplicaFetchers:
         self.lost_leaders: Final = lost_leaders
         self.request_timeout: Final = request_timeout
         self.connect_timeout: Final = connect_timeout
+        self.heard: Final = heard
         self.ask_broker: Final = ask_broker
         self.nursery: Final = nursery
         self._by_leader: dict[tuple[int, bool], LeaderFetcher] = {}
@@ -157,6 +159,7 @@ class LeaderFetcher:
         self._failure: Exception | None = None
         self._changed = trio.Event()
         self._attempt = trio.CancelScope()
+        self._heard_at = self._manager.clock()
         self._troubles: set[tuple[str, str]] = set()
         self._skipping: dict[Key, trio.CancelScope] = {}
 
@@ -187,7 +190,8 @@ class LeaderFetcher:
         self._core.remove(key)
         self._changed.set()
         if not self._partitions:
-            self._attempt.deadline = trio.current_time() + _LAST_ANSWER_SECONDS
+            due = self._heard_at + self._fetchers.limits.max_wait_ms / 1000
+            self._attempt.deadline = min(trio.current_time(), due) + _LAST_ANSWER_SECONDS
 
     async def run(self) -> None:
         """Connect, fetch, and reconnect while there is something to fetch."""
@@ -321,7 +325,9 @@ class LeaderFetcher:
 
     def _handle(self, response: FetchResponse, connection: ClientConnection) -> None:
         core, now_ms = self._core, self._manager.wall_clock_ms()
-        outcomes = core.handle_response(response, self._manager.clock())
+        now = self._heard_at = self._manager.clock()
+        self._fetchers.heard(self.leader_id, now)
+        outcomes = core.handle_response(response, now)
         if self._troubles and outcomes and not any(isinstance(outcome, Failed) for outcome in outcomes):
             self._troubles.clear()
         for outcome in outcomes:

@@ -33,6 +33,7 @@ class Replication:
             limits=_fetch_limits(settings),
             lost_leaders=self._lost_leaders,
             ask_broker=context.channels_to_brokers("tails").request,
+            heard=context.witness.heard,
             request_timeout=settings.seconds("replica.socket.timeout.ms"),
         )
         # The timeout is short, because an ISR that does not shrink holds up produces.

@@ -40,6 +40,8 @@ def handle_broker_heartbeat(
     change = _wanted(state, broker, request, caught_up)
     state.heartbeats.heard(broker.id, request.current_metadata_offset, context.now)
     state.loads.heard_rooms(broker.id, request.rooms if isinstance(request, Heartbeat) else ())
+    if isinstance(request, Heartbeat) and state.config.believes_witnesses:
+        state.suspicions.reported(broker.id, request.heard_peers, request.silent_peers)
     if change is not None:
         records = [*change(state, broker.id)]
     else:

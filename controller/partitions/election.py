@@ -5,7 +5,7 @@ If a broker dies, only its own partitions are examined. The image has a bitmap o
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from enum import IntEnum
 
 from barnabas.controller.partitions.partition_change import Election, Rules, change_partition
@@ -104,13 +104,15 @@ def changes_after_min_isr(
                 yield PartitionChangeRecord(partition_id=partition.index, topic_id=partition.topic_id, elr=())
 
 
-def preferred_elections(state: ControllerState, most: int = MAX_ELECTIONS) -> Iterator[PartitionChangeRecord]:
+def preferred_elections(
+    state: ControllerState, most: int = MAX_ELECTIONS, *, but: Container[int] = ()
+) -> Iterator[PartitionChangeRecord]:
     """Return leadership to preferred replicas that are in sync, for at most this many partitions."""
     topics = state.image.topics
     for partition in topics.without_preferred_leader():
         if most <= 0:
             return
-        if partition.preferred_leader not in partition.isr:
+        if partition.preferred_leader not in partition.isr or partition.preferred_leader in but:
             continue
         change = change_partition(partition, rules_for(state, partition, election=Election.PREFERRED))
         if change is not None:

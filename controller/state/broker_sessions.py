@@ -1,6 +1,6 @@
 """The brokers that are alive, as far as the active controller has heard.
 
-This is the only part of the controller's state that is not replicated, so a new leader starts without it. A broker
+This part of the controller's state is not replicated, so a new leader starts without it. A broker
 becomes stale, and is then fenced, in one of two ways (the second is ours):
 
 - It sends no heartbeat for the session timeout.
@@ -9,7 +9,7 @@ becomes stale, and is then fenced, in one of two ways (the second is ours):
   the new leader at once, and have time to find it even if the old one hangs. A broker that died together with the old
   leader does not keep its partitions for a whole session.
 
-Fencing is always safe: at worst, a live broker has to ask to be unfenced.
+`suspicions.py` has a third way. Fencing is always safe: at worst, a live broker has to ask to be unfenced.
 
 This module also tracks how far each broker has replayed the metadata. A controlled shutdown is granted only when all
 other brokers know the new leaders.

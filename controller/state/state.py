@@ -12,6 +12,7 @@ import msgspec
 from barnabas.controller.config import ControllerConfig
 from barnabas.controller.state.broker_loads import BrokerLoads
 from barnabas.controller.state.broker_sessions import Heartbeats
+from barnabas.controller.state.suspicions import Suspicions
 from barnabas.metadata.cluster import BrokerRegistration
 from barnabas.metadata.configs import ConfigsImage
 from barnabas.metadata.features import BARNABAS_VERSION, Release
@@ -54,6 +55,7 @@ class ControllerState:
         "next_offset",
         "older_brokers",
         "random",
+        "suspicions",
     )
 
     def __init__(self, config: ControllerConfig, random: Randomness, new_uuid: Callable[[], bytes]) -> None:
@@ -64,6 +66,7 @@ class ControllerState:
         self.committed_image: MetadataImage = EMPTY_IMAGE
         """For answers that do not have to wait until `image` is committed."""
         self.heartbeats = Heartbeats(config.session_timeout, config.reconnect_grace)
+        self.suspicions = Suspicions(config.node_id)
         self.loads = BrokerLoads(None if config.balancer is None else config.balancer.interval)
         self.older_brokers: set[int] = set()
         """The brokers whose release does not report the first records of blank partitions."""

@@ -1,4 +1,4 @@
-"""How long clients wait while hosts and the network fail: the table in docs/operate/reliability.md.
+"""How long clients wait while hosts and the network fail: the table in docs/operate/failover.md.
 
 No call of a client fails, and each acknowledged record is in the log once and in order. A figure is the longest pause
 of any partition, until the cluster is whole again. With ">", the client had not recovered when the fault ended.

@@ -29,6 +29,12 @@ def _restored(seed, trace):
     run_restored(seed, trace, snapshots=has_snapshots(seed))
 
 
+def _hosts(seed, _trace):
+    from tests.simulation.scripted.hosts import silence
+
+    silence.run_seed(seed)
+
+
 def _permissions(seed, _trace):
     from tests.simulation.scripted.security import twin_clusters
 
@@ -87,6 +93,7 @@ def _lineages(seed, _trace):
 KINDS: Final = {
     "cluster": Kind(100, takes_seconds=True),
     "restored": Kind(20, _restored),
+    "hosts": Kind(48, _hosts),
     "permissions": Kind(20, _permissions),
     "clients": Kind(50, _clients),
     "streams": Kind(50, _streams, takes_seconds=True),

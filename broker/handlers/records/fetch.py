@@ -48,6 +48,7 @@ def make_handler(parts: BrokerParts) -> Handler:
         max_bytes=parts.config.fetch_max_bytes,
         metadata_log=MetadataLogReader(parts.quorum, parts.inter_broker_listener).handle,
         quota_of=consumer_quota,
+        heard=parts.witness.heard,
     ).handle
 
 
@@ -61,6 +62,7 @@ class FetchHandler:
         max_bytes: int,
         metadata_log: Callable[[Request[FetchRequest]], bool] = lambda request: False,
         quota_of: Callable[[Request[FetchRequest]], Callable[[], int | None] | None] = lambda request: None,
+        heard: Callable[[int, float], None] = lambda follower, now: None,
     ) -> None:
         """`max_bytes` is `fetch.max.bytes`. Only a single first batch can make an answer larger. `metadata_log` gets
         requests for the metadata log, and returns whether it has answered. `quota_of` is `throttling.consumer_quota`.
@@ -68,6 +70,7 @@ class FetchHandler:
         self._manager: Final = manager
         self._metadata_log: Final = metadata_log
         self._quota_of: Final = quota_of
+        self._heard: Final = heard
         self._max_bytes: Final = max_bytes
 
     def handle(self, request: Request[FetchRequest]) -> None:
@@ -75,15 +78,18 @@ class FetchHandler:
         manager, topics, version = self._manager, request.body.topics, request.header.api_version
         if topics and topics[0].topic_id == METADATA_TOPIC_UUID and self._metadata_log(request):
             return
+        now = manager.clock()
         try:
-            context = open_context(manager.sessions, request.body, version, manager.clock(), request.subject)
+            context = open_context(manager.sessions, request.body, version, now, request.subject)
         except WireError as error:
             request.reply(FetchResponse(error_code=error.code))
             return
         params = read_params(request.body, version, self._max_bytes)
         if request.subject is not None and not params.from_follower:
             self._check_rights(request, context, params)
-        if not params.from_follower:
+        if params.from_follower:
+            self._heard(params.replica_id, now)
+        else:
             params.quota = self._quota_of(request)
         PendingFetch(manager, context, params, partial(self._reply, request, params)).start()
 

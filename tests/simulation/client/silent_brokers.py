@@ -22,8 +22,6 @@ _PAUSE: Final = 0.1
 _LIMIT: Final = 1.0
 """Seconds from the fencing until work that began after it is done. A reader has to wait for the writer, too."""
 _SETTINGS: Final = {
-    "broker.session.timeout.ms": 1500,
-    "broker.heartbeat.interval.ms": 200,
     "offsets.topic.num.partitions": 1,
     "transaction.state.log.num.partitions": 1,
     "share.coordinator.state.topic.num.partitions": 1,

@@ -19,6 +19,8 @@ class Weather:
         self._rng = rng
         self.network_slowness = 1.0
         self.disk_slowness = 1.0
+        self.loss = 0.0
+        """The share of packets that TCP must send again."""
         self.slowest_work = _SLOWEST
         """Seconds that something takes at most which waits for the disk."""
         self.slow_hosts: dict[str, float] = {}
@@ -34,7 +36,10 @@ class Weather:
     def latency(self, source: str, target: str) -> float:
         """Seconds: mostly half a millisecond, now and then much more."""
         slowness = max(self.network_slowness, self.slow_hosts.get(source, 1.0), self.slow_hosts.get(target, 1.0))
-        return min((0.0002 + 0.0003 * self._rng.paretovariate(1.5)) * slowness, _SLOWEST)
+        resent = 0.0
+        while self.loss and self._rng.random() < self.loss:
+            resent = 2 * resent + 0.2
+        return min(resent + (0.0002 + 0.0003 * self._rng.paretovariate(1.5)) * slowness, _SLOWEST)
 
     def work(self, host: str) -> float:
         """Seconds that something takes which waits for the disk."""

@@ -187,7 +187,7 @@ def test_a_follower_that_fetches_before_it_has_synced_is_found(monkeypatch: pyte
 @pytest.mark.mutant
 def test_a_leader_that_checks_no_divergence_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(LogView, "divergence", lambda log, offset, epoch: None)
-    assert_found("commits .* where .* was committed", quorum(), first=7)
+    assert_found("commits .* where .* was committed|counts as committed, but is on", quorum(), first=7)
 
 
 @pytest.mark.mutant

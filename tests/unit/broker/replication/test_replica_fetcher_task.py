@@ -134,6 +134,23 @@ async def test_records_and_the_high_watermark_arrive(tmp_path: Path, autojump_cl
         assert both.follower.manager.statistics.replication_bytes_in > 0
 
 
+async def test_a_connection_that_hung_is_not_used_after_a_short_break(tmp_path, autojump_clock):
+    """TCP may need as long as a cut has lasted to notice its end."""
+    async with pair(tmp_path) as both:
+        both.lead()
+        await settle(both, until=lambda: both.leader.manager.waiting_fetches == 1)
+        for transport in both.server.network.transports:
+            transport.clog()
+        await trio.sleep(5)
+        fetchers, partition = both.follower.manager.fetchers, both.follower.partition("t0")
+        fetchers.stop(partition)
+        await trio.sleep(0.1)
+        fetchers.follow(partition)
+        both.leader.produce(("t0", 0, batch(b"a")))
+        with trio.fail_after(1):
+            await settle(both, until=lambda: both.end(both.follower) == 1)
+
+
 async def test_a_partition_that_comes_while_a_fetch_waits_is_fetched_at_once(
     tmp_path: Path, autojump_clock: MockClock
 ) -> None:

@@ -1,0 +1,1 @@
+"""Hosts with several brokers."""
