@@ -78,6 +78,10 @@ def compare(verdict, original, kind, sink, refused):
                 continue
             if column.role == "generated" and case.source == "capture" and cell in (None, ""):
                 continue  # the WAL lacks it
+            if column.role == "drop" and cell in (None, "") and found[version] > 1:
+                copies = (each for each in rows if (int(each["id"]), int(each["rev"])) == version)
+                if any(each.get(column.name) not in (None, "") for each in copies):
+                    continue  # a kill before the first stored offset repeats the snapshot, on today's table
             # A bare number of an archive must keep its unit when the column is widened.
             type = first_types[column.name] if column.type.kind in ("time", "timestamp") else column.type
             if kind == "s3-json" and type.kind == "number":  # and base64 its scale
