@@ -17,7 +17,7 @@ from barnabas.controller.process import ControllerHandle, run_controller
 from barnabas.local.both_roles import run_both_roles
 from barnabas.local.cores.host import run_host
 from barnabas.local.cores.plan import brokers_of, format_new_folders
-from barnabas.local.cores.reports import report_to_host
+from barnabas.local.cores.reports import report_exit, report_to_host
 from barnabas.net import polling
 from barnabas.protocol import codec
 from barnabas.protocol.first_messages import FIRST_MESSAGES
@@ -80,7 +80,8 @@ def _run_core(brokers: Sequence[Settings], number: int, channel: int) -> int:
             format_new_folders(settings)
     except NodeFailure as error:
         return report(error)
-    return _run(settings, parts_of(settings) or {"broker": settings}, partial(report_to_host, channel), None)
+    code = _run(settings, parts_of(settings) or {"broker": settings}, partial(report_to_host, channel), None)
+    return report_exit(channel, code)
 
 
 def _run(

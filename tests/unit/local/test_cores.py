@@ -74,9 +74,20 @@ def test_a_disk_that_is_not_mounted_gets_no_folder(tmp_path):
     assert list(tmp_path.glob("*/core.*")) == [tmp_path / "a/core.1007"]
 
 
-def test_auto_keeps_to_a_containers_quota(tmp_path):
-    (quota := tmp_path / "cpu.max").write_text("50000 100000")
-    assert usable_cpus(quota) == 1
+@pytest.mark.parametrize(
+    ("own", "files"),
+    [
+        ("0::/", {"cpu.max": "150000 100000"}),
+        ("0::/slice/unit", {"slice/cpu.max": "200000 100000", "slice/unit/cpu.max": "max 100000"}),
+        ("2:memory:/a\n1:cpu:/docker/a", {"cpu/cpu.cfs_quota_us": "200000", "cpu/cpu.cfs_period_us": "100000"}),
+    ],
+)
+def test_auto_keeps_to_a_quota(tmp_path, monkeypatch, own, files):
+    monkeypatch.setattr("os.sched_getaffinity", lambda _: range(32), raising=False)
+    for name, text in (files | {"own": own}).items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    assert usable_cpus(tmp_path, tmp_path / "own") == 2
     assert list(map(automatic_count, [1, 2, 4, 16, 64])) == [1, 1, 3, 12, 20]
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import socket
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -59,8 +60,17 @@ def _serve(requests: socket.socket, main: Main) -> int:
         number, channels, _, _ = socket.recv_fds(requests, _NUMBER_BYTES, 1)
         if not number:
             return 0
-        if not os.fork():
+        if _is_child():
             requests.close()
             signal.signal(signal.SIGCHLD, signal.SIG_DFL)
             return main(int.from_bytes(number), channels[0])
         os.close(channels[0])
+
+
+def _is_child() -> bool:
+    """Forks. If that fails, the host sees a broker that has ended, and tries again later."""
+    try:
+        return not os.fork()
+    except OSError as error:
+        sys.stderr.write(f"cannot start a broker: {error.strerror}\n")
+        return False

@@ -20,8 +20,8 @@ from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.http.node_listener import bind_pages
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
-from barnabas.runtime.process import NodeProcess, StopRequest, run_process
-from barnabas.runtime.settings.settings import Settings
+from barnabas.runtime.process import EXIT_SETTINGS, NodeProcess, StopRequest, run_process
+from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.runtime.systemd import keep_systemd_informed
 from barnabas.server.startup.node_checks import warn_of_exposed_names
 
@@ -46,7 +46,7 @@ class _Broker:
         self.id: Final = id
         self.report = _DOWN
         self.restarts = 0
-        self.failure: NodeFailure | None = None
+        self.failure: NodeFailure | SettingsError | None = None
         self.has_started: Final = trio.Event()
         self.was_ready: Final = trio.Event()
         self._start: Final = start
@@ -69,23 +69,28 @@ class _Broker:
         try:
             while not self._stop.requested:
                 began = trio.current_time()
-                await self._run_once()
+                code = await self._run_once()
                 if self._stop.requested:
+                    if code:
+                        raise NodeFailure(f"broker {self.id} has failed; the lines above say why")
                     break
                 if not self.has_started.is_set():
-                    raise NodeFailure(f"broker {self.id} could not start; the lines above say why")
+                    why = f"broker {self.id} could not start; the lines above say why"
+                    raise SettingsError([why]) if code == EXIT_SETTINGS else NodeFailure(why)
                 if trio.current_time() - began > _LONGEST_PAUSE:
                     pause = _FIRST_PAUSE
                 log.error("a broker has ended", broker=self.id, restart_in=pause)
                 with trio.move_on_after(pause):
                     await self._stop.wait()
                 self.restarts, pause = self.restarts + 1, min(2 * pause, _LONGEST_PAUSE)
-        except NodeFailure as failure:
+        except (NodeFailure, SettingsError) as failure:
             self.failure = failure
             self._stop.request(str(failure))
         self._ended.set()
 
-    async def _run_once(self) -> None:
+    async def _run_once(self) -> int | None:
+        """Returns the exit code, if the broker could report it."""
+        code = None
         reports = msgpack.Unpacker(max_buffer_size=0)
         async with stream_of(self._start()) as stream:
             self._stream, self._heard_at = stream, trio.current_time()
@@ -93,9 +98,13 @@ class _Broker:
                 async for data in stream:
                     reports.feed(data)
                     for each in reports:
-                        self._heard(Report(*each))
+                        if isinstance(each, int):
+                            code = each
+                        else:
+                            self._heard(Report(*each))
             self._stream, self.report = None, _DOWN
             self._got_page(b"")
+        return code
 
     def _heard(self, report: Report) -> None:
         self.report, self._heard_at = report, trio.current_time()

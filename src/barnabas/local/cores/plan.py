@@ -60,11 +60,18 @@ def automatic_count(cpus: int) -> int:
     return max(1, min(cpus * 3 // 4, _MOST_AUTOMATIC))
 
 
-def usable_cpus(quota_file: Path = Path("/sys/fs/cgroup/cpu.max")) -> int:
+def usable_cpus(cgroups: Path = Path("/sys/fs/cgroup"), own: Path = Path("/proc/self/cgroup")) -> int:
+    """The quotas of this process's control group and of those above it count, in both versions of cgroups."""
     count = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    with suppress(OSError, ValueError):  # there is no container, or its quota is "max"
-        quota, period = map(int, quota_file.read_text().split())
-        return min(count, math.ceil(quota / period))
+    for line in own.read_text().splitlines() if own.exists() else ():
+        _, controllers, path = line.split(":", 2)
+        names, group = ["cpu.cfs_quota_us", "cpu.cfs_period_us"] if controllers else ["cpu.max"], Path(path[1:])
+        for folder in group, *group.parents:
+            with suppress(OSError, ValueError):  # it has no quota, or that is "max"
+                text = " ".join((cgroups / controllers / folder / name).read_text() for name in names)
+                quota, period = map(int, text.split())
+                if quota > 0:
+                    count = min(count, math.ceil(quota / period))
     return count
 
 

@@ -1,6 +1,7 @@
 """What a broker tells its host, as a stream of msgpack values.
 
 The broker sends its state unasked. A byte from the host asks for its metrics, and the end of the stream stops it.
+Its last value is its exit code.
 """
 
 from __future__ import annotations
@@ -56,6 +57,12 @@ async def report_to_host(channel: int, process: NodeProcess, node: Callable[[], 
                         process.stop.request("the host stops")
                         await trio.sleep_forever()  # until the next report: the host kills a silent broker
         process.stop.request("the host's process is gone")
+
+
+def report_exit(channel: int, code: int) -> int:
+    with suppress(OSError):  # the host is gone
+        os.write(channel, msgpack.packb(code) or b"")
+    return code
 
 
 def merged(pages: Mapping[int | None, bytes]) -> bytes:
