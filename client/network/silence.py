@@ -38,7 +38,19 @@ _OVERDUE: Final = 1.0
 _JOIN_WAIT: Final = 3.0
 """A new group usually waits so long for members. The minutes that a JoinGroup allows are too long to go unchecked."""
 _FETCHES: Final = frozenset({ApiKey.FETCH, ApiKey.SHARE_FETCH})
-_VERBS: Final = ("CREATE_", "DELETE_", "ALTER_", "ELECT_", "EXPIRE_", "UNREGISTER_", "ADD_RAFT_", "REMOVE_RAFT_")
+_VERBS: Final = (
+    "CREATE_",
+    "DELETE_",
+    "ALTER_",
+    "ELECT_",
+    "EXPIRE_",
+    "UNREGISTER_",
+    "ADD_RAFT_",
+    "REMOVE_RAFT_",
+    "UPDATE_",
+    "INCREMENTAL_ALTER_",
+    "OFFSET_DELETE",
+)
 _CHANGES: Final = frozenset(key for key in ApiKey if key.name.startswith(_VERBS))
 """Requests that may fail if they are repeated."""
 _PAUSE: Final = 0.2
@@ -226,7 +238,8 @@ class SilenceWatch:
         now = trio.current_time()
         hanging = {address for address, due in (*self._connects.values(), *self._asking.values()) if due <= now}
         unlisted = {at for at, node in self._nodes.items() if node.id not in alive} | (hanging - self._nodes.keys())
-        return unlisted - (self._need_proof() - hanging)
+        changing = {at for each, at in self._connections.items() if at not in self._nodes and each.waits_for(_CHANGES)}
+        return unlisted - (self._need_proof() - hanging) - changing  # these may be other names of listed brokers
 
     def _need_proof(self) -> set[Address]:
         """These are left only if they do not answer on another connection either.
