@@ -47,7 +47,7 @@ class Heartbeat(BrokerHeartbeatRequest, kw_only=True):
     written: list[Heartbeat.Written] | None = None
     rooms: list[Heartbeat.Room] = msgspec.field(default_factory=list)
     buckets: list[Heartbeat.Bucket] = msgspec.field(default_factory=list)
-    heard_peers: list[int] = msgspec.field(default_factory=list)
+    heard_peers: list[int] | None = None
     silent_peers: list[int] = msgspec.field(default_factory=list)
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
@@ -56,7 +56,7 @@ class Heartbeat(BrokerHeartbeatRequest, kw_only=True):
         ("written", "[]Written", _ALL, _ALL, _ALL, _FIRST_TAG + 1, None, True, True),
         ("rooms", "[]Room", _ALL, None, _ALL, _FIRST_TAG + 2, (), True, True),
         ("buckets", "[]Bucket", _ALL, None, _ALL, _FIRST_TAG + 3, (), True, True),
-        ("heard_peers", "[]int32", _ALL, None, _ALL, _FIRST_TAG + 4, (), True, True),
+        ("heard_peers", "[]int32", _ALL, _ALL, _ALL, _FIRST_TAG + 4, None, True, True),
         ("silent_peers", "[]int32", _ALL, None, _ALL, _FIRST_TAG + 5, (), True, True),
     )
     ANSWER: ClassVar[type[ResponseMessage] | None] = HeartbeatAnswer

@@ -103,7 +103,7 @@ class MetadataRelay:
         """Whether this broker cannot answer the client's request for leaders or coordinators, and has closed the
         connection.
         """
-        if not self.unreachable:
+        if not self.unreachable or self._hears_controller():
             return False
         connection, question = request.connection, (request.connection, request.header.api_key)
         if question in self._answered:

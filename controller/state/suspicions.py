@@ -37,7 +37,8 @@ class _Broker(msgspec.Struct):
     patience: float = _LEAST_PATIENCE
     delay: float = 0.0
     """The longest delay of a fetch, fading with time."""
-    hears: frozenset[int] = frozenset()
+    hears: frozenset[int] | None = None
+    """None if it has not said, as brokers of older releases never do. Then it may hear everyone."""
     fell_silent_at: float = -inf
     probation: float = 0.0
     leads_from: float = -inf
@@ -80,7 +81,9 @@ class Suspicions:
     def unfenced(self, broker_id: int, now: float) -> None:
         broker = self._brokers.setdefault(broker_id, _Broker(now))
         broker.fetched(now, now - broker.fetched_at)
-        broker.hears, broker.leads_from = frozenset(), now + broker.probation
+        broker.hears = frozenset()
+        if now - broker.fell_silent_at < _FORGIVEN:
+            broker.leads_from = now + broker.probation
         self._serving.add(broker_id)
 
     def fenced(self, broker_id: int) -> None:
@@ -99,9 +102,9 @@ class Suspicions:
         if (broker := self._brokers.get(node_id)) is not None:
             broker.fetched(now, now - broker.fetched_at)
 
-    def reported(self, broker_id: int, hears: Iterable[int], silent: Iterable[int]) -> None:
+    def reported(self, broker_id: int, hears: Iterable[int] | None, silent: Iterable[int]) -> None:
         if broker_id in self._serving:
-            self._brokers[broker_id].hears = frozenset(hears)
+            self._brokers[broker_id].hears = None if hears is None else frozenset(hears)
             self._reports.pop(broker_id, None)
             if suspects := frozenset(silent) & self._serving:
                 self._reports[broker_id] = suspects
@@ -129,7 +132,7 @@ class Suspicions:
         return sorted({each for silent in self._reports.values() for each in silent})
 
     def _hearers(self, suspect: int) -> list[int]:
-        return [each for each in self._serving if suspect in self._brokers[each].hears]
+        return [each for each in self._serving if (hears := self._brokers[each].hears) is None or suspect in hears]
 
     def _silent_at(self, suspect: int) -> float:
         together = [suspect, *self._hearers(suspect)]
