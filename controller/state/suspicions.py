@@ -100,7 +100,10 @@ class Suspicions:
         self._notice_own_stall(now)
         self._fetched_at = now
         if (broker := self._brokers.get(node_id)) is not None:
-            broker.fetched(now, now - broker.fetched_at)
+            silence = now - broker.fetched_at
+            if silence > _LEAST_PATIENCE and now - _FORGIVEN < broker.fell_silent_at < broker.fetched_at:
+                broker.leads_from = max(broker.leads_from, now + _FIRST_PROBATION)  # it flaps within its patience
+            broker.fetched(now, silence)
 
     def reported(self, broker_id: int, hears: Iterable[int] | None, silent: Iterable[int]) -> None:
         if broker_id in self._serving:

@@ -26,3 +26,15 @@ def test_flapping_is_forgiven():
     assert suspicions.on_probation(25) == {2: 55}
     suspicions.unfenced(2, 1000)
     assert suspicions.on_probation(1000) == {}
+
+
+def test_a_second_silence_counts_although_it_is_too_short_for_fencing():
+    suspicions = Suspicions(1)
+    suspicions.inherit(2, 0)
+    suspicions.fell_silent(2, 1.5)
+    for halves in range(13):
+        suspicions.fetched(3, halves / 2)
+        if halves in (5, 6, 12):
+            assert suspicions.on_probation(halves / 2) == {}
+            suspicions.fetched(2, halves / 2)
+    assert suspicions.on_probation(6) == {2: 36}
