@@ -143,12 +143,18 @@ class BrokerContext:
         self._channels.append(channel)
         return channel
 
-    def channels_to_brokers(self, name: str, timeout: float | None = None) -> PeerChannels:
+    def channels_to_brokers(self, name: str, timeout: float | None = None, *, fenced_too: bool = False) -> PeerChannels:
         """New connections to the other brokers, each closed when its broker is lost. `name` ends their client id."""
+
+        def unless_fenced(broker_id: int) -> NodeAddress | None:
+            """A fenced broker leads nothing, and a request that was queued for it would wait for its timeout."""
+            broker = self.cache.image.cluster.broker(broker_id)
+            return None if broker is None or broker.fenced else self.address_of(broker_id)
+
         peers = PeerChannels(
             self.to_brokers,
             self.nursery,
-            self.address_of,
+            self.address_of if fenced_too else unless_fenced,
             client_id=f"broker-{self.broker_id}-{name}",
             request_timeout=timeout or self.settings.seconds("request.timeout.ms"),
             connect_timeout=timeout or CONNECT_TIMEOUT,

@@ -45,6 +45,7 @@ class PeerChannels:
         self._connect_timeout = connect_timeout
         self._connections: dict[int, tuple[NodeAddress, ClientConnection]] = {}
         self._connecting: dict[int, trio.Lock] = {}
+        self._attempts: dict[int, trio.CancelScope] = {}
 
     async def request(self, broker_id: int, message: RequestMessage, version: int | None = None) -> ResponseMessage:
         """The broker's answer. Raises PeerUnavailable."""
@@ -56,6 +57,8 @@ class PeerChannels:
 
     def disconnect(self, broker_id: int) -> None:
         """The broker is fenced or has restarted. If its host has vanished, the connection would never tell."""
+        if broker_id in self._attempts:
+            self._attempts.pop(broker_id).cancel()
         known = self._connections.pop(broker_id, None)
         if known is not None:
             known[1].close("the broker was fenced, or has restarted")
@@ -75,14 +78,16 @@ class PeerChannels:
                     return known[1]
                 known[1].close()
                 del self._connections[broker_id]
-            connection = await connect_node(
-                self._network,
-                address.host,
-                address.port,
-                self._client_id,
-                nursery=self._nursery,
-                request_timeout=self._request_timeout,
-                connect_timeout=self._connect_timeout,
-            )
-            self._connections[broker_id] = (address, connection)
-            return connection
+            with trio.CancelScope() as self._attempts[broker_id]:
+                connection = await connect_node(
+                    self._network,
+                    address.host,
+                    address.port,
+                    self._client_id,
+                    nursery=self._nursery,
+                    request_timeout=self._request_timeout,
+                    connect_timeout=self._connect_timeout,
+                )
+                self._connections[broker_id] = (address, connection)
+                return connection
+            raise PeerUnavailable(f"broker {broker_id} was fenced, or has restarted")

@@ -38,7 +38,7 @@ class LogDirs:
             replicas,
             committed=lambda: context.quorum.high_watermark,
             channel=context.controller,
-            peers=context.channels_to_brokers("replicas"),
+            peers=context.channels_to_brokers("replicas", fenced_too=True),
             broker_epoch=context.broker_epoch,
             apply=context.apply,
             give_up=self.assignments.report_emptied,

@@ -71,7 +71,7 @@ class Resources:
     @cached_property
     def peers(self) -> PeerChannels:
         """For the rare questions to other replicas."""
-        return self.context.channels_to_brokers("tiers")
+        return self.context.channels_to_brokers("tiers", fenced_too=True)
 
     def _confirm(self, url: str | None) -> None:
         self.earlier_url = url

@@ -44,19 +44,19 @@ def deciding_image_of(node: Node) -> Any:
 
 def replicas_of(node: Node) -> Any:
     """A broker's `ReplicaManager`."""
-    return _parts_of(node).replicas
+    return parts_of(node).replicas
 
 
 def copies_of(node: Node) -> list[Any]:
     """The `PartitionLog` that a broker is filling in another log directory, if any. Early releases lack this part."""
-    log_dirs = getattr(_parts_of(node), "log_dirs", None)
+    log_dirs = getattr(parts_of(node), "log_dirs", None)
     current = log_dirs and log_dirs.moves.current
     return [current[1]._copy] if current and current[1]._copy is not None else []
 
 
 def metadata_log_of(node: Node) -> Any:
     """The `PartitionLog` of the metadata."""
-    quorum = quorum_of(node) if node.is_controller else _parts_of(node).quorum
+    quorum = quorum_of(node) if node.is_controller else parts_of(node).quorum
     return node.release.metadata_log_of(quorum)
 
 
@@ -68,25 +68,25 @@ def local_start_of(log: Any) -> int:
 
 def image_of(node: Node) -> Any:
     """A broker's `MetadataImage`."""
-    return node.release.image(_parts_of(node).cache.image)
+    return node.release.image(parts_of(node).cache.image)
 
 
 def groups_of(node: Node) -> Any:
     """A broker's `Coordinators` of groups."""
-    return _parts_of(node).groups
+    return parts_of(node).groups
 
 
 def transactions_of(node: Node) -> Any:
     """A broker's `Coordinators` of transactions."""
-    return _parts_of(node).transactions.coordinators
+    return parts_of(node).transactions.coordinators
 
 
 def share_coordinators_of(node: Node) -> Any:
     """A broker's `Coordinators` of share partitions."""
-    return _parts_of(node).share_state.local.coordinators
+    return parts_of(node).share_state.local.coordinators
 
 
-def _parts_of(node: Node) -> Any:
+def parts_of(node: Node) -> Any:
     """A broker's `BrokerParts`."""
     return node.release.parts_of(node.handle)
 
@@ -98,4 +98,4 @@ def balancer_of(node: Node) -> Any:
 
 def mirroring_of(node: Node) -> Any:
     """A broker's `Mirroring`."""
-    return _parts_of(node).mirroring
+    return parts_of(node).mirroring

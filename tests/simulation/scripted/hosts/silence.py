@@ -5,11 +5,15 @@ from __future__ import annotations
 import random
 from functools import partial
 
+import pytest
 import trio
 
+from barnabas.broker.channels.peer_channels import PeerUnavailable
 from barnabas.client.admin import Admin
 from barnabas.client.admin_types import NewTopic
+from barnabas.protocol.messages.metadata import MetadataRequest
 from tests.simulation.scripted.script import PAUSE, Sends, play, until
+from tests.simulation.world.anatomy import parts_of
 from tests.simulation.world.cluster import Violation
 
 HOSTS = 3
@@ -197,6 +201,17 @@ async def waits_for_the_session(site):
     freezes(site, host)
     await site.nobody_is_fenced(6.9)
     await until(lambda: site.fenced() == ids(host), 2.5, "a silent host is not fenced")
+
+
+async def requests_do_not_wait_for_a_fenced_broker(site):
+    """The first request is still connecting when the broker is fenced, and the second comes afterwards."""
+    asking, silent = site.sides()[0][-1], site.sides()[1][-1]
+    peers = parts_of(asking).channels_to_brokers("test")
+    freezes(site, [silent])
+    with trio.fail_after(GOAL):
+        for _ in range(2):
+            with pytest.raises(PeerUnavailable):
+                await peers.request(silent.id, MetadataRequest(topics=[]))
 
 
 async def an_unclean_election_waits(site):

@@ -25,6 +25,10 @@ def test_an_unclean_election_waits_for_the_whole_session():
     silence.run(silence.an_unclean_election_waits, 1)
 
 
+def test_requests_do_not_wait_for_a_fenced_broker():
+    silence.run(silence.requests_do_not_wait_for_a_fenced_broker, 1)
+
+
 def test_a_slow_disk_is_no_silence():
     silence.run_slow_disk(1)
 
