@@ -188,6 +188,7 @@ def test_field_numbers_never_change() -> None:
             "in_controlled_shutdown",
             "log_dirs",
             "cordoned_log_dirs",
+            "host_id",
         ],
         "PartitionRecord": [
             "partition_id",
