@@ -149,16 +149,16 @@ async def packets_get_lost(site):
 
 
 async def a_disk_is_slow(site):
-    """While they wait for their disk, brokers fetch neither metadata nor records. This one only follows."""
+    """A broker that only follows fetches nothing while it waits for its disk. Then it also loses the controller."""
     cluster, slow = site.cluster, site.sides()[1][-1]
     cure = freezes(site, [slow])
     await trio.sleep(6)
     cure()
     await site.in_sync()
     cluster.weather.slow_syncs[slow.host] = 60
-    async with cluster.client("client-1") as client:
-        await Admin(client).create_topics([NewTopic("news", assignments=[[min(ids(site.sides()[0]))]])])
-    await site.nobody_is_fenced(8)
+    await site.nobody_is_fenced(3)
+    _cut(site.routes([slow], [cluster.active_controller()]))
+    await site.nobody_is_fenced(3.5)
 
 
 async def all_stall(site):
