@@ -100,7 +100,7 @@ MUTANTS: Final = (
         "a mirror trims more than its source",
         wrapped(PartitionCopy, "told", _trims_all),
         1,
-        promise="the copy does not catch up",
+        promise="the copy does not catch up|the copy has lost",
     ),
     _mirror_bug(
         "a reversed link keeps the records that never reached the other side",

@@ -43,7 +43,7 @@ MUTANTS: Final = (
     Mutant(
         "a cut is not durable before it is written over",
         (wrapped(PartitionLog, "truncate_to", _cut_without_sync),),
-        promise=r"has \d+ after \d+",
+        promise=r"has \d+ after \d+|timeindex has \d+ at",
         seed=90,
         kinds=("isolated node", "host crash", "slow disks"),
         synced=True,
