@@ -48,6 +48,7 @@ def test_nodes_read_all_other_settings(read_at_start):
         for folder in ("broker", "controller", "src/barnabas/server", "src/barnabas/runtime", "client/tls")
         for path in (ROOT / folder).rglob("*.py")
     ]
+    files.append(ROOT / "src/barnabas/local/cores/plan.py")
     named = {name for path in files for name in re.findall(r'"([a-z0-9.]+)"', path.read_text(encoding="utf-8"))}
     put_together = {f"sasl.oauthbearer.allow.unverified.{what}" for what in ("audience", "issuer")}
     put_together |= {PREFIX + name for name in OPTION_NAMES}

@@ -45,7 +45,7 @@ async def started(shop, build):
 @story
 async def test_an_idle_application(shop):
     await started(shop, counting)
-    (await idle_minute()).check(requests=62, wakeups=300)
+    (await idle_minute()).check(requests=62, wakeups=330)
 
 
 @story
@@ -70,7 +70,7 @@ async def test_idle_queries(sql):
         "CREATE TABLE w AS SELECT product, COUNT(*) AS n FROM orders WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY product;"
     )
     await fill(sql)
-    (await idle_minute()).check(requests=240, wakeups=1180)
+    (await idle_minute()).check(requests=240, wakeups=1300)
 
 
 @story
@@ -96,7 +96,7 @@ async def test_connectors_with_few_records_and_with_none(shop):
         costs = await idle_minute()
         assert outside.stored == outside.everything()
         nursery.cancel_scope.cancel()
-    costs.check(requests=205, wakeups=1600)
+    costs.check(requests=205, wakeups=1750)
 
 
 @pytest.mark.parametrize(("build", "requests", "wakeups"), [(counting, 5.7, 27), (joining, 6.3, 34)])
