@@ -336,7 +336,7 @@ class RaftNode:
             elif not self._is_me(request.voter):
                 error = ErrorCode.INVALID_VOTER_KEY
             elif isinstance(state.role, Follower) and state.role.leader_id == request.leader_id:
-                state.role.announced(now)
+                state.role.heard(now)
         return state.answer(BeginQuorumEpochResponse, error=error)
 
     def _handle_end_quorum_epoch(self, request: EndQuorumEpochRequest, now: float) -> EndQuorumEpochResponse:

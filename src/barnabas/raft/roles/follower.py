@@ -80,11 +80,6 @@ class Follower(Role):
         self.state.lost_elections = 0
         self.state.has_heard_leader = True
 
-    def announced(self, now: float) -> None:
-        """A leader repeats its announcement when it hears no fetches. That must not keep a deaf one in office."""
-        if self.last_heard is None or self.is_lost:
-            self.heard(now)
-
     def lose_leader(self, now: float, wait: float | None = None) -> None:
         """The leader is gone. Becomes prospective after `wait` seconds, by default a short random time."""
         if not self.is_lost or wait is not None:
