@@ -52,7 +52,7 @@ _VERBS: Final = (
     "OFFSET_DELETE",
 )
 _CHANGES: Final = frozenset(key for key in ApiKey if key.name.startswith(_VERBS))
-"""Requests that may fail if they are repeated."""
+"""These are never given up early. A broker that wakes would still pass them on, and undo a later change."""
 _PAUSE: Final = 0.2
 _LONG_PAUSE: Final = 1.0
 _BURST: Final = 20
@@ -259,7 +259,8 @@ class SilenceWatch:
             if at == address:
                 scope.cancel()
         for connection in [each for each, at in self._connections.items() if at == address]:
-            connection.give_up(_FENCED)
+            if not connection.waits_for(_CHANGES):
+                connection.give_up(_FENCED)
 
 
 def _by_address(nodes: Iterable[Node]) -> dict[Address, Node]:

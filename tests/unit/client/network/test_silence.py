@@ -111,7 +111,7 @@ async def test_a_bootstrap_broker_falls_silent_before_the_client_knows_its_id(
             await cluster.ask(MetadataRequest(topics=[]), MetadataResponse)
 
 
-async def test_a_change_stays_with_an_unlisted_broker_while_it_answers(
+async def test_a_change_stays_with_an_unlisted_broker(
     autojump_clock: MockClock, brokers: FakeCluster, cluster: Cluster
 ) -> None:
     connection = await cluster.to(cluster.view.nodes[1])
@@ -121,4 +121,4 @@ async def test_a_change_stays_with_an_unlisted_broker_while_it_answers(
     assert not connection.closed
     brokers.hanging = {1}
     await trio.sleep(2.5)
-    assert connection.closed
+    assert not connection.closed, "a broker that wakes would undo a later change"
