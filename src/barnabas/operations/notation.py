@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, tzinfo
 from typing import Final
 
 from barnabas.operations.errors import InvalidInput
@@ -21,6 +21,9 @@ _SIMPLE: Final = re.compile(
 _ISO: Final = re.compile(r"P(?:(?P<d>\d+)D)?(?:T(?:(?P<h>\d+)H)?(?:(?P<m>\d+)M)?(?:(?P<s>\d+(?:\.\d+)?)S)?)?")
 _SECONDS: Final[Mapping[str, int]] = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_ZONE: Final = re.compile(r" ?(?:UTC|Z|([+-]\d\d:\d\d))$")
+_MISREAD: Final = re.compile(r"\d{9,}|\d{4}-\d\d-\d\d[+-].*")
+"""Python takes any character for the one between a date and a time, even a digit or an offset's sign."""
 _AMOUNT: Final = re.compile(r"(?P<number>\d+(?:\.\d+)?)\s*(?P<unit>[a-zA-Z]*)")
 _UNITS: Final[Mapping[str, int]] = {
     "": 1,
@@ -60,16 +63,25 @@ def duration_text(ms: float) -> str:
     return " ".join(parts[:2])
 
 
-def parse_datetime(text: str, option: str = "--to-datetime") -> int:
-    """Milliseconds since 1970, or 0 for an earlier time. InvalidInput names the option."""
+def parse_datetime(text: str, option: str = "--to-datetime", zone: tzinfo = UTC) -> int:
+    """Milliseconds since 1970, or 0 for an earlier time. A time without an offset is in `zone`.
+
+    InvalidInput names the option. A time that the zone's clocks skip or repeat is refused.
+    """
+    iso = _ZONE.sub(lambda found: found[1] or "Z", text.strip())
     try:
-        time = datetime.fromisoformat(text.strip())
+        time = datetime.fromisoformat(iso)
     except ValueError:
-        raise InvalidInput(
-            f"{option} {text!r} is not a time such as 2026-01-31T12:00:00 (UTC) or 2026-01-31T12:00:00+01:00"
-        ) from None
+        time = None
+    if time is None or _MISREAD.fullmatch(iso):
+        examples = f"2026-01-31T12:00:00 ({zone}) or 2026-01-31T12:00:00+01:00"
+        raise InvalidInput(f"{option} {text!r} is not a time such as {examples}")
     if time.tzinfo is None:
-        time = time.replace(tzinfo=UTC)
+        time, twin = time.replace(tzinfo=zone), time.replace(tzinfo=zone, fold=1)
+        if time.utcoffset() != twin.utcoffset():
+            trouble = "occurs twice" if time - _EPOCH < twin - _EPOCH else "does not exist"
+            offsets = " or ".join(each.isoformat(timespec="seconds")[19:] for each in (time, twin))
+            raise InvalidInput(f"{option} {text!r} {trouble} in {zone}; add {offsets}")
     return max((time - _EPOCH) // timedelta(milliseconds=1), 0)
 
 

@@ -91,7 +91,7 @@ def test_the_url_chooses_the_records(console, orders, query, first):
     ("query", "why"),
     [
         ({"from": "offset", "at": "-1"}, "Give the offset"),
-        ({"from": "time", "at": MARKUP}, "Give a time"),
+        ({"from": "time", "at": MARKUP}, "is not a time"),
         ({"partition": "3"}, "has 3 partitions"),
         ({"partition": "2-1"}, "not a list of partitions"),
         ({"after": "0-x"}, "damaged"),
@@ -232,7 +232,7 @@ def test_any_timestamp_can_be_shown(console, kafka):
     topic = new_topic(kafka.bootstrap, message_timestamp_after_max_ms=BIG)
     write(kafka.bootstrap, topic, [{"value": "v", "timestamp": time} for time in (0, BIG, -1)])
     page = console.get(f"/topics/{topic}/records")
-    assert [row[0] for row in page.rows()] == ["–", str(BIG), "1970-01-01 00:00:00 UTC"]
+    assert [row[0] for row in page.rows()] == ["–", str(BIG), "1970-01-01 00:00:00.000 UTC"]
     assert "Timestamp -1" in console.get(f"/topics/{topic}/records/0/2").text
     assert len(download(console, page, "all", "csv").text.splitlines()) == 4
 

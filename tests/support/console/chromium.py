@@ -6,7 +6,9 @@ import os
 import shutil
 from contextlib import contextmanager
 from pathlib import Path
+from urllib.parse import quote
 
+from barnabas.console.frame.times import ZONE_COOKIE
 from tests.support.console.running import CLUSTER
 
 PROGRAM = shutil.which("chromium")
@@ -37,10 +39,13 @@ def chromium():
 class Tab:
     """`page` is Playwright's. `errors` has the browser's console errors, which include what the CSP has blocked."""
 
-    def __init__(self, browser, url: str, cluster: str = CLUSTER, **options) -> None:
+    def __init__(self, browser, url: str, cluster: str = CLUSTER, *, tells_zone=False, **options) -> None:
         self.url, self.base = url, f"/{cluster}"
-        self.context = browser.new_context(**{"viewport": DESKTOP, "timezone_id": "UTC", **options})
+        self.context = browser.new_context(**{"viewport": DESKTOP, "timezone_id": "Europe/Berlin", **options})
         self.context.set_default_timeout(120_000)
+        if not tells_zone:  # otherwise the first page loads itself again
+            zone = quote(options.get("timezone_id", "Europe/Berlin"), safe="")
+            self.context.add_cookies([{"name": ZONE_COOKIE, "value": zone, "domain": "127.0.0.1", "path": "/"}])
         self.page = self.context.new_page()
         self.errors: list[str] = []
         self._refusals: set[str] = set()

@@ -10,7 +10,7 @@ import pytest
 from barnabas.client import NewTopic
 from barnabas.client.blocking import Admin, Producer
 from barnabas.client.schemas import Schema, SchemaRegistry
-from barnabas.console.records import browse, dead_letters, produce
+from barnabas.console.records import browse, dead_letters, firsts, produce
 from barnabas.operations.records import reader, writer_schemas
 
 ORDER = {
@@ -29,6 +29,7 @@ def patient(monkeypatch):
         (browse, "STEP_SECONDS"),
         (browse, "_PAGE_SECONDS"),
         (dead_letters, "PAGE_SECONDS"),
+        (firsts, "_SECONDS"),
         (produce, "REGISTRY_SECONDS"),
         (reader, "_PATIENCE"),
         (writer_schemas, "_PATIENCE"),

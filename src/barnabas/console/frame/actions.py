@@ -53,7 +53,7 @@ async def act(action: Action, visit: Visit) -> Response:
     return _preview_page(action, visit, plan, key, typed=typed)
 
 
-def _back(visit: Visit) -> str:
+def page_before(visit: Visit) -> str:
     """The page that the user came from."""
     try:
         came_from = urlsplit(visit.request.headers.get("referer", ""))._replace(scheme="", netloc="").geturl()
@@ -75,7 +75,7 @@ def _form_page(action: Action, visit: Visit, fields: Sequence[Field], form: Form
         is_posted=visit.request.method == "POST",
         target=visit.action_url(action.name, **hidden),
         problem=problem,
-        back=_back(visit),
+        back=page_before(visit),
     )
 
 
@@ -99,7 +99,7 @@ def _preview_page(
             "_typed": typed,
             "_problem": problem,
             "_command": visit.command(*plan.command, stdin=plan.stdin),
-            "_back": _back(visit),
+            "_back": page_before(visit),
         },
     )
 
@@ -131,7 +131,7 @@ async def _carry_out(action: Action, visit: Visit) -> Response:
     command = visit.command(*plan.command, stdin=plan.stdin)
     if plan.stdin is not None and preview.age.seconds >= visit.link.trust:
         command = ""  # it may have a copy of a record
-    then = plan.then or _back(visit)
+    then = plan.then or page_before(visit)
     user = await _user_of(visit)
     log.info("action", action=action.name, summary=plan.summary, user=user, cluster=visit.cluster.name)
     audited = audit("console", user, action.name, summary=plan.summary, cluster=visit.cluster.name)

@@ -23,6 +23,7 @@ from barnabas.console.frame.problems import Problem, explain, is_expected
 from barnabas.console.frame.rendering import FILES
 from barnabas.console.frame.state import Console
 from barnabas.console.frame.visit import Visit
+from barnabas.console.frame.zone_page import ZONE
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.gate import FILE_USERS
 from barnabas.service.access.policy import Access, Requirement
@@ -75,7 +76,7 @@ def make_app(console: Console, areas: Sequence[Area]) -> Starlette:
         route("/login/callback", oidc_callback, ["GET"], Access.PUBLIC),
         route("/logout", logout, ["POST"], Access.PUBLIC),
     ]
-    for area in (JOBS, *areas):
+    for area in (JOBS, ZONE, *areas):
         marked = area.under or area.name
         routes += [route(it.path, it.show, _BOTH if it.post else ["GET"], it.requires, marked) for it in area.pages]
         routes += [route(f"/do/{it.name}", partial(act, it), _BOTH, it.requires, marked) for it in area.actions]

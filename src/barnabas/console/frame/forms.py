@@ -5,18 +5,27 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
+from datetime import tzinfo
 from typing import Final, Literal, overload
 
 from barnabas.console.frame.problems import Problem
+from barnabas.console.frame.times import moment_of, zone_named
+from barnabas.operations.errors import InvalidInput
+from barnabas.operations.notation import parse_datetime
 
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """One input. A `hidden` one keeps the value that the link to the form gave it. `checkboxes` is read with `all`."""
+    """One input. A `hidden` one keeps the value that the link to the form gave it. `checkboxes` is read with `all`.
+
+    A `time` is a text that may be a time. It names the page's zone, and sends it along.
+    """
 
     name: str
     label: str = ""
-    kind: Literal["text", "number", "select", "textarea", "checkbox", "checkboxes", "password", "hidden"] = "text"
+    kind: Literal["text", "time", "number", "select", "textarea", "checkbox", "checkboxes", "password", "hidden"] = (
+        "text"
+    )
     default: str = ""
     help: str = ""
     choices: Sequence[str | tuple[str, str]] = ()
@@ -84,6 +93,27 @@ class Form:
         if text not in choices:
             raise Problem(f"{_called(name)} must be one of {', '.join(choices)}.", field=name)
         return text
+
+    @property
+    def zone(self) -> tzinfo:
+        """The zone in which these values were typed."""
+        if (zone := zone_named(self.text("zone"))) is None:
+            raise Problem(f"{self.text('zone')[:40]!r} is not a time zone, such as Europe/Oslo.")
+        return zone
+
+    def time(self, name: str) -> int:
+        """Milliseconds since 1970."""
+        try:
+            return parse_datetime(self.text(name), "The value", self.zone)
+        except InvalidInput as error:
+            raise Problem(f"{error}.", field=name) from None
+
+    def time_for_command(self, name: str) -> str:
+        """The time with its offset, because commands read UTC."""
+        try:
+            return moment_of(self.time(name), self.zone).isoformat(timespec="milliseconds")
+        except OverflowError:
+            raise Problem("The time is too far in the future.", field=name) from None
 
     def pairs(self, name: str) -> dict[str, str]:
         """Lines of `name=value`."""

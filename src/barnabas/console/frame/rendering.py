@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextvars import ContextVar
-from datetime import UTC, datetime, timedelta
+from datetime import UTC
 from functools import wraps
 from pathlib import Path
 from typing import Any, Final
@@ -15,11 +15,12 @@ from markupsafe import Markup
 import barnabas
 from barnabas.console.frame.forms import Field
 from barnabas.console.frame.names import segment, visible
+from barnabas.console.frame.times import exact_text, moment_of
 from barnabas.operations.wording import bytes_text
 
 FILES: Final = Path(__file__).parents[1]
 DASH: Final = "–"
-_VISIT: Final[ContextVar[object]] = ContextVar("visit")
+_VISIT: Final[ContextVar[Any]] = ContextVar("visit")
 _UNITS: Final = (("d", 86400), ("h", 3600), ("min", 60), ("s", 1))
 
 
@@ -82,15 +83,15 @@ def seconds_text(seconds: float) -> str:
 
 
 def time_text(ms: float) -> str:
-    """A time in UTC. A script shows it in the browser's zone. A record may have any number as its time."""
+    """A time in the visit's zone. A record may have any number as its time."""
     try:
-        moment = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=ms)
+        text, in_utc = exact_text(ms, _VISIT.get().zone), moment_of(ms, UTC).isoformat(timespec="milliseconds")
     except OverflowError:
         return str(ms)
     if ms < 0:
         return DASH
-    exact = moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
-    return Markup('<time datetime="{0}" title="{0}">{1:%Y-%m-%d %H:%M:%S} UTC</time>').format(exact, moment)
+    markup = Markup('<time datetime="{0}" title="{0}">{1}<span>{2}</span></time>')
+    return markup.format(in_utc.replace("+00:00", "Z"), text[:19], text[19:])
 
 
 def _or_dash(write: Callable[..., str]) -> Callable[..., str]:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
+from datetime import UTC
 from fnmatch import fnmatchcase
 from typing import Any, Final, TypeVar
-from urllib.parse import urlencode
+from urllib.parse import unquote, urlencode
 
 import trio
 from starlette.requests import Request
@@ -21,6 +22,7 @@ from barnabas.console.frame.names import segment
 from barnabas.console.frame.plans import Plan, command_text
 from barnabas.console.frame.problems import EXPECTED, Problem, explain
 from barnabas.console.frame.state import Console, Message, Session
+from barnabas.console.frame.times import ZONE_COOKIE, exact_text, zone_named
 from barnabas.console.settings import ClusterSettings
 from barnabas.service.access.permissions import Permission
 from barnabas.service.own_topics import is_service_topic
@@ -49,6 +51,8 @@ class Visit:
         self.path: Final = self.prefix + "/".join(map(_encoded, request.scope["path"].split("/")))
         self.read_only: Final = console.settings.read_only
         self.is_refresh: Final = REFRESH_HEADER in request.headers
+        self.zone: Final = zone_named(unquote(request.cookies.get(ZONE_COOKIE, ""))) or UTC
+        """Pages show times in this zone, and name it."""
         sent = request.cookies.get(self.cookie_name, "")
         self.token = sent if is_token(sent) else new_token()
         self.session = console.sessions.find(self.token, trio.current_time(), is_use=not self.is_refresh)
@@ -142,6 +146,14 @@ class Visit:
 
     def fragment(self, template: str, /, **context: Any) -> str:
         return self.console.renderer.render(template, self, context)
+
+    def retyped(self, name: str, text: str) -> str:
+        """What an input shows again. A time that was typed in another zone is converted to this page's."""
+        typed = self.form if name in self.form else self.query
+        try:
+            return text if text.isdecimal() or typed.zone is self.zone else exact_text(typed.time(name), self.zone)
+        except (Problem, OverflowError):
+            return text  # a duration, or a mistake that the page names
 
     def redirect(self, url: str) -> Response:
         return RedirectResponse(url, 303)

@@ -12,8 +12,9 @@ from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, 
 from barnabas.console.frame.plans import about
 from barnabas.console.frame.refusals import check_accepted
 from barnabas.console.groups.described import check_idle, command_for, existing, noun
+from barnabas.console.records.firsts import first_records
 from barnabas.operations.errors import InvalidInput, NothingCommitted
-from barnabas.operations.notation import parse_datetime, parse_duration, parse_places
+from barnabas.operations.notation import parse_duration, parse_places
 from barnabas.operations.offset_resets import (
     OffsetChange,
     Target,
@@ -29,7 +30,7 @@ _TARGETS: Final[Mapping[str, str]] = {
     "to-earliest": "The start of the logs",
     "to-latest": "The end of the logs",
     "by-duration": "Some time ago (value: 15m, 6h, 7d)",
-    "to-datetime": "A time (value: 2026-01-31T12:00:00, in UTC)",
+    "to-datetime": "A time (value: 2026-01-31 12:00)",
     "to-offset": "An offset (value: 4200)",
     "shift-by": "Forward or back by some records (value: 10, -10)",
     "to-current": "The current offsets, kept within the logs",
@@ -47,7 +48,7 @@ async def _fields(visit: Visit, form: Form) -> list[Field]:
     return [
         Field("group", kind="hidden"),
         Field("target", "Move to", kind="select", choices=list(_TARGETS.items()), default="to-earliest"),
-        Field("value", "Value", help="For a duration, a time, an offset or a number of records."),
+        Field("value", "Value", kind="time", help="For a duration, a time, an offset or a number of records."),
         Field("topics", "Topics", placeholder="orders payments:0,2", help="If empty, all topics with offsets."),
         Field("lines", "Offsets by partition", kind="textarea", help="Lines of topic,partition,offset."),
     ]
@@ -67,6 +68,8 @@ def _target(form: Form) -> tuple[Target, list[str]]:
             return Target("latest"), ["--to-latest"]
         case "to-current":
             return Target("current"), ["--to-current"]
+        case "to-datetime" if value:
+            return Target(form.time("value")), ["--to-datetime", form.time_for_command("value")]
         case "from-file":
             return Target(places=_offsets(form.text("lines"))), ["--from-file", "/dev/stdin"]
     try:
@@ -81,8 +84,6 @@ def _target_with(option: str, value: str, form: Form) -> Target:
     match option:
         case "by-duration":
             return Target(max(time.time_ns() // 1_000_000 - parse_duration(value, "The value"), 0))
-        case "to-datetime":
-            return Target(parse_datetime(value, "The value"))
         case "to-offset":
             return Target(offset=form.number("value", least=0, most=_MOST))
     return Target(shift=form.number("value", least=-_MOST, most=_MOST))
@@ -152,7 +153,12 @@ async def _plan(visit: Visit, form: Form) -> Plan:
         warnings=warnings,
         confirm=name,
         template="groups/reset_preview.html",
-        context={"offsets": changes[:_SHOWN], "more": max(len(changes) - _SHOWN, 0)},
+        context={
+            "offsets": changes[:_SHOWN],
+            "more": max(len(changes) - _SHOWN, 0),
+            "firsts": await first_records(visit, {each.place: each.after for each in changes}),
+            "firsts_title": "The record that it reads next",
+        },
         groups=[name],
     )
 

@@ -17,8 +17,7 @@ from barnabas.console.frame import Form, Problem, Visit
 from barnabas.console.records.shown import rows_of
 from barnabas.console.records.turns import PAGES, SCANS
 from barnabas.console.records.view import View, open_view, position_text, read_position, within
-from barnabas.operations.errors import InvalidInput
-from barnabas.operations.notation import is_duration, parse_datetime, parse_duration
+from barnabas.operations.notation import is_duration, parse_duration
 from barnabas.operations.records.pages import read_page
 
 PAGE_SIZE: Final = 50
@@ -44,14 +43,9 @@ class _Start:
             return cls(kind, min(int(text), _LATEST_TIME))
         if kind == "offset":
             raise Problem("Give the offset to start at, such as 1200.", field="at")
-        try:
-            if len(text) < 20 and is_duration(text):
-                return cls(kind, max(time.time_ns() // 1_000_000 - parse_duration(text, "The time"), 0))
-            return cls(kind, parse_datetime(text, "The time"))
-        except InvalidInput:
-            raise Problem(
-                "Give a time such as 2026-01-31T12:00 (UTC), or 15m for 15 minutes ago.", field="at"
-            ) from None
+        if len(text) < 20 and is_duration(text):
+            return cls(kind, max(time.time_ns() // 1_000_000 - parse_duration(text, "The time"), 0))
+        return cls(kind, query.time("at"))
 
     async def offsets(self, view: View, bounds: Mapping[int, range]) -> dict[int, int]:
         if self.kind != "time":
@@ -100,6 +94,7 @@ async def _page(
     low, high = (reached, began) if backwards else (began, reached)
     choices: dict[str, Any] = {**view.choices, "from": None if is_descending else start.kind}
     choices["at"] = query.text("at") if start.kind in ("offset", "time") else None
+    choices["zone"] = query.text("zone") or None
 
     def link(**more: Any) -> str:
         return visit.url("topics", topic, "records", **choices, **more)

@@ -1,15 +1,13 @@
-// What every page gains from a script: live parts, local times, copy buttons, the theme, and "/" for the filter.
+// What every page gains from a script: live parts, the time zone, copy buttons, the theme, and "/" for the filter.
 
-const two = (number) => String(number).padStart(2, "0");
-
-/** Show the times in this part of the page in the browser's zone. */
-export function localTimes(root) {
-  for (const element of root.querySelectorAll("time[datetime]")) {
-    const at = new Date(element.dateTime);
-    if (Number.isNaN(at.getTime())) continue;
-    const day = `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
-    element.textContent = `${day} ${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`;
-  }
+// The server writes and reads all times. Unless the user has chosen a zone, it gets the browser's.
+function tellZone() {
+  const isTold = () => /(^|; )barnabas-zone=/.test(document.cookie);
+  if (isTold()) return;
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  document.cookie = `barnabas-zone=${encodeURIComponent(zone)}; path=/; samesite=lax`;
+  const shown = document.querySelector("#zone[data-repeatable]");
+  if (shown && shown.textContent !== zone && isTold()) location.reload();
 }
 
 // An element with an id and data-live="5" is replaced every five seconds, by its twin from the same address.
@@ -28,7 +26,6 @@ function replace(old, fresh) {
   const focused = all(old, FOCUSABLE).indexOf(document.activeElement);
   const opened = all(old, "details").map((each) => each.open);
   const scrolled = all(old, "[tabindex]").map((each) => [each.scrollLeft, each.scrollTop]);
-  localTimes(fresh);
   all(fresh, "details").forEach((each, index) => (each.open = opened[index] ?? each.open));
   old.replaceWith(fresh);
   all(fresh, "[tabindex]").forEach((each, index) => each.scrollTo(...(scrolled[index] ?? [0, 0])));
@@ -108,5 +105,5 @@ for (const bar of document.querySelectorAll(".tabs")) {
   const current = bar.querySelector("[aria-current]");
   if (current) bar.scrollLeft = current.offsetLeft - bar.clientWidth / 2;
 }
-localTimes(document);
+tellZone();
 keepLive();

@@ -1,7 +1,5 @@
 // Takes a search through its steps. Each step is a page, whose rows are added to those that are already shown.
 
-import { localTimes } from "./console.js";
-
 const byId = (id) => document.getElementById(id);
 let running = null;
 
@@ -22,7 +20,6 @@ function compare(one, other) {
 
 function add(page) {
   const rows = page.getElementById("rows");
-  localTimes(rows);
   const sign = "descending" in byId("progress").dataset ? -1 : 1;
   for (const row of [...rows.children]) {
     const next = [...byId("rows").children].find((other) => sign * compare(row, other) < 0);

@@ -1,7 +1,5 @@
 // The live tail. While it is paused or its tab is hidden, it has no connection, and the console reads nothing for it.
 
-import { localTimes } from "./console.js";
-
 const MOST_ROWS = 200;
 const byId = (id) => document.getElementById(id);
 const tail = byId("tail");
@@ -28,7 +26,6 @@ function receive(news) {
   }
   const fresh = document.createElement("template");
   fresh.innerHTML = news.rows; // the server has escaped it, as it does for every page
-  localTimes(fresh.content);
   shown += fresh.content.children.length;
   skipped += news.skipped;
   rows.prepend(...fresh.content.children);

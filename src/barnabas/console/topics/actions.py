@@ -12,10 +12,11 @@ from barnabas.client.admin import NewTopic, TopicDescription
 from barnabas.client.errors import BrokerError
 from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.refusals import check_accepted
+from barnabas.console.records.firsts import first_records
 from barnabas.console.sweep.rows import TopicRow
 from barnabas.console.sweep.shared import sweep_of
 from barnabas.console.topics.pages import patiently
-from barnabas.operations.notation import parse_datetime, parse_duration, parse_places
+from barnabas.operations.notation import parse_duration, parse_places
 from barnabas.operations.offset_resets import Target
 from barnabas.operations.trim import execute_trim, plan_trim
 from barnabas.operations.wording import bytes_text, counted, listed
@@ -137,7 +138,7 @@ def _trim_target(form: Form) -> tuple[Target, list[str]]:
     if kind == "offset":
         return Target(offset=form.number("value", least=0)), ["--to-offset", text]
     if kind == "time":
-        return Target(parse_datetime(text, "The time")), ["--to-datetime", text]
+        return Target(form.time("value")), ["--to-datetime", form.time_for_command("value")]
     return Target(max(int(time.time() * 1000) - parse_duration(text, "The age"), 0)), ["--by-duration", text]
 
 
@@ -159,12 +160,15 @@ async def _trim(visit: Visit, form: Form) -> Plan:
 
     lines = [f"Partition {each.place[1]} will start at offset {each.after} instead of {each.before}" for each in trims]
     more = [f"and {counted(len(lines) - _MOST_LINES, 'more partition')}"] if len(lines) > _MOST_LINES else []
+    firsts = await first_records(visit, {each.place: each.after for each in trims})
     return Plan(
         f"Delete the records at {counted(sum(each.offsets for each in trims), 'offset')} of {name}",
         command=_command("trim", chosen, *options, "--yes"),
         run=run,
         then=visit.url("topics", name),
         changes=lines[:_MOST_LINES] + more,
+        template="records/firsts.html",
+        context={"firsts": firsts, "firsts_title": "The first record that stays"},
         warnings=["The records cannot be brought back.", *_warnings(visit, topic)],
         confirm=name,
         topics=[name],
@@ -236,7 +240,7 @@ TRIM: Final = Action(
                 ("all", "All current records"),
             ],
         ),
-        Field("value", "Age, time or offset", help="For example 7d, 2026-01-31T12:00:00 (UTC) or 1500."),
+        Field("value", "Age, time or offset", kind="time", help="For example 7d, 2026-01-31 12:00 or 1500."),
         Field("partitions", "Partitions", placeholder="All", help="For example 0,2."),
     ],
 )
