@@ -280,7 +280,7 @@ class BrokerContext:
             self.address_of,
             session_timeout=self.settings.seconds("broker.session.timeout.ms"),
             on_unreachable=self.replicas.doubt,
-            lost_peers=lambda: frozenset() if self.witness.peers.heard else self.witness.peers.silent,
+            lost_peers=lambda: self.witness.peers.lost,
         )
 
     def _active_controller(self) -> NodeAddress | None:

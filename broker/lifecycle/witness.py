@@ -43,6 +43,11 @@ class Peers:
     def heard(self) -> list[int]:
         return sorted(self.replicated_at.keys() - self.silent)
 
+    @property
+    def lost(self) -> frozenset[int]:
+        """All peers, if all are silent. Then this broker may be the one that is cut off."""
+        return frozenset() if self.heard else self.silent
+
     def forget(self, peer: int) -> None:
         self.replicated_at.pop(peer, None)
         self._answered_at.pop(peer, None)

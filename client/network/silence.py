@@ -8,6 +8,7 @@ over. A broker that is slow but still listed keeps its requests, so none is sent
 - A witness may be silent or cut off too, so several take turns, and none waits for another.
 - Healthy leaders are overdue too while a follower is silent. They can be witnesses, over a connection of their own.
 - A broker that is cut off from the cluster may answer on time. Then its records stop, or it keeps asking for retries.
+- With `acks` of 0 or 1, nothing shows that a leader is gone. So a witness is asked once a second while records go out.
 """
 
 from __future__ import annotations
@@ -95,6 +96,8 @@ class SilenceWatch:
         self._flows: Final[dict[ClientConnection, tuple[float, float]]] = {}
         """When records began to come, and when they came last."""
         self._doubted_until: Final[dict[Address, float]] = {}
+        self._unconfirmed: Final[set[Address]] = set()
+        self._confirm_at = inf
         self._asking: Final[dict[trio.CancelScope, tuple[Address, float]]] = {}
         self._asked_at: Final[dict[Address, float]] = {}
         self._lots: Final[defaultdict[Address, float]] = defaultdict(rng.random)
@@ -145,6 +148,13 @@ class SilenceWatch:
             self._doubted_until[node.host, node.port] = now + _OVERDUE
             self._wake_at(now)
 
+    def wrote_blindly(self, leader: Node) -> None:
+        """Records go to this leader, and no follower has to confirm them."""
+        if not self._unconfirmed:
+            self._confirm_at = trio.current_time() + _LONG_PAUSE
+            self._wake_at(self._confirm_at)
+        self._unconfirmed.add((leader.host, leader.port))
+
     async def run(self, nursery: trio.Nursery) -> None:
         """Runs until cancelled. The questions are tasks of `nursery`."""
         paid_until = suspected_at = -inf
@@ -158,6 +168,9 @@ class SilenceWatch:
                 before, suspected_at = suspects, now
             elif now < suspected_at + _AFTERWARDS:
                 suspects = before
+            if now >= self._confirm_at:
+                suspects, self._confirm_at = suspects or set(self._unconfirmed), inf
+                self._unconfirmed.clear()
             if suspects:
                 self._nodes.update(_by_address(self._view.nodes.values()))
                 if (witness := self._next_witness(suspects)) is not None:
@@ -165,7 +178,7 @@ class SilenceWatch:
                 paid_until = max(paid_until, now) + _LONG_PAUSE
                 await trio.sleep_until(max(now + _PAUSE, paid_until - _BURST * _LONG_PAUSE))
             else:
-                self._alarm_at = min((due for _, due in dues), default=inf)
+                self._alarm_at = min([self._confirm_at, *(due for _, due in dues)])
                 with trio.CancelScope(deadline=self._alarm_at) as self._alarm:
                     await trio.sleep_forever()
 
@@ -196,7 +209,8 @@ class SilenceWatch:
         free = self._free(each for each in known if {each} != suspects)
         apart = [each for each in free if each[0] not in hosts] or free
         apart = [each for each in apart if each not in self._nodes or self._nodes[each].rack not in racks] or apart
-        unproven = self._free(sorted(suspects & self._need_proof()))
+        # A bootstrap address may be another name of a live broker, so it must fail on another connection too.
+        unproven = self._free(sorted(suspects & (set(self._connections.values()) - self._nodes.keys())))
         return min([*unproven, *apart[:_WITNESSES]], key=lambda each: self._asked_at.get(each, -inf), default=None)
 
     def _free(self, addresses: Iterable[Address]) -> list[Address]:
@@ -237,17 +251,7 @@ class SilenceWatch:
     def _missing(self, alive: dict[int, Node]) -> set[Address]:
         now = trio.current_time()
         hanging = {address for address, due in (*self._connects.values(), *self._asking.values()) if due <= now}
-        unlisted = {at for at, node in self._nodes.items() if node.id not in alive} | (hanging - self._nodes.keys())
-        changing = {at for each, at in self._connections.items() if at not in self._nodes and each.waits_for(_CHANGES)}
-        return unlisted - (self._need_proof() - hanging) - changing  # these may be other names of listed brokers
-
-    def _need_proof(self) -> set[Address]:
-        """These are left only if they do not answer on another connection either.
-
-        A bootstrap address may be another name of a live broker. A broker that is starting is not listed yet, but it
-        passes changes on to the controller.
-        """
-        return {at for each, at in self._connections.items() if at not in self._nodes or each.waits_for(_CHANGES)}
+        return {at for at, node in self._nodes.items() if node.id not in alive} | (hanging - self._nodes.keys())
 
     def _leave(self, address: Address) -> None:
         _log.info("leaving %s: %s", host_port_text(*address), _FENCED)

@@ -137,7 +137,10 @@ class Sender:
         for leader, group in groups.items():
             if leader is None:
                 nursery.start_soon(self._find_leaders, group, nursery)
-            elif self._acks and (connection := self._cluster.ready(leader)) is not None:
+                continue
+            if self._acks in (0, 1):
+                self._cluster.silence.wrote_blindly(leader)
+            if self._acks and (connection := self._cluster.ready(leader)) is not None:
                 self._ask(connection, leader, group)  # a task for it would cost three more turns of the event loop
             else:
                 nursery.start_soon(self._send, leader, group)

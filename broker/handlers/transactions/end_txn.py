@@ -5,11 +5,12 @@ v2: PRODUCER_FENCED. v4: TRANSACTION_ABORTABLE. v5: the producer gets the epoch 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.handlers.transactions.transaction_requests import submit, told
 from barnabas.broker.parts import BrokerParts
-from barnabas.protocol.errors import WireError
+from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.end_txn import EndTxnRequest, EndTxnResponse
 from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.transactions.init_producer_id import ProducerIdentity
@@ -24,13 +25,19 @@ _FIRST_VERSION_WITH_EPOCH_BUMP: Final = 5
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    return EndTxnHandler(parts.transactions.coordinators, parts.transactions.producer_ids).handle
+    def may_be_cut_off() -> bool:
+        return bool(parts.witness.peers.lost or parts.relay.unreachable)
+
+    return EndTxnHandler(parts.transactions.coordinators, parts.transactions.producer_ids, may_be_cut_off).handle
 
 
 class EndTxnHandler:
     """See the module's text."""
 
-    def __init__(self, coordinators: TransactionCoordinators, producer_ids: ProducerIds) -> None:
+    def __init__(
+        self, coordinators: TransactionCoordinators, producer_ids: ProducerIds, may_be_cut_off: Callable[[], bool]
+    ) -> None:
+        self._may_be_cut_off: Final = may_be_cut_off
         self._coordinators: Final = coordinators
         self._producer_ids: Final = producer_ids
 
@@ -61,7 +68,9 @@ class EndTxnHandler:
             request.reply(EndTxnResponse(producer_id=after.producer_id, producer_epoch=after.epoch))
 
         def fail(error: WireError) -> None:
-            request.reply(EndTxnResponse(error_code=told(error.code, request.version, _FIRST_VERSION_FENCED)))
+            # The transaction may have begun at a new coordinator, and clients take most refusals as fatal.
+            code = ErrorCode.NOT_COORDINATOR if self._may_be_cut_off() else error.code
+            request.reply(EndTxnResponse(error_code=told(code, request.version, _FIRST_VERSION_FENCED)))
 
         waiter = OnceWaiter(reply, fail)
         if self._needs_producer_id(transactional_id, producer.epoch, version):

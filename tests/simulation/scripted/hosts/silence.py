@@ -11,6 +11,9 @@ import trio
 from barnabas.broker.channels.peer_channels import PeerUnavailable
 from barnabas.client.admin import Admin
 from barnabas.client.admin_types import NewTopic
+from barnabas.client.producer import Producer
+from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.end_txn import EndTxnRequest, EndTxnResponse
 from barnabas.protocol.messages.metadata import MetadataRequest
 from tests.simulation.scripted.script import PAUSE, Sends, play, until
 from tests.simulation.world.anatomy import parts_of
@@ -214,6 +217,37 @@ async def requests_do_not_wait_for_a_fenced_broker(site):
         for _ in range(2):
             with pytest.raises(PeerUnavailable):
                 await peers.request(silent.id, MetadataRequest(topics=[]))
+
+
+async def a_cut_off_coordinator_gives_no_verdict(site):
+    async with site.cluster.client("client-1") as client, Producer(client, transactional_id="x") as producer:
+        async with producer.transaction():
+            await producer.send("t", b"x", timestamp=1)
+        coordinator = await client.leader("__transaction_state", 0)
+        connection = await client.to(coordinator)
+
+        async def answer():
+            request = EndTxnRequest(transactional_id="y", committed=True)
+            return (await client.request(connection, request, EndTxnResponse)).error_code
+
+        assert await answer() == ErrorCode.INVALID_PRODUCER_ID_MAPPING
+        await trio.sleep(2)
+        [host] = (each for each in site.hosts if coordinator.id in ids(each))
+        _cut(site.routes(host, site.rest(host)))
+        await until(lambda: coordinator.id in site.fenced(), 20, "a silent host is not fenced")
+        assert await answer() == ErrorCode.NOT_COORDINATOR
+
+
+async def weak_acks_follow_too(site, fault, acks):
+    host = site.sides()[1]
+    index = next(n for n, each in enumerate(site.partitions()) if each.leader in ids(host))
+    async with site.cluster.client("client-1") as client, Producer(client, acks=acks) as producer:
+        await producer.send("t", b"x", partition=index, timestamp=1)
+        fault(site, host)
+        with trio.fail_after(GOAL + 0.5):
+            while (await client.leader("t", index)).id in ids(host):
+                await producer.send("t", b"x", partition=index, timestamp=1)
+                await trio.sleep(PAUSE)
 
 
 async def an_unclean_election_waits(site):

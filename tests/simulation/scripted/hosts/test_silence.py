@@ -29,6 +29,15 @@ def test_requests_do_not_wait_for_a_fenced_broker():
     silence.run(silence.requests_do_not_wait_for_a_fenced_broker, 1)
 
 
+def test_a_cut_off_coordinator_gives_no_verdict():
+    silence.run(silence.a_cut_off_coordinator_gives_no_verdict, 1, **{"transaction.state.log.num.partitions": 1})
+
+
+@pytest.mark.parametrize(("fault", "acks"), [(silence.vanishes, 0), (silence.hears_no_nodes, 1)])
+def test_producers_with_weak_acks_leave_a_fenced_leader(fault, acks):
+    silence.run(partial(silence.weak_acks_follow_too, fault=fault, acks=acks), 1)
+
+
 def test_a_slow_disk_is_no_silence():
     silence.run_slow_disk(1)
 
