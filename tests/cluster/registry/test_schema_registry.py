@@ -132,7 +132,7 @@ def test_commands_write_and_read_json_with_schemas(
         {"name": "day", "type": ["null", {"type": "int", "logicalType": "date"}], "default": null}]}"""
     )
     first, second = b'{"item": "tea", "day": "2026-12-24"}\n', b'{"item": "t\xc3\xa9", "day": null}\n'
-    assert run("produce", "lines", "--schema", str(file), *at, stdin=first).err == ""
+    assert run("produce", "lines", "--schema", str(file), *at, stdin=first + b" \r\n\n").err == ""
     assert run("produce", "lines", "--schema", "latest", *at, stdin=b'{"item": "t\xc3\xa9"}\n').err == ""
     assert run("consume", "lines", "--schema", *at).output == first + second
     lines = run("consume", "lines", "--schema", "--json", *at).output

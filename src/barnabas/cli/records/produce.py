@@ -129,7 +129,7 @@ def produce(
     separator = None if key_separator is None else parse_separator(key_separator)
     form = TextForm(separator, headers, None if null is None else null.encode())
     parse = partial(parse_json, has_schema=schema is not None) if as_json else form.parse
-    target = Target(topic, parse, fixed, partition, blank_lines=not as_json)
+    target = Target(topic, parse, fixed, partition, blank_lines=not as_json and (schema is None or null == ""))
     acknowledged = in_trio(
         _produce, access, acks, compression, target, _serializer(schema, schema_registry, access, bare_bytes)
     )

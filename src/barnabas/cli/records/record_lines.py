@@ -15,6 +15,7 @@ from __future__ import annotations
 import base64
 import binascii
 import json
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
@@ -25,6 +26,8 @@ from barnabas.operations.records.lines import record_fields, record_line
 Header = tuple[str, bytes | None]
 
 HEADERS_END: Final = b"\t"
+_BEFORE_NAME: Final = re.compile(r"\s*[{,]\s*")
+_DECODER: Final = json.JSONDecoder()
 _KNOWN: Final = frozenset(
     {
         "topic",
@@ -125,7 +128,8 @@ def parse_separator(text: str) -> bytes:
 def parse_json(line: bytes, *, has_schema: bool = False) -> LineRecord:
     """Parse a JSON line in the format of `json_line`, ignoring topic, offset and delivery count.
 
-    Raises BadLine for anything else. With `has_schema`, the value may be any JSON, and its text is returned.
+    Raises BadLine for anything else. A key or value that is no string stands for its JSON text. With `has_schema`, so
+    does a value that is one.
     """
     try:
         found = json.loads(line.decode())
@@ -139,14 +143,19 @@ def parse_json(line: bytes, *, has_schema: bool = False) -> LineRecord:
         raise BadLine("not a JSON object")
     if unknown := sorted(found.keys() - _KNOWN):
         raise BadLine(f"unknown field {unknown[0]!r}; known are {', '.join(sorted(_KNOWN))}")
-    value = found.get("value")
-    return LineRecord(
-        _bytes_of(found, "value") if value is None or not has_schema else json.dumps(value).encode(),
+    for name in "key", "value":
+        if found.get(name) is not None and (not isinstance(found[name], str) or (has_schema and name == "value")):
+            found[name] = _as_written(line.decode())[name]
+    record = LineRecord(
+        _bytes_of(found, "value"),
         _bytes_of(found, "key"),
         _headers_of(found),
         _int_of(found, "partition"),
         _int_of(found, "timestamp"),
     )
+    if "value" not in found and "value_base64" not in found:
+        raise BadLine('it has no "value"; for a tombstone, write "value": null')
+    return record
 
 
 def json_line(
@@ -159,9 +168,22 @@ def json_line(
     return record_line(topic, partition, offset, timestamp, fields)
 
 
+def _as_written(text: str) -> dict[str, str]:
+    """The text of each field of a valid JSON object. Writing a parsed field again would round its numbers."""
+    fields, at = dict[str, str](), 0
+    while before_name := _BEFORE_NAME.match(text, at):
+        name, at = _DECODER.raw_decode(text, before_name.end())
+        start = len(text) - len(text[at:].lstrip(": \t\r\n"))
+        _, at = _DECODER.raw_decode(text, start)
+        fields[name] = text[start:at]
+    return fields
+
+
 def _bytes_of(found: dict[str, Any], name: str) -> bytes | None:
     text, encoded = found.get(name), found.get(f"{name}_base64")
     if encoded is not None:
+        if text is not None:
+            raise BadLine(f"it has both {name} and {name}_base64")
         try:
             return base64.b64decode(encoded, validate=True)
         except (binascii.Error, TypeError, ValueError):
@@ -179,6 +201,8 @@ def _headers_of(found: dict[str, Any]) -> list[Header]:
     for header in headers:
         if not isinstance(header, dict):
             raise BadLine("a header is not an object")
+        if unknown := sorted(header.keys() - {"name", "value", "value_base64"}):
+            raise BadLine(f"a header has the unknown field {unknown[0]!r}; known are name, value, value_base64")
         read.append((_string(header.get("name"), "a header's name"), _bytes_of(header, "value")))
     return read
 

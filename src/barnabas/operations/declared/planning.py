@@ -99,9 +99,11 @@ class _Planner:
         self._reset_secrets: Final = reset_secrets
 
     def topics(self) -> None:
-        state = self._state
+        state, created = self._state, dict[str, str]()
         for name, wanted in self._wanted.topics.items():
             whole = plan_found(wanted, state.topics.get(name))
+            if whole.creates and (twin := created.setdefault(name.replace(".", "_"), name)) != name:
+                self._change("topic", name, (), [f"it collides with {twin}, because . and _ count as the same"])
             mild = replace(whole, config=_without_removals(whole.config))
             self._change("topic", name, _topic_lines(mild), whole.refusals)
             before = whole.real.config if whole.real else {}
@@ -169,7 +171,7 @@ class _Planner:
         for name, level in self._wanted.subjects.items():
             if level is not None and level != (before := real.levels.get(name, DEFAULT_LEVEL)):
                 self._steps.levels[name] = level
-                self._change("schema", name, [f"set compatibility={level} (was {before})"])
+                self._change("schema", name, [f"set compatibility={level} (was {before})", *real.resets.get(name, ())])
         counts = {each.subject: each.entry for each in versions}
         for version in versions:
             name, number = version.subject, real.numbers.get((version.subject, version.entry))

@@ -32,6 +32,8 @@ class RealSchemas:
     """The registry's version for each declared subject and entry that it has."""
     others: Mapping[str, Collection[str]] = field(default_factory=dict)
     """The undeclared subjects in the scope, each with the subjects that refer to it."""
+    resets: Mapping[str, Collection[str]] = field(default_factory=dict)
+    """What else changes if a subject returns to the default level."""
 
 
 @dataclass(frozen=True, slots=True)

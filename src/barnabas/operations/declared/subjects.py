@@ -17,19 +17,21 @@ from barnabas.operations.declared.scope import qualified
 from barnabas.operations.declared.state import RealSchemas
 from barnabas.operations.errors import OperationError
 from barnabas.operations.schemas.reasons import read_reasons
-from barnabas.operations.schemas.subjects import own_level, set_level
+from barnabas.operations.schemas.subjects import own_level, removed_with_level, set_level
 
 T = TypeVar("T")
 Numbers = Mapping[tuple[str, int], int]
 
 
 async def observe_schemas(registry: SchemaRegistry, wanted: Declaration) -> RealSchemas:
-    latest, levels = {}, {}
+    latest, levels, resets = {}, {}, {}
     for name, level in wanted.subjects.items():
         if versions := await _if_found(registry.versions(name)):
             latest[name] = max(versions)
         if level is not None:
             levels[name] = await own_level(registry, name) or DEFAULT_LEVEL
+        if level == DEFAULT_LEVEL:
+            resets[name] = await removed_with_level(registry, name)
     numbers: dict[tuple[str, int], int] = {}
     for version in wanted.versions:
         schema = await _resolved(registry, version, numbers) if version.subject in latest else None
@@ -37,7 +39,7 @@ async def observe_schemas(registry: SchemaRegistry, wanted: Declaration) -> Real
             numbers[version.subject, version.entry] = number
     names = await registry.subjects() if wanted.scope.patterns else []
     others = [name for name in names if name in wanted.scope and name not in wanted.subjects]
-    return RealSchemas(latest, levels, numbers, await _referrers(registry, others, names))
+    return RealSchemas(latest, levels, numbers, await _referrers(registry, others, names), resets)
 
 
 async def objections_to(registry: SchemaRegistry, plan: ApplyPlan, version: WantedVersion) -> list[str]:

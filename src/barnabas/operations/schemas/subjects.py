@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -80,13 +81,23 @@ async def level_in_effect(client: SchemaRegistry, subject: str) -> str:
 
 async def own_level(client: SchemaRegistry, subject: str) -> str | None:
     """The level that is set for this very subject, if there is one."""
+    level = (await _own_settings(client, subject)).get("compatibilityLevel")
+    return None if level is None else str(level)
+
+
+async def removed_with_level(client: SchemaRegistry, subject: str) -> list[str]:
+    """A line for each other setting of the subject. A registry removes a level only together with these."""
+    settings = await _own_settings(client, subject)
+    return [f"remove {name} (was {json.dumps(was)})" for name, was in settings.items() if name != "compatibilityLevel"]
+
+
+async def _own_settings(client: SchemaRegistry, subject: str) -> dict[str, object]:
     try:
-        level = (await client.config(subject)).get("compatibilityLevel")
+        return await client.config(subject)
     except SchemaRegistryError as error:
         if error.status != 404:
             raise
-        return None
-    return None if level is None else str(level)
+        return {}
 
 
 async def set_level(client: SchemaRegistry, subject: str, level: str | None) -> None:

@@ -66,7 +66,8 @@ def test_json_lines(run: Run, producer: FakeProducer) -> None:
 def test_blank_lines_between_json_are_no_records(run: Run, producer: FakeProducer) -> None:
     assert run("produce", "t", "--json", stdin=b'\xef\xbb\xbf{"value": "a"}\r\n\r\n{"value": "b"}\r\n \r\n').code == 0
     assert [record.value for record in producer.sent] == [b"a", b"b"]
-    assert "line 3: not JSON: Expecting value, at column 1" in run("produce", "t", "--json", stdin=b"\n{}\nx").err
+    refused = run("produce", "t", "--json", stdin=b'\n{"value": null}\nx')
+    assert "line 3: not JSON: Expecting value, at column 1" in refused.err
 
 
 def test_a_bad_line_is_named_and_those_before_it_are_written(run: Run, producer: FakeProducer) -> None:

@@ -38,8 +38,8 @@ def test_json_shows_text_as_text_and_the_rest_in_base64() -> None:
     }
 
 
-def test_a_json_line_needs_nothing_but_braces() -> None:
-    assert parse_json(b"{}") == LineRecord(None, headers=[])
+def test_a_json_line_needs_nothing_but_a_value() -> None:
+    assert parse_json(b'{"value": null}') == LineRecord(None, headers=[])
     assert parse_json(b'{"value": "v"}') == LineRecord(b"v", headers=[])
 
 
@@ -51,7 +51,7 @@ def test_a_json_line_needs_nothing_but_braces() -> None:
         (b"[" * 100_000, "not JSON"),
         (b"[1]", "not a JSON object"),
         (b'{"vlaue": "v"}', "unknown field 'vlaue'"),
-        (b'{"value": 5}', "value is not a string"),
+        (b'{"headers": [{"name": "a", "value": 5}]}', "value is not a string"),
         (b'{"value": "\\ud800"}', "surrogate"),
         (b'{"key_base64": "?"}', "key_base64 is not base64"),
         (b'{"key_base64": 1}', "key_base64 is not base64"),
@@ -108,3 +108,23 @@ def test_a_separator_may_be_typed_with_its_escape() -> None:
     assert parse_separator("::") == b"::"
     with pytest.raises(UsageError, match="empty"):
         parse_separator("")
+
+
+@pytest.mark.parametrize("has_schema", [False, True])
+@pytest.mark.parametrize("text", [b'{"value": [0.12345678901234567890, NaN], "a":"}"}', b"1e400", b"false", b"[]"])
+def test_json_as_a_value_stays_as_it_is_written(text: bytes, has_schema: bool) -> None:
+    record = parse_json(b' { "key":7 , "value" :\t%b }' % text, has_schema=has_schema)
+    assert (record.key, record.value) == (b"7", text)
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        (b'{"key": "anna"}', "for a tombstone"),
+        (b'{"value": "a", "value_base64": "Yg=="}', "both"),
+        (b'{"value": "a", "headers": [{"name": "h", "val": "b"}]}', "unknown field 'val'"),
+    ],
+)
+def test_a_line_that_would_lose_data_is_refused(line: bytes, reason: str) -> None:
+    with pytest.raises(BadLine, match=reason):
+        parse_json(line)

@@ -123,3 +123,15 @@ def test_an_export_without_rights_says_what_to_do(model):
     model.describe_users = AsyncMock(side_effect=BrokerError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, "the users"))
     with pytest.raises(OperationError, match=r"may not see the users.*--only"):
         trio.run(export_yaml, model.platform)
+
+
+def test_new_topics_whose_names_collide_are_refused(model, apply):
+    with pytest.raises(ApplyFailed, match=r"a_b: it collides with a\.b"):
+        apply("scope: a*\ntopics: {a.b: {}, a_b: {}}")
+    assert "a.b" not in model.partitions
+
+
+def test_the_plan_names_the_settings_that_go_with_a_level(model, apply):
+    trio.run(model.platform.registry.set_config, {"compatibility": "FULL", "normalize": True}, "a-value")
+    plan = apply("scope: a*\nschemas: {a-value: {compatibility: DEFAULT}}")
+    assert [it.text for it in plan.changes] == ["set compatibility=DEFAULT (was FULL)", "remove normalize (was true)"]
