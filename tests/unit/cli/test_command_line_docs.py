@@ -17,7 +17,8 @@ from tests.support.cli.command_harness import Run
 DOCS = Path(__file__).parents[3] / "docs"
 ON_COMMANDS = ["start/first-steps", "start/command-line", "start/local-cluster", "applications/commands"]
 ON_COMMANDS += [f"operate/{name}" for name in ("nodes", "health", "administer", "partitions", "capacity")]
-ON_COMMANDS += ["operate/inspect-files", "operate/tiered-storage", "operate/console", "operate/mirror"]
+ON_COMMANDS += ["operate/inspect-files", "operate/tiered-storage", "operate/mirror"]
+ON_COMMANDS += ["console/index", "console/records", "console/pipelines", "console/team"]
 ON_COMMANDS += ["operate/move-from-kafka", "operate/topics-in-git", "connect/mirrormaker"]
 ON_COMMANDS += ["connect/index", "connect/workers", "streams/running", "streams/state", "kubernetes/index"]
 ON_COMMANDS += [f"sql/{path.stem}" for path in sorted((DOCS / "sql").glob("*.md"))]
