@@ -24,11 +24,14 @@ class Row:
     tasks: int
 
 
+def state_of(status: Any) -> str:
+    return "FAILED" if any(task["state"] == "FAILED" for task in status["tasks"]) else str(status["connector"]["state"])
+
+
 def _row(name: str, found: Any) -> Row:
     status, states = found["status"], [task["state"] for task in found["status"]["tasks"]]
-    state = "FAILED" if "FAILED" in states else status["connector"]["state"]
     connector_class = (found["info"]["config"].get("connector.class") or "").rpartition(".")[2]
-    return Row(name, status["type"], connector_class, state, states.count("RUNNING"), len(states))
+    return Row(name, status["type"], connector_class, state_of(status), states.count("RUNNING"), len(states))
 
 
 async def connector_list(visit: Visit) -> Response:

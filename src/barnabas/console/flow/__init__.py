@@ -1,4 +1,4 @@
-"""The picture of which groups read which topics, and how far behind they are.
+"""The picture of a pipeline: what writes each topic, what reads it, and how far behind that is.
 
-`layout` places the boxes and lines, without I/O. It uses the frame and the sweep.
+`programs` asks the services, and `layout` joins their answers with the sweep's, without I/O.
 """

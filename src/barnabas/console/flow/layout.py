@@ -1,27 +1,48 @@
-"""Places topics on the left, groups on the right, and a line for each reading between them. A core."""
+"""Joins programs, groups and topics, and places them. A core."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from statistics import fmean
-from typing import Final
+from typing import Final, Literal
 
 from msgspec import Struct
 
+from barnabas.console.frame.layers import Edge, Style, label_of, place
 from barnabas.console.sweep.rows import Reading
 
-WIDTH: Final = 960
-BOX_WIDTH: Final = 280
-BOX_HEIGHT: Final = 44
-_ROW: Final = 54
-_LABEL_LENGTH: Final = 34
-_THICKEST: Final = 7.0
+_SIDEWAYS: Final = Style(250, 46, 12, 130, sideways=True)
+_DOWNWARDS: Final = Style(200, 46, 14, 36)
+_ROOM: Final = 1060
+"""Pixels, on a screen of 1366."""
+_CHARACTER: Final = 8.5
+_THICKEST: Final = 5.0
+
+
+class Program(Struct, frozen=True):
+    """It takes the place of its `group`. `own` are topics between its own steps, which are not drawn."""
+
+    kind: Literal["source", "sink", "query", "application"]
+    name: str
+    group: str
+    state: str
+    reads: Sequence[str] = ()
+    writes: Sequence[str] = ()
+    own: Sequence[str] = ()
+
+
+class Writing(Struct, frozen=True):
+    group: str
+    topic: str
+
+
+Way = Reading | Writing
 
 
 class Box(Struct, frozen=True):
-    """A topic or a group. `label` is its name, shortened to fit."""
+    """`kind` is "topic" or "group". `label` is the name of the topic, program or group, shortened to fit."""
 
+    kind: str
     name: str
     label: str
     x: int
@@ -29,73 +50,59 @@ class Box(Struct, frozen=True):
 
 
 class Line(Struct, frozen=True):
-    """A reading. The more lag it has, the thicker it is."""
+    """The more lag a reading has, the thicker it is."""
 
-    reading: Reading
+    reading: Reading | None
     path: str
     thickness: float
 
 
 class Drawing(Struct, frozen=True):
-    """The whole picture."""
-
-    topics: Sequence[Box]
-    groups: Sequence[Box]
+    boxes: Sequence[Box]
     lines: Sequence[Line]
+    width: int
     height: int
-    width: int = WIDTH
-    box_width: int = BOX_WIDTH
-    box_height: int = BOX_HEIGHT
+    box_width: int
+    box_height: int
 
 
-def lay_out(readings: Sequence[Reading]) -> Drawing:
-    """The first reading is near the top. Boxes move towards those they are joined to, so that few lines cross."""
-    topics_of: dict[str, list[str]] = {}
-    groups_of: dict[str, list[str]] = {}
-    for reading in readings:
-        topics_of.setdefault(reading.group, []).append(reading.topic)
-        groups_of.setdefault(reading.topic, []).append(reading.group)
-    topics = _by_component(groups_of, topics_of)
-    groups = _near(topics_of, topics)
-    for _ in range(3):
-        topics = _near(groups_of, groups)
-        groups = _near(topics_of, topics)
-    rows = max(len(topics), len(groups))
-    left, right = _column(topics, 1, rows), _column(groups, WIDTH - BOX_WIDTH - 1, rows)
-    most = max((reading.lag or 0 for reading in readings), default=0)
-    lines = []
-    for reading in reversed(readings):  # the first one is drawn last, on top of the others
-        start, end = left[reading.topic].y + BOX_HEIGHT // 2, right[reading.group].y + BOX_HEIGHT // 2
-        path = f"M{BOX_WIDTH + 1} {start}C{WIDTH // 2} {start} {WIDTH // 2} {end} {WIDTH - BOX_WIDTH - 1} {end}"
-        share = math.sqrt((reading.lag or 0) / most) if most else 0.0
-        lines.append(Line(reading, path, round(1.5 + share * (_THICKEST - 1.5), 1)))
-    return Drawing(list(left.values()), list(right.values()), lines, rows * _ROW)
+def ways_of(programs: Mapping[str, Program], readings: Sequence[Reading]) -> Sequence[Way]:
+    """Those of programs come first, so that a pipeline stays on one page. `programs` are by their groups."""
+    if not programs:
+        return readings
+    read = {group: {topic: Reading(group, topic, None, None) for topic in it.reads} for group, it in programs.items()}
+    others: list[Way] = []
+    for each in readings:
+        if each.group not in programs:
+            others.append(each)
+        elif each.topic not in programs[each.group].own:
+            read[each.group][each.topic] = each
+    ways: list[Way] = []
+    for group, program in programs.items():
+        ways += [*read[group].values(), *(Writing(group, topic) for topic in dict.fromkeys(program.writes))]
+    topics = {each.topic for each in ways}
+    return ways + sorted(others, key=lambda each: each.topic not in topics)
 
 
-def _by_component(groups_of: Mapping[str, Sequence[str]], topics_of: Mapping[str, Sequence[str]]) -> list[str]:
-    """The topics, each followed by those that share a group with it."""
-    order: dict[str, None] = {}
-    waiting = list(reversed(list(groups_of)))
-    while waiting:
-        if (topic := waiting.pop()) not in order:
-            order[topic] = None
-            waiting += reversed([other for group in groups_of[topic] for other in topics_of[group]])
-    return list(order)
-
-
-def _near(joined: Mapping[str, Sequence[str]], others: Sequence[str]) -> list[str]:
-    place = {name: index for index, name in enumerate(others)}
-    return sorted(joined, key=lambda name: fmean(place[other] for other in joined[name]))
-
-
-def _column(names: Sequence[str], x: int, rows: int) -> dict[str, Box]:
-    """A short column is spread out beside a long one, but a single box stays within the first screen."""
-    step = rows * _ROW / max(len(names), 1)
-    first = min(step - BOX_HEIGHT, 6 * _ROW) / 2
-    return {name: Box(name, _label(name), x, round(first + index * step)) for index, name in enumerate(names)}
-
-
-def _label(name: str) -> str:
-    """Names often differ only at their ends, so the middle goes."""
-    text = "".join(each if each.isprintable() else "\N{REPLACEMENT CHARACTER}" for each in name) or "(no name)"
-    return text if len(text) <= _LABEL_LENGTH else f"{text[: _LABEL_LENGTH - 13]}…{text[-12:]}"
+def lay_out(ways: Sequence[Way], programs: Mapping[str, Program]) -> Drawing:
+    """Records flow to the right, or downwards if only that fits."""
+    edges: dict[Edge, Reading | None] = {}
+    names: dict[tuple[str, str], str] = {}
+    for way in ways:
+        topic, group = ("topic", way.topic), ("group", way.group)
+        names |= {topic: way.topic, group: programs[way.group].name if way.group in programs else way.group}
+        if isinstance(way, Reading):
+            edges[topic, group] = way
+        else:
+            edges[group, topic] = None
+    style, placed = _SIDEWAYS, place(names, edges, _SIDEWAYS)
+    if placed.width > _ROOM and (downwards := place(names, edges, _DOWNWARDS)).width < placed.width:
+        style, placed = _DOWNWARDS, downwards
+    lags = {edge: (reading.lag or 0) if reading else 0 for edge, reading in edges.items()}
+    most, length = max([1, *lags.values()]), int(style.width / _CHARACTER)
+    boxes = [Box(*key, label_of(name, length), *placed.corners[key]) for key, name in names.items()]
+    lines = [
+        Line(edges[edge], placed.paths[edge], round(1.5 + math.sqrt(lags[edge] / most) * (_THICKEST - 1.5), 1))
+        for edge in sorted(edges, key=lags.__getitem__)
+    ]
+    return Drawing(boxes, lines, placed.width, placed.height, style.width, style.height)

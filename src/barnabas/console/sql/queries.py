@@ -28,7 +28,7 @@ class _Listed(msgspec.Struct):
     queries: list[Query]
 
 
-async def _queries(server: SqlClient) -> list[Query]:
+async def queries_of(server: SqlClient) -> list[Query]:
     try:
         return msgspec.convert(await server.execute("SHOW QUERIES;"), tuple[_Listed])[0].queries
     except msgspec.ValidationError as error:
@@ -36,7 +36,7 @@ async def _queries(server: SqlClient) -> list[Query]:
 
 
 async def _find(server: SqlClient, id: str) -> Query:
-    found = next((query for query in await _queries(server) if query.id == id), None)
+    found = next((query for query in await queries_of(server) if query.id == id), None)
     if found is None:
         raise Problem(f"There is no query {id}.", 404, "It may have ended. Check the id in the list.")
     return found
@@ -45,7 +45,7 @@ async def _find(server: SqlClient, id: str) -> Query:
 async def query_list(visit: Visit) -> Response:
     if visit.cluster.sql is None:
         return visit.render("sql/none.html")
-    found = await _queries(await server_of(visit))
+    found = await queries_of(await server_of(visit))
     keys = {"id": lambda query: query.id, "state": lambda query: query.state or ""}
     rows = listing(visit, found, keys, lambda query: f"{query.id} {query.query_string}")
     return visit.render("sql/queries.html", rows=rows, has_any=bool(found))

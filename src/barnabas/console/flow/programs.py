@@ -1,0 +1,98 @@
+"""Asks what the connectors, queries and streams applications read and write, as the user who looks."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any, Final
+
+import trio
+from msgspec.structs import replace
+
+from barnabas.client.admin import Admin
+from barnabas.client.admin.one_by_one import for_each
+from barnabas.client.errors import ClientError
+from barnabas.console.connectors.pages import state_of
+from barnabas.console.connectors.worker import worker_of
+from barnabas.console.flow.layout import Program
+from barnabas.console.frame import Problem, Visit
+from barnabas.console.frame.recent import recently
+from barnabas.console.sql.queries import queries_of
+from barnabas.console.sql.server import server_of
+from barnabas.protocol.acls import AclOperation
+from barnabas.streams.operations.describe import list_applications
+
+_SECONDS: Final = 8.0
+
+
+async def programs_of(visit: Visit) -> tuple[dict[str, Program], dict[str, Problem]]:
+    """The programs by their groups, and why some kinds are missing."""
+    questions = {
+        "connectors": partial(_connectors, visit),
+        "streams applications": partial(_applications),
+        "queries": partial(_queries, visit),
+    }
+    answers: dict[str, list[Program] | Problem] = {name: [] for name in questions}
+
+    async def ask(name: str) -> None:
+        answers[name] = await recently(visit, ("flow", name), questions[name], seconds=_SECONDS)
+
+    async with trio.open_nursery() as nursery:
+        for name in questions:
+            nursery.start_soon(ask, name)
+    programs: dict[str, Program] = {}
+    for each in (each for found in answers.values() if isinstance(found, list) for each in found):
+        if (twin := programs.get(each.group)) is None:
+            programs[each.group] = each
+        elif each.kind == "query":  # it runs as an application
+            programs[each.group] = replace(each, reads=twin.reads, own=twin.own)
+        else:
+            programs[f"{each.kind} {each.name}"] = each
+    return programs, {name: found for name, found in answers.items() if isinstance(found, Problem)}
+
+
+async def _applications(admin: Admin) -> list[Program]:
+    programs = []
+    for each in await list_applications(admin):
+        outputs = {step.topic for step in each.steps if step.kind == "sink" and step.topic} - {*each.repartitions}
+        programs.append(
+            Program("application", each.name, each.name, each.state, each.inputs, sorted(outputs), each.repartitions)
+        )
+    return programs
+
+
+async def _queries(visit: Visit, _: Admin) -> list[Program]:
+    if visit.cluster.sql is None:
+        return []
+    server = await server_of(visit)
+    described: list[Any] = await server.execute("SHOW QUERIES EXTENDED;")
+    groups = {each["id"]: each.get("consumerGroupId") for each in described[0]["queryDescriptions"]}
+    return [
+        Program("query", it.id, groups.get(it.id) or it.id, (it.state or "unknown").lower(), (), it.sink_kafka_topics)
+        for it in await queries_of(server)
+        if it.query_type == "PERSISTENT"
+    ]
+
+
+async def _connectors(visit: Visit, _: Admin) -> list[Program]:
+    if visit.cluster.connect is None:
+        return []
+    worker, programs = await worker_of(visit, AclOperation.DESCRIBE), []
+    found = {name: each for name, each in (await worker.connectors()).items() if {"status", "info"} <= each.keys()}
+    for name, used in (await for_each(sorted(found), worker.topics)).items():
+        if isinstance(used, ClientError):
+            raise used
+        programs.append(_connector(name, found[name]["info"]["config"], found[name]["status"], sorted(used)))
+    return programs
+
+
+def _connector(name: str, config: dict[str, Any], status: Any, used: list[str]) -> Program:
+    """A worker knows a connector's topics only from its first record on."""
+
+    def named(*settings: str) -> list[str]:
+        return [each.strip() for setting in settings for each in (config.get(setting) or "").split(",") if each.strip()]
+
+    state = state_of(status).lower()
+    if status["type"] != "sink":
+        return Program("source", name, f"source {name}", state, writes=used or named("topic", "kafka.topic"))
+    group = (config.get("consumer.override.group.id") or f"connect-{name}").strip()
+    return Program("sink", name, group, state, named("topics") or used, named("errors.deadletterqueue.topic.name"))
