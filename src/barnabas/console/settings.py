@@ -65,6 +65,11 @@ class ConsoleSettings:
     max_decoded_bytes: int = setting("Of a key or value.", name=f"{_OWN}max.decoded.bytes", default=2 << 20, minimum=1)
     oidc: OidcSettings | None = None
 
+    @property
+    def withholds(self) -> bool:
+        """Whether some data is kept from users. Nothing may then copy records, or show a text that can quote one."""
+        return bool(self.hidden_records)
+
 
 def name_for(bootstrap: str) -> str:
     """The name of a cluster that has no profile."""

@@ -26,7 +26,7 @@ class _Subject(NamedTuple):
 
 
 async def _subject(visit: Visit, form: Form) -> _Subject:
-    if visit.console.settings.hidden_records:
+    if visit.console.settings.withholds:
         advice = "A connector could copy them elsewhere. Use `barnabas connector create`."
         raise Problem("This console hides some records, so it configures no connectors.", 403, advice)
     worker = await worker_of(visit)

@@ -51,7 +51,7 @@ async def class_list(visit: Visit) -> Response:
 
 async def connector_page(visit: Visit, name: str) -> Response:
     """A trace or an offset may quote a record, so neither is shown while any records are hidden."""
-    worker, shows_records = await worker_of(visit, AclOperation.DESCRIBE), not visit.console.settings.hidden_records
+    worker, shows_records = await worker_of(visit, AclOperation.DESCRIBE), not visit.console.settings.withholds
     config = (await worker.info(name))["config"]
     definitions = await definitions_of(worker, config.get("connector.class") or "")
     masker = masker_of(definitions, config)

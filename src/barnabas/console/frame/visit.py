@@ -105,6 +105,10 @@ class Visit:
         hidden = self.console.settings.hidden_records
         return not is_service_topic(topic) and not any(fnmatchcase(topic, pattern) for pattern in hidden)
 
+    def shows_whole(self, topic: str) -> bool:
+        """Whether nothing of this topic's records is hidden or masked."""
+        return self.shows_records(topic)
+
     def check_records(self, topic: str) -> None:
         """Raises Problem unless `shows_records`."""
         if not self.shows_records(topic):

@@ -73,7 +73,7 @@ def _blank(text: str) -> str:
 async def editor_page(visit: Visit) -> Response:
     if visit.cluster.sql is None:
         return visit.render("sql/none.html")
-    return visit.render("sql/editor.html", is_off=bool(visit.console.settings.hidden_records), most_rows=MOST_ROWS)
+    return visit.render("sql/editor.html", is_off=visit.console.settings.withholds, most_rows=MOST_ROWS)
 
 
 async def results(visit: Visit) -> Response:

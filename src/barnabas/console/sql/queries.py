@@ -56,7 +56,7 @@ async def query_page(visit: Visit, id: str) -> Response:
     server = await server_of(visit)
     query = await _find(server, id)
     entities: list[Any] = await server.execute(f"EXPLAIN {quote(id)};")
-    if visit.console.settings.hidden_records:
+    if visit.console.settings.withholds:
         for entity in entities:
             entity.get("queryDescription", {}).pop("queryErrors", None)
     return visit.render("sql/query.html", query=query, blocks=[block for each in entities for block in blocks_of(each)])

@@ -28,6 +28,6 @@ async def server_of(visit: Visit) -> SqlClient:
 
 def check_records(visit: Visit) -> None:
     """A statement can read any topic, or copy it to another."""
-    if visit.console.settings.hidden_records:
-        advice = "Its operator has hidden records with --hide-records. `barnabas sql` runs statements, if you may."
+    if visit.console.settings.withholds:
+        advice = "Its operator hides records or masks fields. `barnabas sql` runs statements, if you may."
         raise Problem("This console runs no SQL.", 403, advice)

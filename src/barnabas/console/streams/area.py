@@ -55,7 +55,7 @@ async def application(visit: Visit, name: str) -> Response:
         drawing=lay_out(found),
         tasks=tasks,
         # The text of an exception may quote a record.
-        shows_errors=all(map(visit.shows_records, [status_topic(name), *found.inputs])),
+        shows_errors=all(map(visit.shows_whole, [status_topic(name), *found.inputs])),
     )
 
 
