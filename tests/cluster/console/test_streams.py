@@ -57,13 +57,13 @@ def test_markup_and_absurd_numbers_in_a_status_are_only_shown(kafka, console):
     console.until("/streams", "odd", q="odd")
 
 
-def test_a_circle_is_not_drawn_and_errors_are_hidden_with_the_records(kafka):
+def test_a_circle_is_drawn_and_errors_are_hidden_with_the_records(kafka):
     steps = (StepDescription("a", "map", "a", ("b",)), StepDescription("b", "map", "a", ("a",)))
     description = replace(shop("circle"), steps=steps)
     publish(kafka, description, busy_instance(description, state="failed", error="cannot read 4111-1111"))
     with running_console(kafka.bootstrap, hidden_records=("orders",)) as url, Browser(url) as console:
         text = console.get("/streams/circle").text
-    assert ("cannot be drawn" in text, "web-1 has failed" in text, "4111" in text) == (True, True, False)
+    assert ("flow downwards" in text, "web-1 has failed" in text, "4111" in text) == (True, True, False)
 
 
 def test_a_status_that_is_no_text_or_too_deep_is_not_an_application(kafka, console):

@@ -112,7 +112,7 @@ class Tab:
         ]
         if name and (directory := os.environ.get("SHOTS")):
             self.shoot(Path(directory), name)
-        assert serious == [], self.page.url
+        assert serious == [], f"{self.page.url}: {serious}"
         assert self.errors == []
 
     def shoot(self, directory: Path, name: str) -> None:

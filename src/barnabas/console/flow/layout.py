@@ -12,7 +12,7 @@ from barnabas.console.frame.layers import Edge, Style, label_of, place
 from barnabas.console.sweep.rows import Reading
 
 _SIDEWAYS: Final = Style(250, 46, 12, 130, sideways=True)
-_DOWNWARDS: Final = Style(200, 46, 14, 36)
+_DOWNWARDS: Final = Style(200, 46, 18, 48)
 _ROOM: Final = 1060
 """Pixels, on a screen of 1366."""
 _CHARACTER: Final = 8.5
@@ -55,6 +55,7 @@ class Line(Struct, frozen=True):
     reading: Reading | None
     path: str
     thickness: float
+    is_backwards: bool
 
 
 class Drawing(Struct, frozen=True):
@@ -102,7 +103,12 @@ def lay_out(ways: Sequence[Way], programs: Mapping[str, Program]) -> Drawing:
     most, length = max([1, *lags.values()]), int(style.width / _CHARACTER)
     boxes = [Box(*key, label_of(name, length), *placed.corners[key]) for key, name in names.items()]
     lines = [
-        Line(edges[edge], placed.paths[edge], round(1.5 + math.sqrt(lags[edge] / most) * (_THICKEST - 1.5), 1))
+        Line(
+            edges[edge],
+            placed.paths[edge],
+            round(1.5 + math.sqrt(lags[edge] / most) * (_THICKEST - 1.5), 1),
+            edge in placed.backwards,
+        )
         for edge in sorted(edges, key=lags.__getitem__)
     ]
     return Drawing(boxes, lines, placed.width, placed.height, style.width, style.height)

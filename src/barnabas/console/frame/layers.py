@@ -35,6 +35,7 @@ class Placed(NamedTuple):
     paths: Mapping[Edge, str]
     width: int
     height: int
+    backwards: Sequence[Edge]
 
 
 def place(boxes: Iterable[Hashable], edges: Iterable[Edge], style: Style) -> Placed:
@@ -54,10 +55,14 @@ def place(boxes: Iterable[Hashable], edges: Iterable[Edge], style: Style) -> Pla
     def point(across: int, along: int) -> tuple[int, int]:
         return (along, across) if style.sideways else (across, along)
 
+    def aside(own: Hashable, towards: Hashable) -> int:
+        """A line that points backwards keeps clear of the others at a box."""
+        return middles[own] + sizes[own] // 3 * (-1 if middles[towards] < middles[own] else 1)
+
     def path(edge: Edge) -> str:
         is_back, text = forward[edge] != edge, ""
         for one, other in pairwise(routes[edge][::-1] if is_back else routes[edge]):
-            start, end = (middles[each] + 2 * _TIP * is_back for each in (one, other))
+            start, end = (aside(one, other), aside(other, one)) if is_back else (middles[one], middles[other])
             leaves, arrives = starts[one] + depth * (not is_back), starts[other] + depth * is_back
             tip = arrives + (_TIP if is_back else -_TIP)
             bend = (leaves + tip) // 2
@@ -68,7 +73,7 @@ def place(boxes: Iterable[Hashable], edges: Iterable[Edge], style: Style) -> Pla
     corners = {each: point(middles[each] - breadth // 2, starts[each]) for each in boxes}
     across = max((middle + sizes[each] // 2 for each, middle in middles.items()), default=0)
     size = point(across + _MARGIN, max(starts.values(), default=0) + depth + _MARGIN)
-    return Placed(corners, {edge: path(edge) for edge in routes}, *size)
+    return Placed(corners, {edge: path(edge) for edge in routes}, *size, [it for it in routes if forward[it] != it])
 
 
 def label_of(name: str, most: int) -> str:

@@ -83,7 +83,7 @@ def seconds_text(seconds: float) -> str:
 
 
 def time_text(ms: float) -> str:
-    """A time in the visit's zone. A record may have any number as its time."""
+    """A time in the visit's zone. A record may have any number as its time. A float is a clock's, without ms."""
     try:
         text, in_utc = exact_text(ms, _VISIT.get().zone), moment_of(ms, UTC).isoformat(timespec="milliseconds")
     except OverflowError:
@@ -91,7 +91,7 @@ def time_text(ms: float) -> str:
     if ms < 0:
         return DASH
     markup = Markup('<time datetime="{0}" title="{0}">{1}<span>{2}</span></time>')
-    return markup.format(in_utc.replace("+00:00", "Z"), text[:19], text[19:])
+    return markup.format(in_utc.replace("+00:00", "Z"), text[:19], text[19 if isinstance(ms, int) else 23 :])
 
 
 def _or_dash(write: Callable[..., str]) -> Callable[..., str]:
