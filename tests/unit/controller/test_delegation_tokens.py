@@ -10,7 +10,6 @@ import pytest
 
 from barnabas.broker.handlers.security.describe_delegation_token import DescribeDelegationTokenHandler
 from barnabas.cli.log.secrets import without_secrets
-from barnabas.cli.log.values import readable
 from barnabas.cli.metadata.command import described
 from barnabas.client.authentication.sasl import Credentials
 from barnabas.controller.config import TokenConfig
@@ -20,6 +19,7 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.records import ConfigRecord, NoOpRecord, encode_record
 from barnabas.metadata.users import salted, token_hmac
+from barnabas.operations.records.coordinators import readable
 from barnabas.protocol import codec
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError

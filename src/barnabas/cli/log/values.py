@@ -8,21 +8,17 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Callable, Mapping
-from enum import Enum
+from functools import partial
 from importlib import import_module
 from typing import Any, Final
 
-import msgspec
-
 from barnabas.cli.log.secrets import without_secrets
-from barnabas.client.groups.subscriptions import decode_assignment
 from barnabas.metadata.records import MetadataRecordError, decode_record
+from barnabas.operations.records.coordinators import CODECS, coordinator_fields, readable
 from barnabas.protocol import codec
-from barnabas.protocol.errors import MalformedMessage
 from barnabas.protocol.message import Message
 from barnabas.protocol.records.batch import ControlType, Record, control_type, end_txn_marker
-from barnabas.protocol.types import Buffer, uuid_text
-from barnabas.replicated.records import OFFSETS, SHARE_STATES, TRANSACTIONS
+from barnabas.protocol.types import Buffer
 
 Fields = dict[str, Any]
 Reader = Callable[[Record], Fields]
@@ -63,42 +59,11 @@ def _control_value(kind: ControlType, value: Buffer) -> Any:
     return readable(codec.decode(message, 0, value)[0])
 
 
-def _offsets(record: Record) -> Fields:
-    return _coordinator(record, OFFSETS.decode)
-
-
-def _transactions(record: Record) -> Fields:
-    return _coordinator(record, TRANSACTIONS.decode)
-
-
-def _share_states(record: Record) -> Fields:
-    return _coordinator(record, SHARE_STATES.decode)
-
-
-def _coordinator(record: Record, decode: Callable[[Buffer, Buffer | None], Any]) -> Fields:
+def _coordinator(topic: str, record: Record) -> Fields:
     try:
-        found = decode(record.key or b"", record.value)
-    except MalformedMessage as error:
+        return coordinator_fields(CODECS[topic], record.key, record.value)
+    except ValueError as error:
         return {**plain(record), "unreadable": str(error)}
-    if found is None:
-        return {**plain(record), "unreadable": "a record type that this release does not know"}
-    value = None if found.value is None else readable(found.value)
-    if value is not None and found.key.NAME == "GroupMetadataKey" and value.get("protocol_type") in ("consumer", ""):
-        value["members"] = [_group_member(member, shown) for member, shown in _pairs(found.value, value)]
-    return {"type": found.key.NAME.removesuffix("Key"), "key": readable(found.key), "value": value}
-
-
-def _pairs(group: Any, shown: Fields) -> list[tuple[Any, Fields]]:
-    return list(zip(group.members, shown["members"], strict=True))
-
-
-def _group_member(member: Any, shown: Fields) -> Fields:
-    """A member with its assigned partitions, if they can be decoded."""
-    try:
-        places = sorted(decode_assignment(bytes(member.assignment)))
-    except MalformedMessage:
-        return shown
-    return {**shown, "assignment": [{"topic": topic, "partition": number} for topic, number in places]}
 
 
 def _metadata(record: Record) -> Fields:
@@ -110,30 +75,9 @@ def _metadata(record: Record) -> Fields:
 
 
 _READERS: Final[Mapping[str, Reader]] = {
-    "__consumer_offsets": _offsets,
-    "__transaction_state": _transactions,
-    "__share_group_state": _share_states,
+    **{topic: partial(_coordinator, topic) for topic in CODECS},
     "__cluster_metadata": _metadata,
 }
-
-
-def readable(value: Any) -> Any:
-    """Convert a message, a metadata record or a field to JSON values. 16-byte ids are written as in Kafka."""
-    if isinstance(value, msgspec.Struct):
-        return {name: readable(getattr(value, name)) for name in value.__struct_fields__}
-    if isinstance(value, Enum):
-        return value.name
-    if isinstance(value, bytes | bytearray | memoryview):
-        return _bytes_value(bytes(value))
-    if isinstance(value, Mapping):
-        return {str(name): readable(each) for name, each in value.items()}
-    if isinstance(value, list | tuple | set | frozenset):
-        return [readable(each) for each in value]
-    return value
-
-
-def _bytes_value(content: bytes) -> str:
-    return uuid_text(content) if len(content) == 16 else base64.b64encode(content).decode()
 
 
 def _bytes_field(name: str, content: Buffer | None) -> Fields:

@@ -17,13 +17,13 @@ from barnabas.cli.connection.operating import Printer
 from barnabas.cli.connection.session import in_trio
 from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.log.secrets import shown_setting, without_secrets
-from barnabas.cli.log.values import readable
 from barnabas.cli.terminal.wrapping import say
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import MetadataRecordError, ResourceType
 from barnabas.operations.backup.archive import Backup
 from barnabas.operations.backup.files import MetadataFiles
 from barnabas.operations.backup.restore import prepare_restore
+from barnabas.operations.records.coordinators import readable
 from barnabas.operations.wording import counted
 
 app = noun("Read, back up and restore the cluster's metadata in a node's files.")

@@ -13,6 +13,7 @@ from typing import Final, Literal, TypeVar, get_args
 import msgspec
 
 from barnabas.client.schemas.framing import split
+from barnabas.operations.records.coordinators import CODECS, coordinator_fields
 from barnabas.operations.records.json_text import check_json, json_of
 from barnabas.operations.records.limits import Limits, aside
 from barnabas.operations.records.slices import Entry
@@ -84,6 +85,7 @@ class Decoder:
     def __init__(
         self, topic: str, schemas: WriterSchemas, limits: Limits, keys: Format = "auto", values: Format = "auto"
     ) -> None:
+        self._topic: Final = topic
         self._subjects: Final = {True: f"{topic}-key", False: f"{topic}-value"}
         self._formats: Final = {True: keys, False: values}
         self._schemas: Final = schemas
@@ -96,7 +98,7 @@ class Decoder:
         entries = entries[:_TURN_ENTRIES]
         if self._schemas.trust < inf:
             self._found = {key: each for key, each in self._found.items() if isinstance(each, str)}
-        for key, is_key in dict.fromkeys(self._schema_keys(entries) if decodes else ()):
+        for key, is_key in dict.fromkeys(self._schema_keys(entries) if decodes and self._topic not in CODECS else ()):
             if key not in self._found and self._misses[is_key] < _MOST_MISSES:
                 found = self._found[key] = await self._schemas.find(key)
                 self._misses[is_key] += isinstance(found, str)
@@ -144,6 +146,8 @@ class Decoder:
             if len(data) not in (1, 2, 4, 8):
                 return plain(data, "Not an integer: it does not have 1, 2, 4 or 8 bytes.")
             return _integer(data)
+        if format != "json" and self._topic in CODECS:
+            return self._of_coordinator(data, entry, is_key=is_key)
         if format != "json":
             try:
                 id, body = split(data[: self._limits.decoded + _FRAMING], entry.headers, is_key=is_key)
@@ -162,6 +166,15 @@ class Decoder:
         except ValueError as error:
             is_meant = format == "json" or not isinstance(error.__cause__, ValueError)
             return plain(data, f"Not shown as JSON: {error}." if is_meant else None)
+
+    def _of_coordinator(self, data: bytes, entry: Entry, *, is_key: bool) -> Content:
+        try:
+            self._check_size(data)
+            found = coordinator_fields(CODECS[self._topic], entry.key, None if is_key else data)
+            fields = {"type": found["type"], **found["key"]} if is_key else found["value"]
+            return Content("json", "Kafka", data, json_of(fields, _GROWTH * self._limits.decoded))
+        except ValueError as error:
+            return plain(data, f"Not decoded: {error}.")
 
     def _with_schema(self, data: bytes, id: int | str, body: bytes, schema: WriterSchema | str | None) -> Content:
         if not isinstance(schema, WriterSchema):

@@ -21,6 +21,7 @@ from barnabas.schemas.avro.parser import parse_avro
 
 _PATIENCE: Final = 3.0
 _MOST_KEPT: Final = 200
+_MOST_FIELDS: Final = 1_000_000
 _KEPT_SECONDS: Final = 300.0
 _FAILURE_SECONDS: Final = 10.0
 
@@ -75,20 +76,26 @@ class WriterSchemas:
         return found
 
 
+def _protobuf(decode: Callable[[bytes], Any], data: bytes) -> Any:
+    from barnabas.schemas.protobuf.as_json import with_defaults  # noqa: PLC0415 - needs an extra
+
+    check_protobuf(data)
+    return with_defaults(decode(data), _MOST_FIELDS)
+
+
 def _prepared(written: WithReferences) -> WriterSchema:
     kind = written.schema.type
     if kind == "JSON":
         return WriterSchema(kind, None)  # validation would run the schema's patterns, which may never end
+    if kind == "PROTOBUF":
+        return WriterSchema(kind, partial(_protobuf, format_of(written).decode))
     decode = (Bare.of(written) or format_of(written)).decode_json
-    check: Callable[[bytes], None] = check_protobuf
-    if kind == "AVRO":
-        type = parse_avro(written.schema.text, [each.text for each in written.references.values()]).type
-        if type.kind == "bytes":
-            return WriterSchema(kind, decode)
-        check = partial(check_avro, type)
+    type = parse_avro(written.schema.text, [each.text for each in written.references.values()]).type
+    if type.kind == "bytes":
+        return WriterSchema(kind, decode)
 
     def checked(data: bytes) -> Any:
-        check(data)
+        check_avro(type, data)
         return decode(data)
 
     return WriterSchema(kind, checked)
