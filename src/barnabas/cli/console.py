@@ -30,6 +30,9 @@ def console(
     hide_records: Annotated[
         list[str] | None, typer.Option(metavar="PATTERN", help="Hide the records of these topics: 'pay*', or '*'.")
     ] = None,
+    mask: Annotated[
+        list[str] | None, typer.Option(metavar="TOPIC:FIELD", help="Mask a field in these topics: 'pay*:card'.")
+    ] = None,
     config: Annotated[Path | None, typer.Option(metavar="FILE", help="The console's properties file.")] = None,
     override: Annotated[
         list[str] | None, typer.Option(metavar="NAME=VALUE", help="A setting, as in that file.")
@@ -77,6 +80,8 @@ def console(
             given["listeners"] = f"https://{listen}" if has_tls else listen
         if hide_records:
             given[properties.HIDDEN] = ",".join([given.get(properties.HIDDEN, ""), *hide_records])
+        if mask:
+            given[properties.MASKED] = ",".join([given.get(properties.MASKED, ""), *mask])
         clusters = []
         if properties.BOOTSTRAP not in given or profiles or registry or connect or sql or asked != Asked():
             clusters = [_cluster(replace(asked, profile=name), registry, connect, sql) for name in profiles or [None]]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -16,8 +15,10 @@ from barnabas.client.security import security_of
 from barnabas.connect.client import ConnectClient
 from barnabas.console.oidc import settings as oidc
 from barnabas.console.settings import HIDDEN as HIDDEN
+from barnabas.console.settings import MASKED as MASKED
 from barnabas.console.settings import READ_ONLY as READ_ONLY
 from barnabas.console.settings import ClusterSettings, ConsoleSettings, name_for
+from barnabas.operations.records.mask_rules import TOPIC_GLOB, Rule
 from barnabas.runtime.settings.settings import SettingsError, unknown_setting
 from barnabas.service.access.credentials import Credentials
 from barnabas.service.access.policy import takes_kafka_users
@@ -31,7 +32,6 @@ BOOTSTRAP: Final = "kafka.bootstrap.servers"
 LOGIN: Final = "barnabas.console.login"
 USERS: Final = "barnabas.http.users.file"
 NAME: Final = "barnabas.console.cluster.name"
-_TOPIC_GLOB: Final = re.compile(r"(?:[\w.*?-]|\[!?[\w.-]+\])+", re.ASCII)
 _REGISTRY: Final = "schema.registry.url"
 _CONNECT: Final = "connect.url"
 _SQL: Final = "sql.url"
@@ -83,8 +83,13 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
     reader.mistakes.extend(
         f"{HIDDEN}: no topic can match {pattern}. It is not a regular expression: * is any text, and ? one character"
         for pattern in settings.hidden_records
-        if not _TOPIC_GLOB.fullmatch(pattern)
+        if not TOPIC_GLOB.fullmatch(pattern)
     )
+    for rule in settings.masked_fields:
+        try:
+            Rule.parse(rule)
+        except ValueError as error:
+            reader.mistakes.append(f"{MASKED}: {error}")
     if reader.mistakes:
         raise SettingsError(reader.mistakes)
     return replace(settings, login_check=min(settings.login_check, _LONGEST_LOGIN_CHECK))

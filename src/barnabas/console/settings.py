@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 _OWN: Final = "barnabas.console."
 READ_ONLY: Final = f"{_OWN}read.only"
 HIDDEN: Final = f"{_OWN}hidden.records"
+MASKED: Final = f"{_OWN}masked.fields"
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +54,7 @@ class ConsoleSettings:
     """Whether users log in: with their own Kafka credentials, or as one of a cluster's `users`."""
     read_only: bool = setting("Refuses all changes.", name=READ_ONLY, default=False)
     hidden_records: tuple[str, ...] = setting("The topics whose records nobody sees.", name=HIDDEN, default=())
+    masked_fields: tuple[str, ...] = setting("The fields whose values nobody sees.", name=MASKED, default=())
     session_idle: float = setting("Ends an idle session.", name=f"{_OWN}session.idle.ms", default=3600.0, minimum=1000)
     session_lifetime: float = setting("Ends any session.", name=f"{_OWN}session.max.ms", default=43200.0, minimum=1000)
     login_check: float = setting(
@@ -68,7 +70,7 @@ class ConsoleSettings:
     @property
     def withholds(self) -> bool:
         """Whether some data is kept from users. Nothing may then copy records, or show a text that can quote one."""
-        return bool(self.hidden_records)
+        return bool(self.hidden_records or self.masked_fields)
 
 
 def name_for(bootstrap: str) -> str:

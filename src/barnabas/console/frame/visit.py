@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from datetime import UTC
 from fnmatch import fnmatchcase
+from functools import cached_property
 from typing import Any, Final, TypeVar
 from urllib.parse import unquote, urlencode
 
@@ -24,6 +25,7 @@ from barnabas.console.frame.problems import EXPECTED, Problem, explain
 from barnabas.console.frame.state import Console, Message, Session
 from barnabas.console.frame.times import ZONE_COOKIE, exact_text, zone_named
 from barnabas.console.settings import ClusterSettings
+from barnabas.operations.records.mask_rules import Masks, is_state_topic
 from barnabas.service.access.permissions import Permission
 from barnabas.service.own_topics import is_service_topic
 from barnabas.service.web.events import EventStream, SendEvent
@@ -100,23 +102,30 @@ class Visit:
         """The one `make(link)` for this cluster and these credentials."""
         return self.link.shared(make)
 
+    @cached_property
+    def masks(self) -> Masks:
+        return Masks(self.console.settings.masked_fields)
+
+    def _why_hidden(self, topic: str) -> str | None:
+        if is_service_topic(topic):
+            return "They belong to a service"
+        if any(fnmatchcase(topic, pattern) for pattern in self.console.settings.hidden_records):
+            return "Its operator has hidden them with --hide-records"
+        if self.masks.rules and is_state_topic(topic):
+            return "They may have masked fields under other names"
+        return None
+
     def shows_records(self, topic: str) -> bool:
         """Whether the console may show the keys, values and headers of this topic."""
-        hidden = self.console.settings.hidden_records
-        return not is_service_topic(topic) and not any(fnmatchcase(topic, pattern) for pattern in hidden)
+        return self._why_hidden(topic) is None
 
     def shows_whole(self, topic: str) -> bool:
-        """Whether nothing of this topic's records is hidden or masked."""
-        return self.shows_records(topic)
+        """Whether a text may quote this topic's records. Any topic may have a copy of a masked field."""
+        return self.shows_records(topic) and not self.masks.rules
 
     def check_records(self, topic: str) -> None:
         """Raises Problem unless `shows_records`."""
-        if not self.shows_records(topic):
-            why = (
-                "They belong to a service"
-                if is_service_topic(topic)
-                else "Its operator has hidden them with --hide-records"
-            )
+        if why := self._why_hidden(topic):
             advice = f"{why}. `barnabas consume` reads them, if you may."
             raise Problem(f"This console does not show the records of {topic}.", 403, advice)
 

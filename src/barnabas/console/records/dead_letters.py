@@ -79,6 +79,8 @@ async def _plan(visit: Visit, form: Form) -> Plan:
         each.source in (None, to) or visit.shows_records(each.source) for each in survey.causes
     ):
         raise Problem("Some of these records are hidden, so they can only go back to their own topic.", field="to")
+    if not all(visit.masks.covers(to or each.source or topic, topic, each.source or topic) for each in survey.causes):
+        raise Problem("These records have masked fields, so they can only go to a topic with their masks.", field="to")
     for target in targets:
         if await belongs_to_service(visit.admin.cluster, target):
             raise Problem(f"{target} belongs to a service, so the console writes no records to it.", 403, field="to")

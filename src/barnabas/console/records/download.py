@@ -42,6 +42,7 @@ _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _PIECE_BYTES: Final = 256 * 1024
 _LARGEST_ROW: Final = 2 * 1024 * 1024
 _TOO_LARGE: Final = "This record is too large for a spreadsheet. Download it as JSON Lines."
+_MASKED: Final = "This record is masked, so it is not an exact copy."
 
 _Line = Callable[[Entry], Iterable[bytes]]
 
@@ -72,6 +73,8 @@ async def download_part(visit: Visit, topic: str, partition: int, offset: int, p
     view = await open_view(visit, topic, visit.query)
     async with PAGES.take():
         entry = await view.record(partition, offset)
+    if entry.masked and part in entry.masked:
+        raise Problem(f"The {part} is masked, so its bytes cannot be downloaded.", status=403)
     data = _part(entry, part)
     if data is None:
         raise Problem(f"This record has no {part}.", status=404)
@@ -80,6 +83,8 @@ async def download_part(visit: Visit, topic: str, partition: int, offset: int, p
         return Response(data, headers=_attachment(name), media_type="application/octet-stream")
 
     def pieces(again: Entry) -> Iterator[bytes]:
+        if again.masked and part in again.masked:
+            raise ClientError("the record could not be checked for masked fields again")
         whole = _part(again, part) or b""
         return (whole[at : at + _PIECE_BYTES] for at in range(0, len(whole), _PIECE_BYTES))
 
@@ -170,6 +175,8 @@ def _exact_line(view: View, entry: Entry) -> Iterable[bytes]:
     """An unreadable batch leaves a line that `barnabas produce` refuses, so that no copy lacks records unnoticed."""
     if entry.problem:
         return [_line_of(view, entry, {"problem": entry.problem})]
+    if entry.masked:
+        return _decoded_line(view, entry)
     if entry.weight > _PIECE_BYTES:
         return long_line(_line_of(view, entry, {})[:-2], {"key": entry.key, "value": entry.value}, entry.headers)
     return [_line_of(view, entry, record_fields(entry.key, entry.value, entry.headers))]
@@ -181,7 +188,8 @@ def _decoded_line(view: View, entry: Entry) -> Iterable[bytes]:
         return _exact_line(view, entry)
     contents = {"key": view.decoder.key(entry), "value": view.decoder.value(entry)}
     decoded = {name: strict_line(content.text) for name, content in contents.items() if content.kind == "json"}
-    start = _line_of(view, entry, {})[:-2] + "".join(f', "{name}": {text}' for name, text in decoded.items()).encode()
+    start = _line_of(view, entry, {"problem": _MASKED} if entry.masked else {})[:-2]
+    start += "".join(f', "{name}": {text}' for name, text in decoded.items()).encode()
     raw = {name: data for name, data in (("key", entry.key), ("value", entry.value)) if name not in decoded}
     return long_line(start, raw, entry.headers)
 

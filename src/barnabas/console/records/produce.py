@@ -26,6 +26,7 @@ from barnabas.operations.records.encoding import encode_json
 from barnabas.operations.records.json_text import laid_out, parse_json
 from barnabas.operations.records.limits import Limits
 from barnabas.operations.records.lines import record_fields
+from barnabas.operations.records.mask_rules import MASK, PARTS
 from barnabas.operations.records.reader import TopicReader
 from barnabas.operations.records.slices import Entry
 from barnabas.operations.wording import bytes_text, counted
@@ -104,6 +105,9 @@ async def _original(visit: Visit, form: Form) -> tuple[Entry | None, dict[str, _
     view = await open_view(visit, topic, Form())
     async with PAGES.take():
         entry = await view.record(int(place[1]), int(place[2]))
+        if entry.masked:
+            advice = "A copy would have the mask in place of the data. Produce a new record instead."
+            raise Problem("This record is masked, so it cannot be edited.", status=403, advice=advice)
         if entry.weight > _LARGEST_COPY:
             advice = "Download it as JSON Lines, edit the file, and send it with `barnabas produce --json`."
             raise Problem("This record is too large to edit in a form.", status=413, advice=advice)
@@ -215,6 +219,8 @@ async def _plan(visit: Visit, form: Form) -> Plan:
                 warnings.append(f"The {part} does not use the schema of {topic}-{part}. Consumers may fail on it.")
             elif exists is None:
                 doubts.append(f"The registry did not say whether the {part} needs a schema.")
+    if visit.masks.rules and any(MASK in form.raw(part) for part in PARTS):
+        warnings.append(f"The mask {MASK} is written as it is, and not the data that it stood for.")
     if value is None:
         warnings.append("This is a tombstone. In a compacted topic, it deletes the earlier records with this key.")
     if topic.startswith("_"):

@@ -26,7 +26,9 @@ async def record_page(visit: Visit, topic: str, partition: int, offset: int) -> 
         entry = await view.record(partition, offset)
         [row] = await rows_of(view.decoder, [entry], ALONE)
     failure = read_failure(entry.headers) if row.is_dead_letter else None
-    return visit.render("records/record.html", topic=topic, row=row, failure=failure, choices=choices)
+    return visit.render(
+        "records/record.html", topic=topic, row=row, failure=failure, choices=choices, masked=entry.masked or {}
+    )
 
 
 async def _neighbour(view: View, partition: int, offset: int, step: str) -> int:

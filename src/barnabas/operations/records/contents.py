@@ -138,6 +138,8 @@ class Decoder:
         format = self._formats[is_key]
         if data is None:
             return plain(None)
+        if entry.masked and (how := entry.masked.get("key" if is_key else "value")):
+            return Content("json" if how.is_json else "text", how.label, data, data.decode(), how.schema_id, how.note)
         if format == "hex":
             return Content("hex", "binary", data)
         if format == "text":

@@ -5,7 +5,7 @@ A `Consumer` reads ahead, only forwards, and waits for a leader as long as it ta
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from typing import Final
 
@@ -17,7 +17,7 @@ from barnabas.client.metadata import Node
 from barnabas.client.network.connection import ConnectionLost
 from barnabas.client.offsets import OffsetSpec, Place, ask_for_offsets
 from barnabas.operations.records.limits import Limits, aside, wait_for_large
-from barnabas.operations.records.slices import LargeBatch, Slice, masked, read_slice
+from barnabas.operations.records.slices import LargeBatch, Slice, maybe_hidden, read_slice
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.records.batch import CorruptRecords
@@ -32,6 +32,9 @@ _PAUSE: Final = 0.1
 _WAIT_MS: Final = 500
 """Only records that exist are asked for, so a broker waits only if it must get them from remote storage."""
 
+Screen = Callable[[Slice], Awaitable[Slice]]
+"""Changes entries before anybody sees them. It may end the slice early."""
+
 
 class TopicReader:
     """A partition that cannot be read is noted in `troubles`, and the others are read without it."""
@@ -44,9 +47,11 @@ class TopicReader:
         *,
         read_committed: bool = False,
         shows: Callable[[str], bool] = lambda _: True,
+        screen: Screen | None = None,
     ) -> None:
         """`shows` says whether copies of another topic's records may be seen. It is called in a thread."""
         self._shows: Final = shows
+        self._screen: Final = screen
         self.topic: Final = topic
         self.troubles: Final[dict[int, ClientError]] = {}
         self.fetched_bytes = 0
@@ -128,14 +133,14 @@ class TopicReader:
             return None
         self._progress_at[number] = trio.current_time()
         self._failures.pop(number, None)
-        return found
+        return found if self._screen is None else await self._screen(found)
 
     def _slice(self, answer: FetchResponse.PartitionData, span: range, *, large: bool) -> Slice | None:
         try:
             found = read_slice(answer, span, self._limits.batch, large=large)
         except LargeBatch:
             return None
-        return Slice([masked(entry, self._shows) for entry in found.entries], found.end)
+        return Slice([maybe_hidden(entry, self._shows) for entry in found.entries], found.end)
 
     async def _fetch_from(
         self, leader: Node, offsets: Mapping[int, int], answers: dict[int, FetchResponse.PartitionData]

@@ -45,6 +45,8 @@ class Entry(msgspec.Struct, frozen=True):
     batch: Batch
     problem: str | None = None
     is_hidden: bool = False
+    masked: dict[str, Masked] | None = None
+    """Those of `key`, `value` and `headers` that are not the stored bytes."""
 
     @property
     def weight(self) -> int:
@@ -53,6 +55,15 @@ class Entry(msgspec.Struct, frozen=True):
         for name, value in self.headers:
             size += _OBJECT_BYTES + len(name) + len(value or b"")
         return size
+
+
+class Masked(msgspec.Struct, frozen=True):
+    """How to show the text that has replaced a key or value."""
+
+    label: str
+    is_json: bool = False
+    schema_id: int | str | None = None
+    note: str | None = None
 
 
 class Batch(msgspec.Struct, frozen=True):
@@ -93,7 +104,7 @@ def read_slice(answer: FetchResponse.PartitionData, span: range, max_batch_bytes
     return Slice(entries, end)
 
 
-def masked(entry: Entry, shows: Callable[[str], bool]) -> Entry:
+def maybe_hidden(entry: Entry, shows: Callable[[str], bool]) -> Entry:
     """A dead letter is a copy of a record, so it is hidden if its source topic is."""
     if has_service_records([entry.key], [entry.value]):
         problem = "This record is hidden, because it is a service's and may have passwords."
