@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeAlias, cast
 
 import trio
 
 from barnabas.broker.channels.peer_channels import PeerChannels, PeerUnavailable
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.lag import FETCH_VERSION, Counts, Span, Unread, count_records, is_short
+from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from barnabas.runtime.logging import get_logger
 
@@ -20,13 +23,16 @@ log = get_logger("barnabas.broker.group_lag")
 
 _CONSUMER: Final = -1
 _LATEST: Final = -1
+EARLIEST: Final = -2
 
 NamedPartition: TypeAlias = tuple[str, int]
 Ends: TypeAlias = dict[NamedPartition, int | WireError]
 
 
-async def ends_of(partitions: Iterable[NamedPartition], image: MetadataImage, peers: PeerChannels) -> Ends:
-    """The high watermark of each partition, or the reason why it is not known."""
+async def ends_of(
+    partitions: Iterable[NamedPartition], image: MetadataImage, peers: PeerChannels, point: int = _LATEST
+) -> Ends:
+    """The high watermark of each partition, or with EARLIEST its start, or the reason why it is not known."""
     ends: Ends = dict.fromkeys(partitions, WireError(ErrorCode.LEADER_NOT_AVAILABLE))
     by_leader: defaultdict[int, list[NamedPartition]] = defaultdict(list)
     for name, index in sorted(ends):
@@ -36,15 +42,15 @@ async def ends_of(partitions: Iterable[NamedPartition], image: MetadataImage, pe
             by_leader[state.leader].append((name, index))
     async with trio.open_nursery() as nursery:
         for leader, led in by_leader.items():
-            nursery.start_soon(_ask, peers, leader, led, ends)
+            nursery.start_soon(_ask, peers, leader, led, point, ends)
     return ends
 
 
-async def _ask(peers: PeerChannels, leader: int, partitions: Iterable[NamedPartition], ends: Ends) -> None:
+async def _ask(peers: PeerChannels, leader: int, partitions: Iterable[NamedPartition], point: int, ends: Ends) -> None:
     topics: dict[str, ListOffsetsRequest.ListOffsetsTopic] = {}
     for name, index in partitions:
         topic = topics.setdefault(name, ListOffsetsRequest.ListOffsetsTopic(name=name))
-        topic.partitions.append(ListOffsetsRequest.ListOffsetsPartition(partition_index=index, timestamp=_LATEST))
+        topic.partitions.append(ListOffsetsRequest.ListOffsetsPartition(partition_index=index, timestamp=point))
     request = ListOffsetsRequest(replica_id=_CONSUMER, topics=list(topics.values()))
     try:
         response = cast(ListOffsetsResponse, await peers.request(leader, request))
@@ -55,3 +61,23 @@ async def _ask(peers: PeerChannels, leader: int, partitions: Iterable[NamedParti
         for answer in answered.partitions:
             end = WireError(ErrorCode.of(answer.error_code)) if answer.error_code else answer.offset
             ends[answered.name, answer.partition_index] = end
+
+
+async def counts_of(spans: Iterable[Span], image: MetadataImage, peers: PeerChannels, known: Counts) -> Counts:
+    """The records in spans of this image's partitions. `known` is the previous result."""
+    led: defaultdict[int, list[Span]] = defaultdict(list)
+    for span in filter(is_short, spans):
+        if (topic := image.topics.by_name(span.topic)) is not None:
+            led[topic.partitions[span.partition].leader].append(span)
+    counts: dict[Span, Unread] = {}
+    for leader, of_leader in led.items():
+        counts |= await count_records(of_leader, partial(_fetch, peers, leader), known)
+    return counts
+
+
+async def _fetch(peers: PeerChannels, leader: int, request: FetchRequest) -> FetchResponse | None:
+    try:
+        return cast(FetchResponse, await peers.request(leader, request, FETCH_VERSION))
+    except PeerUnavailable as error:
+        log.debug("lags may include transaction markers", leader=leader, reason=str(error))
+        return None

@@ -13,7 +13,7 @@ from barnabas.broker.coordinators.kinds import group_kind
 from barnabas.broker.coordinators.settings import check_assignment_interval
 from barnabas.broker.coordinators.statistics import GroupStatistics, add_group_metrics
 from barnabas.broker.groups.cut_offsets import CutOffsets
-from barnabas.broker.groups.lag import GroupLags, add_lag_metrics, consumer_lags, share_lags
+from barnabas.broker.groups.lag import GroupLags, add_lag_metrics, consumer_positions, share_positions
 from barnabas.broker.groups.share_offsets import ShareOffsets
 from barnabas.broker.reconfiguration import (
     ASSIGNMENT_INTERVAL,
@@ -53,8 +53,9 @@ def wire_offsets_and_lags(
     peers = context.channels_to_brokers("lags")
     offsets = ShareOffsets(groups, states, context.image, peers, cuts, context.spawn)
     most = context.settings.int("barnabas.metrics.max.group.lags")
-    of_consumers = GroupLags(partial(consumer_lags, groups, context.cache, peers), trio.current_time, most)
-    of_share_groups = GroupLags(partial(share_lags, groups, context.cache, offsets), trio.current_time, most)
+    lags = partial(GroupLags, cache=context.cache, peers=peers, clock=trio.current_time, most_shown=most)
+    of_consumers = lags(partial(consumer_positions, groups, context.cache))
+    of_share_groups = lags(partial(share_positions, groups, context.cache, offsets))
     context.while_serving(of_consumers.run)
     context.while_serving(of_share_groups.run)
     add_lag_metrics(context.metrics, of_consumers, of_share_groups)

@@ -30,7 +30,6 @@ from typing import Final, Literal
 
 import msgspec
 
-from barnabas.client.consumer.aborted_transactions import without_aborted as without_aborted
 from barnabas.client.consumer.counts import FetchCounts
 from barnabas.client.consumer.fetched_batches import FetchedBatches, GoesOn
 from barnabas.client.errors import BrokerError, ClientError, LogTruncated, UnreadableRecords, may_pass
@@ -42,6 +41,7 @@ from barnabas.client.positions import Position as Position
 from barnabas.client.retries import retry_pause
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchResponse
+from barnabas.protocol.records.aborted_transactions import without_aborted as without_aborted
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, iter_batches
 from barnabas.protocol.types import ZERO_UUID
 

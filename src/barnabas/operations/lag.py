@@ -2,14 +2,48 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Final, NamedTuple
+
+import trio
 
 from barnabas.client.admin import Admin, GroupDescription, ShareOffset
-from barnabas.client.errors import ClientError
+from barnabas.client.errors import BrokerError, ClientError
+from barnabas.client.metadata import Node
+from barnabas.client.network.connection import ConnectionLost
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
 from barnabas.operations.offset_resets import is_wanted
-from barnabas.operations.snapshot import ELECTION_SECONDS
+from barnabas.protocol.lag import FETCH_VERSION, Counts, Span, Unread, count_records, is_short, span_of, unread_in
+from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
+
+ELECTION_SECONDS: Final = 2.0
+"""How long a command that only looks at a partition waits for it to become available."""
+_FETCH_SECONDS: Final = 5.0
+
+
+class Total(NamedTuple):
+    """A sum of lags. `is_partial`: it lacks a partition. `in_doubt`: it may consist of markers."""
+
+    records: int
+    is_partial: bool = False
+    in_doubt: bool = False
+
+    def __str__(self) -> str:
+        if self.is_partial:
+            return f"at least {self.records}" if self.records and not self.in_doubt else "unknown"
+        return f"at most {self.records}" if self.in_doubt else str(self.records)
+
+
+def total_of(lags: Iterable[Unread | None]) -> Total:
+    """None stands for a partition whose lag is unknown."""
+    found = list(lags)
+    behind = [each for each in found if each and each.records]
+    in_doubt = bool(behind) and all(each.in_doubt for each in behind)
+    return Total(sum(each.records for each in behind), None in found, in_doubt)
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,11 +56,19 @@ class Lag:
     end: int | None
     member: str | None
     unfinished: int | None = None
-    """The lag of a share group, which may have finished records after its start offset."""
+    """The brokers' figure for a share group, which may have finished records after its start offset."""
+    unread: Unread | None = None
+    missed: int = 0
+    """The offsets that were deleted before the group got to them."""
 
     @property
     def lag(self) -> int | None:
-        """The number of offsets after the committed one, or None if that is unknown."""
+        """The records that the group has yet to read, or None if that is unknown."""
+        return None if self.unread is None else self.unread.records
+
+    @property
+    def offsets_behind(self) -> int | None:
+        """What Kafka's tools call lag."""
         if self.unfinished is not None:
             return self.unfinished
         return None if self.committed is None or self.end is None else max(self.end - self.committed, 0)
@@ -39,11 +81,13 @@ class Lags:
     partitions: list[Lag] = field(default_factory=list)
     errors: list[ClientError] = field(default_factory=list)
 
+    @property
+    def total(self) -> Total:
+        return total_of([*(each.unread for each in self.partitions if each.unread), *(None for _ in self.errors)])
+
 
 async def fetch_lags(admin: Admin, groups: Iterable[str], wanted: Mapping[str, Collection[int]]) -> Lags:
-    """The lag in every partition that the groups read or have committed. `wanted` limits it (topic -> partitions, all
-    if empty).
-    """
+    """The lag in each partition of the groups' topics. `wanted` limits it (topic -> partitions, all if empty)."""
     lags = Lags()
     for described in (await admin.describe_groups(groups)).values():
         if isinstance(described, ClientError):
@@ -57,34 +101,87 @@ async def fetch_lags(admin: Admin, groups: Iterable[str], wanted: Mapping[str, C
 
 async def lags_of(admin: Admin, described: GroupDescription, wanted: Mapping[str, Collection[int]]) -> Lags:
     """The same for one group that was just described."""
-    group, lags = described.group, Lags()
-    if described.type == "share":
-        await _add_share_lags(admin, group, wanted, lags)
-        return lags
-    readers = {place: member.member_id for member in described.members for place in member.assigned}
-    committed = await admin.group_offsets(group)
-    places = sorted(place for place in {**committed, **readers} if is_wanted(place, wanted))
-    points: dict[Place, OffsetSpec] = dict.fromkeys(places, "latest")
-    ends = await admin.list_offsets(points, patience=ELECTION_SECONDS)
-    for place in places:
-        end, known = ends[place], committed.get(place)
-        if not isinstance(end, ListedOffset):
-            lags.errors.append(end)
-        lags.partitions.append(
-            Lag(
-                group,
-                place,
-                None if known is None else known.offset,
-                end.offset if isinstance(end, ListedOffset) else None,
-                readers.get(place),
-            )
-        )
+    lags = await offsets_of_group(admin, described, wanted, whole_topics=True)
+    return await _counted(admin, lags, is_queue=described.type == "share")
+
+
+async def lags_of_queue(admin: Admin, group: str, offsets: Mapping[Place, ShareOffset | BrokerError]) -> Lags:
+    """The same for a share group whose offsets were just read."""
+    return await _counted(admin, await _with_ends(admin, group, offsets), is_queue=True)
+
+
+async def _counted(admin: Admin, lags: Lags, *, is_queue: bool) -> Lags:
+    """A share group has no lag in a partition that it has not begun, because by default it begins at the end."""
+    begun = (each for each in lags.partitions if each.end is not None and not (is_queue and each.committed is None))
+    points: dict[Place, OffsetSpec] = {each.place: "earliest" for each in begun}
+    starts = await admin.list_offsets(points, patience=ELECTION_SECONDS)
+    lags.errors += [each for each in starts.values() if isinstance(each, ClientError)]
+    spans = {
+        each.place: span_of(each.place, each.committed, start.offset, each.end)
+        for each in lags.partitions
+        if each.end is not None and isinstance(start := starts.get(each.place), ListedOffset)
+    }
+    counts = await fetch_counts(admin, spans.values())
+    for index, each in enumerate(lags.partitions):
+        if span := spans.get(each.place):
+            missed = 0 if each.committed is None or is_queue else max(span.first - each.committed, 0)
+            lags.partitions[index] = replace(each, unread=unread_in(span, counts, each.unfinished), missed=missed)
     return lags
 
 
-async def _add_share_lags(admin: Admin, group: str, wanted: Mapping[str, Collection[int]], lags: Lags) -> None:
+async def offsets_of_group(
+    admin: Admin, described: GroupDescription, wanted: Mapping[str, Collection[int]], *, whole_topics: bool = False
+) -> Lags:
+    """The partitions that a group reads or has committed, with their ends. No records are counted yet."""
+    group, lags = described.group, Lags()
+    if described.type == "share":
+        offsets = (await admin.share_group_offsets(group)).items()
+        return await _with_ends(admin, group, {place: at for place, at in offsets if is_wanted(place, wanted)})
+    readers = {place: member.member_id for member in described.members for place in member.assigned}
+    committed = {place: known.offset for place, known in (await admin.group_offsets(group)).items()}
+    places = {*committed, *readers}
+    if whole_topics and places:
+        for name, topic in (await admin.describe_topics(sorted({name for name, _ in places}))).items():
+            if not isinstance(topic, ClientError):  # otherwise its ends fail too
+                places.update((name, number) for number in topic.partitions)
+    points: dict[Place, OffsetSpec] = {place: "latest" for place in sorted(places) if is_wanted(place, wanted)}
+    ends = await admin.list_offsets(points, patience=ELECTION_SECONDS)
+    for place in points:
+        if not isinstance(end := ends[place], ListedOffset):
+            lags.errors.append(end)
+        end_offset = end.offset if isinstance(end, ListedOffset) else None
+        lags.partitions.append(Lag(group, place, committed.get(place), end_offset, readers.get(place)))
+    return lags
+
+
+async def fetch_counts(admin: Admin, spans: Iterable[Span]) -> Counts:
+    """Count the records of spans whose ends were just listed."""
+    led: defaultdict[Node | None, list[Span]] = defaultdict(list)
+    for span in filter(is_short, spans):
+        led[admin.cluster.view.leader(span.topic, span.partition)].append(span)
+    counts: dict[Span, Unread] = {}
+
+    async def ask(leader: Node | None) -> None:
+        counts.update(await count_records(led[leader], partial(_fetch, admin, leader), {}))
+
+    async with trio.open_nursery() as nursery:
+        for leader in led:
+            nursery.start_soon(ask, leader)
+    return counts
+
+
+async def _fetch(admin: Admin, leader: Node | None, request: FetchRequest) -> FetchResponse | None:
+    """It has a connection of its own, because a quota or a bucket may hold a fetch up."""
+    if leader is not None:
+        with trio.move_on_after(_FETCH_SECONDS), suppress(ConnectionLost, ClientError):
+            connection = await admin.cluster.to(leader, purpose="lag")
+            return await admin.cluster.request(connection, request, FetchResponse, FETCH_VERSION)
+    return None
+
+
+async def _with_ends(admin: Admin, group: str, offsets: Mapping[Place, ShareOffset | BrokerError]) -> Lags:
     """A share group's start offsets stand for committed ones. Its partitions have no single reader."""
-    offsets = {place: at for place, at in (await admin.share_group_offsets(group)).items() if is_wanted(place, wanted)}
+    lags = Lags()
     points: dict[Place, OffsetSpec] = dict.fromkeys(offsets, "latest")
     ends = await admin.list_offsets(points, patience=ELECTION_SECONDS)
     for place, at in offsets.items():
@@ -93,3 +190,4 @@ async def _add_share_lags(admin: Admin, group: str, wanted: Mapping[str, Collect
         if isinstance(at, ShareOffset):
             end_offset = end.offset if isinstance(end, ListedOffset) else None
             lags.partitions.append(Lag(group, place, at.start_offset, end_offset, None, at.lag))
+    return lags

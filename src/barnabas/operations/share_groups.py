@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Final
 
@@ -34,6 +34,8 @@ class ShareGroupProgress:
     has_members: bool
     letter_obstacle: str | None = None
     """Why a leader cannot write the group's dead letters."""
+    unfinished: Mapping[Place, int | None] = field(default_factory=dict)
+    """The brokers' figures, which may include markers and deleted records."""
 
 
 async def share_group_progress(
@@ -54,6 +56,7 @@ async def share_group_progress(
             in_flight[group.group],
             group.state != "Empty",
             obstacles.get(group.group),
+            {place: each.lag for place, each in offsets[group.group].items()},
         )
         for group in groups
         if group.group in offsets

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from math import inf
 from typing import Final
 
@@ -14,11 +15,11 @@ from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, PartitionView
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
 from barnabas.net.addresses import host_port_text
+from barnabas.operations.lag import ELECTION_SECONDS, Total, fetch_counts, total_of
 from barnabas.operations.share_groups import ShareGroupProgress, share_group_progress
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.lag import Counts, Span, span_of, unread_in
 
-ELECTION_SECONDS: Final = 2.0
-"""How long a command that only looks at a partition waits for it to become available."""
 _GROUPS_AT_ONCE: Final = 8
 _GROUPS_SECONDS: Final = 3.0
 _GONE: Final = frozenset({ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID})
@@ -26,7 +27,7 @@ _WITH_OFFSETS: Final = frozenset({"classic", "consumer", "streams", ""})
 """The group types that commit offsets. Brokers from before KIP-848 report no type."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Snapshot:
     """The state of the cluster at `taken`, in seconds of a clock that is only for comparing two snapshots.
 
@@ -40,6 +41,11 @@ class Snapshot:
     committed: Mapping[str, Mapping[Place, int]] = field(default_factory=dict)
     failures: tuple[str, ...] = ()
     share_groups: Mapping[str, ShareGroupProgress] = field(default_factory=dict)
+    starts: Mapping[Place, int] = field(default_factory=dict)
+    """Of the partitions that groups read."""
+    assigned: Mapping[str, Collection[str]] = field(default_factory=dict)
+    """The topics of each group's members."""
+    counts: Counts = field(default_factory=dict)
 
     def partitions(self) -> Iterator[tuple[Place, PartitionView]]:
         """All partitions, by topic and number."""
@@ -47,9 +53,40 @@ class Snapshot:
             for number in sorted(topic.partitions):
                 yield (topic.name, number), topic.partitions[number]
 
+    @cached_property
+    def _numbers(self) -> Mapping[str, Collection[int]]:
+        return {topic.name: topic.partitions for topic in self.topics}
+
+    def positions(self, group: str) -> Mapping[Place, int | None]:
+        """The partitions that count for a group's lag, with its offsets."""
+        if group in self.share_groups:
+            return {place: at for place, at in self.share_groups[group].start_offsets.items() if at is not None}
+        committed = self.committed[group]
+        topics = {*self.assigned.get(group, ()), *(topic for topic, _ in committed)}
+        unbegun = dict.fromkeys((topic, number) for topic in topics for number in self._numbers.get(topic, ()))
+        return unbegun | {place: at for place, at in committed.items() if place in self.ends}
+
+    def spans(self, group: str) -> dict[Place, Span]:
+        """It lacks the partitions whose end is unknown."""
+        known = ((place, at) for place, at in self.positions(group).items() if place in self.ends)
+        return {place: span_of(place, at, self.starts.get(place, 0), self.ends[place]) for place, at in known}
+
+    def total(self, group: str) -> Total:
+        """A group's lag, and how sure it is."""
+        spans, told = self.spans(group), self.share_groups[group].unfinished if group in self.share_groups else {}
+        return total_of(
+            unread_in(spans[place], self.counts, told.get(place)) if place in spans else None
+            for place in self.positions(group)
+        )
+
+    def follows(self, earlier: Snapshot, group: str) -> bool:
+        """Whether a group's lags can be compared. A sum that lacks a partition would seem to shrink or to grow."""
+        was_there = group in (earlier.share_groups if group in self.share_groups else earlier.committed)
+        return was_there and self.taken > earlier.taken and self.spans(group).keys() == earlier.spans(group).keys()
+
     def lag(self, group: str) -> int:
-        """The group's total lag, in offsets."""
-        return sum(max(self.ends.get(place, offset) - offset, 0) for place, offset in self.committed[group].items())
+        """The sum of a group's known lags."""
+        return self.total(group).records
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,15 +130,43 @@ async def take(admin: Admin, *, cluster: ClusterDescription | None = None, witho
     failures: list[str] = []
     committed: dict[str, dict[Place, int]] = {}
     share_groups: dict[str, ShareGroupProgress] = {}
+    assigned: dict[str, set[str]] = {}
     with trio.move_on_after(_GROUPS_SECONDS if without else inf) as limit:
         groups = await _groups(admin, failures)
         committed = await _committed(admin, [group.group for group in groups if group.type in _WITH_OFFSETS], failures)
+        active = [group.group for group in groups if group.group in committed and group.state != "Empty"]
+        assigned = await _assigned(admin, active, failures)
         sharing = [group for group in groups if group.type == "share"]
         share_groups = await share_group_progress(admin, sharing, topics, without, failures)
     if limit.cancelled_caught:
         failures.append(f"the groups: not every broker answers within {_GROUPS_SECONDS:g} s")
-    ends = await _ends(admin, topics, without, failures)
-    return Snapshot(taken, cluster, tuple(topics), ends, committed, tuple(failures), share_groups)
+    away = {NO_LEADER, *without}
+    led = [(topic.name, n) for topic in topics for n, each in topic.partitions.items() if each.leader not in away]
+    ends = await offsets_of(admin, led, "latest", failures)
+    found = Snapshot(taken, cluster, tuple(topics), ends, committed, tuple(failures), share_groups, assigned=assigned)
+    return await _with_lags(admin, found)
+
+
+async def _with_lags(admin: Admin, found: Snapshot) -> Snapshot:
+    groups, failures = [*found.committed, *found.share_groups], list(found.failures)
+    behind = {place for group in groups for place, span in found.spans(group).items() if span.length}
+    starts = await offsets_of(admin, behind, "earliest", failures) if behind else {}
+    ends = {place: end for place, end in found.ends.items() if place in starts or place not in behind}
+    found = replace(found, starts=starts, ends=ends, failures=tuple(failures))
+    spans = (span for group in groups for span in found.spans(group).values())
+    found = replace(found, counts=await fetch_counts(admin, spans))
+    queues = {group: replace(each, lag=found.lag(group)) for group, each in found.share_groups.items()}
+    return replace(found, share_groups=queues)
+
+
+async def _assigned(admin: Admin, groups: Collection[str], failures: list[str]) -> dict[str, set[str]]:
+    found: dict[str, set[str]] = {}
+    for group, each in (await admin.describe_groups(groups)).items():
+        if not isinstance(each, ClientError):
+            found[group] = {topic for member in each.members for topic, _ in member.assigned}
+        elif not isinstance(each, BrokerError) or each.code != ErrorCode.GROUP_ID_NOT_FOUND:
+            failures.append(f"the members of group {group}: {each}")
+    return found
 
 
 def is_gone(error: ClientError) -> bool:
@@ -109,23 +174,17 @@ def is_gone(error: ClientError) -> bool:
     return isinstance(error, BrokerError) and error.code in _GONE
 
 
-async def _ends(
-    admin: Admin, topics: Iterable[TopicDescription], without: Collection[int], failures: list[str]
-) -> dict[Place, int]:
-    points: dict[Place, OffsetSpec] = {
-        (topic.name, number): "latest"
-        for topic in topics
-        for number, partition in topic.partitions.items()
-        if partition.leader != NO_LEADER and partition.leader not in without
-    }
-    ends: dict[Place, int] = {}
+async def offsets_of(admin: Admin, places: Iterable[Place], point: OffsetSpec, failures: list[str]) -> dict[Place, int]:
+    """The starts or the ends of these partitions. Problems are added to `failures`."""
+    offsets: dict[Place, int] = {}
+    points: dict[Place, OffsetSpec] = dict.fromkeys(places, point)
     for place, found in (await admin.list_offsets(points, patience=ELECTION_SECONDS)).items():
         if isinstance(found, ListedOffset):
-            ends[place] = found.offset
+            offsets[place] = found.offset
         elif not is_gone(found):
-            subject = f"{place[0]}-{place[1]}: "
-            failures.append(f"the end of {subject}{str(found).removeprefix(subject)}")
-    return ends
+            subject, which = f"{place[0]}-{place[1]}: ", "end" if point == "latest" else "start"
+            failures.append(f"the {which} of {subject}{str(found).removeprefix(subject)}")
+    return offsets
 
 
 async def _groups(admin: Admin, failures: list[str]) -> list[GroupListing]:

@@ -1,7 +1,6 @@
 """Counts the records that a group has yet to read.
 
-A difference of offsets would be too large. Transaction markers, aborted records and the gaps that compaction leaves all
-have offsets, and a consumer never commits past them if no record follows. So the records are read and counted.
+The definition is that of `protocol.lag`. A test needs the exact number however large it is, so all records are read.
 """
 
 from __future__ import annotations
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from barnabas.client.admin_types import GroupDescription
 from barnabas.client.errors import BrokerError
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.lag import span_of
 from barnabas.testing.isolation import successes
 
 if TYPE_CHECKING:
@@ -41,8 +41,9 @@ def unread_starts(admin: Admin, group: str) -> dict[Place, int] | None:
     places = [place for topic in sorted(topics) for place in partitions_of(admin, topic)]
     starts = successes(admin.list_offsets(dict.fromkeys(places, "earliest")))
     ends = successes(admin.list_offsets(dict.fromkeys(places, "latest")))
-    read = {place: max(starts[place].offset, committed[place].offset if place in committed else 0) for place in places}
-    return {place: offset for place, offset in read.items() if offset < ends[place].offset}
+    offsets = {place: each.offset for place, each in committed.items()}
+    spans = {place: span_of(place, offsets.get(place), starts[place].offset, ends[place].offset) for place in places}
+    return {place: span.first for place, span in spans.items() if span.length}
 
 
 def count_records(starts: Mapping[Place, int], consumer: Callable[[bool], Consumer[Any, Any]], most: int | None) -> int:

@@ -82,7 +82,8 @@ async def test_small_batches_and_old_brokers_give_the_same_picture(own_kafka, mo
         await admin.create_topics([NewTopic(name := f"five-{release}", 5)])
         for partition in range(5):
             await producer.send(name, b"x", partition=partition)
-            await admin.alter_group_offsets(f"{name}-{partition}", {(name, each): 0 for each in range(partition + 1)})
+            offsets = {(name, each): int(each < partition) for each in range(partition + 1)}
+            await admin.alter_group_offsets(f"{name}-{partition}", offsets)
     if release:
         own_kafka.pretend(release)
     try:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 import urllib.error
@@ -11,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Producer
 from prometheus_client import Metric
 from prometheus_client.parser import text_string_to_metric_families
 
@@ -28,6 +29,8 @@ from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster, ClusterNode
 from tests.support.clusters.share_requests import acquired, share_fetch
 from tests.support.clusters.wire import Wire, leader_address
+from tests.support.console.lags import groups_with_lags
+from tests.support.console.scenes import Scenes
 from tests.support.waiting import eventually
 from tests.support.workloads.producer import SETTLE_SECONDS, create_topic, leader_of, read_all, wait_for_isr
 
@@ -185,13 +188,12 @@ def test_bytes_and_requests_are_counted(running: Cluster) -> None:
 
 
 def test_a_group_that_is_behind_shows(running: Cluster) -> None:
-    topic = "behind"
-    create_topic(running.bootstrap, topic, replication=3)
-    produce(running.bootstrap, topic, 10)
-    consumer = Consumer({"bootstrap.servers": running.bootstrap, "group.id": "slow"})
-    consumer.commit(offsets=[TopicPartition(topic, 0, 4)], asynchronous=False)
-    consumer.close()
-    eventually(lambda: total(running.brokers, "barnabas_group_lag", group="slow", topic=topic) == 6)
+    def shown():
+        pages = "".join(get(node, "/metrics")[1] for node in running.brokers)
+        return {group: float(lag) for group, lag in re.findall(r'barnabas_group_lag{group="(.*?)".* (.+)', pages)}
+
+    with Scenes(running.bootstrap) as scenes, groups_with_lags(scenes) as lags:
+        eventually(lambda: lags.items() <= shown().items())
 
 
 def test_a_share_group_shows_with_its_records_in_flight_also_in_top(running: Cluster) -> None:
@@ -207,7 +209,9 @@ def test_a_share_group_shows_with_its_records_in_flight_also_in_top(running: Clu
         assert acquired(wire.ask(request, 2, ShareFetchResponse)) == [(4, 5, 1)]
         top = [sys.executable, "-m", "barnabas.cli", "top", "--json", "--interval=0", "--bootstrap", running.bootstrap]
         shown = json.loads(subprocess.check_output(top))["share_groups"]
-    assert shown == [{"name": "queue", "lag": 6, "change": None, "in_flight": 2}]
+    assert shown == [
+        {"name": "queue", "lag": 6, "change": None, "in_flight": 2, "is_partial": False, "in_doubt": False}
+    ]
 
 
 def test_the_room_on_disks_shows(running: Cluster) -> None:

@@ -14,6 +14,7 @@ from barnabas.protocol.acls import Acl, AclOperation, AclResource
 from tests.support.client.suite import unique
 from tests.support.console.browser import MARKUP
 from tests.support.console.chromium import Tab
+from tests.support.console.lags import check_lags, groups_with_lags
 from tests.support.console.running import running_console
 from tests.support.console.scenes import Scenes
 from tests.support.kafka import apache_kafka
@@ -241,3 +242,9 @@ def test_a_user_with_few_permissions(chromium):
                 tab.go(path)
                 assert "Ask an administrator" in tab.text
             tab.check("broker-denied")
+
+
+@pytest.mark.turns("site")
+def test_lag_counts_records(scenes):
+    with groups_with_lags(scenes) as lags:
+        check_lags(scenes.bootstrap, lags)

@@ -10,7 +10,6 @@ import trio
 from barnabas.client.admin import Admin
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.cluster import LAST_VERSION_WITH_NAMES
-from barnabas.client.consumer.aborted_transactions import without_aborted
 from barnabas.client.errors import ClientError, check
 from barnabas.client.network.connection import ConnectionLost
 from barnabas.metadata.mirror_records import MirrorState
@@ -19,6 +18,7 @@ from barnabas.protocol.messages.alter_mirror_link import AlterMirrorLinkRequest,
 from barnabas.protocol.messages.alter_mirror_topics import AlterMirrorTopicsRequest, AlterMirrorTopicsResponse
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.mirror_actions import LinkAction, TopicAction
+from barnabas.protocol.records.aborted_transactions import without_aborted
 from barnabas.protocol.records.batch import iter_batches
 from tests.simulation.scripted.script import until
 from tests.simulation.trace import Trace

@@ -9,7 +9,6 @@ from barnabas.broker.mirroring.copying import batches
 from barnabas.broker.tiering.continuing import Continuation
 from barnabas.client.admin import TOPIC, Admin
 from barnabas.client.cluster import LAST_VERSION_WITH_NAMES
-from barnabas.client.consumer.aborted_transactions import without_aborted
 from barnabas.client.producer import Producer
 from barnabas.metadata.mirror_records import StopReason
 from barnabas.operations.tier import restore
@@ -18,6 +17,7 @@ from barnabas.operations.tier.verify import verify_bucket
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.mirror_actions import TopicAction
+from barnabas.protocol.records.aborted_transactions import without_aborted
 from barnabas.protocol.records.batch import iter_batches
 from barnabas.storage.bucket.errors import Unavailable
 from tests.simulation.mirror.sites import PATIENCE, play, until_copied

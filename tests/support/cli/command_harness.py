@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryFile
+from types import SimpleNamespace
 from typing import Any, Final, Literal, NoReturn, Self
 
 import pytest
@@ -152,6 +153,11 @@ class FakeAdmin(FakeClient):
     placed: dict[tuple[int, str], dict[tuple[str, int], int]] = field(default_factory=dict)
     coming: dict[tuple[int, str], dict[tuple[str, int], tuple[int, int]]] = field(default_factory=dict)
     acls: list[Acl] = field(default_factory=list)
+    cluster = SimpleNamespace(view=SimpleNamespace(leader=lambda *_: None))
+    """It knows no leader, so nothing is fetched."""
+
+    async def describe_groups(self, groups: Iterable[str]) -> dict[str, Any]:
+        return {}
 
     def add(self, name: str, *partitions: PartitionView, internal: bool = False) -> None:
         self.topics[name] = TopicDescription(name, f"id-of-{name}", internal, dict(enumerate(partitions)))

@@ -6,7 +6,7 @@ from barnabas.metadata.mirror_records import MirrorState, StopReason
 from barnabas.operations.mirror import cuts, ending, links
 from barnabas.operations.mirror.status import LinkStatus, PartitionStatus, Stop, TopicStatus
 from barnabas.operations.mirror.verify import Compared, Verdict
-from tests.support.cli.command_harness import FakeAdmin, FakeClient
+from tests.support.cli.command_harness import FakeClient
 
 
 def partition(index=0, copied=10, source=10, **fields):
@@ -57,7 +57,6 @@ def stand_in_for_mirrors(monkeypatch):
 
         return stand_in
 
-    monkeypatch.setattr(FakeAdmin, "cluster", None, raising=False)
     monkeypatch.setattr("barnabas.cli.mirror.command.Cluster", FakeClient())
     compared = [Compared("orders", 0, 0, 10, 9), Compared("orders", 1, 0, 10, 7, "offset 7 has another value")]
     found = {"link_status": OLD, "list_links": [OLD], "compare": Verdict(compared, []), "compacted_among": {"orders"}}

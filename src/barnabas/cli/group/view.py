@@ -66,10 +66,11 @@ def group_facts(group: GroupDescription) -> dict[str, Any]:
 
 def show_lags(lags: Lags, *, as_json: bool) -> None:
     """Print a line for each partition, and the sum of the known lags. Exits with 1 if a lag is unknown."""
-    total = sum(lag.lag or 0 for lag in lags.partitions)
+    total = lags.total
     if as_json:
         partitions = [_lag_json(lag) for lag in lags.partitions]
-        show_json({"total": total, "partitions": partitions, "errors": [error_json(error) for error in lags.errors]})
+        sums = {"total": total.records, "is_partial": total.is_partial, "in_doubt": total.in_doubt}
+        show_json({**sums, "partitions": partitions, "errors": [error_json(error) for error in lags.errors]})
     elif lags.partitions or not lags.errors:
         columns = ("group", "topic", "partition", "committed", "end", "lag", "member")
         show_table(columns, (_lag_row(lag) for lag in lags.partitions))

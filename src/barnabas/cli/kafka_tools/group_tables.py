@@ -12,7 +12,7 @@ from barnabas.client.admin import Admin, GroupDescription
 from barnabas.client.admin_types import GroupMember
 from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import Place
-from barnabas.operations.lag import fetch_lags
+from barnabas.operations.lag import offsets_of_group
 from barnabas.operations.wording import places_text
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.consumer_group_describe import (
@@ -53,12 +53,13 @@ async def describe(found: Namespace, admin: Admin, group: GroupDescription) -> N
     elif found.state is not None:
         show(_STATE, [_state(group, await _epochs(admin, group))])
     else:
-        lags = await fetch_lags(admin, [group.group], {})
+        lags = await offsets_of_group(admin, group, {})
         committed = await admin.group_offsets(group.group) if found.verbose else {}
         epochs = {place: at.leader_epoch for place, at in committed.items() if at.leader_epoch >= 0}
         members = {member.member_id: _who(member) for member in group.members}
         rows: list[Row] = [
-            dict(zip(_OFFSETS[1:], (*lag.place, epochs.get(lag.place), lag.committed, lag.end, lag.lag), strict=False))
+            dict(zip(_OFFSETS[1:], (*lag.place, epochs.get(lag.place), lag.committed, lag.end), strict=False))
+            | {"LAG": lag.offsets_behind}
             | members.get(lag.member or "", {})
             for lag in lags.partitions
         ]

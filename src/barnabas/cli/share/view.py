@@ -12,6 +12,7 @@ from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, GroupDescription, GroupListing, ShareOffset
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.positions import Place
+from barnabas.operations.lag import Total, lags_of_queue
 from barnabas.operations.wording import listed_partitions
 
 
@@ -21,13 +22,9 @@ class Queue:
 
     group: GroupDescription
     offsets: Mapping[Place, ShareOffset | BrokerError]
+    total: Total
     not_begun: Sequence[Place] = ()
     """The other partitions of its topics. The group learns of them when a member next joins."""
-
-    @property
-    def lag(self) -> int:
-        """The sum of the known lags."""
-        return sum(each.lag or 0 for each in self.offsets.values() if isinstance(each, ShareOffset))
 
 
 async def fetch_queues(admin: Admin, groups: Iterable[str]) -> dict[str, Queue | ClientError]:
@@ -45,7 +42,9 @@ async def _queue(admin: Admin, name: str, group: GroupDescription) -> Queue:
     offsets = await admin.share_group_offsets(name)
     topics = await admin.describe_topics(sorted({topic for topic, _ in offsets}))
     places = [(it.name, index) for it in topics.values() if not isinstance(it, ClientError) for index in it.partitions]
-    return Queue(group, offsets, sorted(set(places) - offsets.keys()))
+    lags = await lags_of_queue(admin, name, offsets)
+    counted = {each.place: ShareOffset(each.committed, each.lag) for each in lags.partitions}
+    return Queue(group, {**offsets, **counted}, lags.total, sorted(set(places) - offsets.keys()))
 
 
 def show_list(groups: Sequence[GroupListing], *, as_json: bool) -> None:
@@ -71,7 +70,7 @@ def _show(queue: Queue) -> None:
     ]
     if rows:
         show_table(["topic", "partition", "start offset", "lag"], rows)
-        say(f"total lag: {queue.lag}")
+        say(f"total lag: {queue.total}")
     if queue.not_begun:
         say(f"the lag leaves out {listed_partitions(queue.not_begun)}, which the group has not begun")
 
@@ -86,4 +85,4 @@ def _facts(queue: Queue) -> dict[str, Any]:
         )
         for (topic, number), each in queue.offsets.items()
     ]
-    return group_facts(queue.group) | {"lag": queue.lag, "partitions": partitions}
+    return group_facts(queue.group) | {"lag": queue.total.records, "partitions": partitions}

@@ -44,11 +44,13 @@ class TopicRow:
 
 @dataclass(frozen=True, slots=True)
 class GroupRow:
-    """A group; `change` of its lag in records a second."""
+    """A group; `change` of its lag in records a second. `Total` explains the last two fields."""
 
     name: str
     lag: int
     change: float | None
+    is_partial: bool = False
+    in_doubt: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +61,8 @@ class ShareGroupRow:
     lag: int
     change: float | None
     in_flight: int | None
+    is_partial: bool = False
+    in_doubt: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,18 +163,18 @@ def _topics(now: Snapshot, views: Mapping[Place, PartitionView], rates: Mapping[
 def _groups(now: Snapshot, earlier: Snapshot | None) -> list[GroupRow]:
     rows: list[GroupRow] = []
     for group in now.committed:
-        lag, change = now.lag(group), None
-        if earlier is not None and group in earlier.committed and now.taken > earlier.taken:
-            change = (lag - earlier.lag(group)) / (now.taken - earlier.taken)
-        rows.append(GroupRow(group, lag, change))
+        total, change = now.total(group), None
+        if earlier is not None and now.follows(earlier, group):
+            change = (total.records - earlier.lag(group)) / (now.taken - earlier.taken)
+        rows.append(GroupRow(group, total.records, change, total.is_partial, total.in_doubt))
     return rows
 
 
 def _share_groups(now: Snapshot, earlier: Snapshot | None) -> list[ShareGroupRow]:
     rows: list[ShareGroupRow] = []
     for group, progress in now.share_groups.items():
-        change = None
-        if earlier is not None and group in earlier.share_groups and now.taken > earlier.taken:
+        total, change = now.total(group), None
+        if earlier is not None and now.follows(earlier, group):
             change = (progress.lag - earlier.share_groups[group].lag) / (now.taken - earlier.taken)
-        rows.append(ShareGroupRow(group, progress.lag, change, progress.in_flight))
+        rows.append(ShareGroupRow(group, progress.lag, change, progress.in_flight, total.is_partial, total.in_doubt))
     return rows

@@ -14,6 +14,7 @@ from rich.text import Text
 from barnabas.cli.terminal.narrow_tables import Narrowing
 from barnabas.cli.terminal.wrapping import width_of
 from barnabas.cli.top.frame import BrokerRow, Frame, GroupRow, ShareGroupRow, TopicRow
+from barnabas.operations.lag import Total
 
 _FRAME_LINES: Final = 9
 """The summary, and each table's head and the line below it."""
@@ -85,7 +86,7 @@ def _groups(rows: Sequence[GroupRow | ShareGroupRow]) -> Table:
         growing = row.change is not None and row.change > 0
         change = Text("-" if row.change is None else f"{row.change:+.1f}", style="yellow" if growing else "")
         held = ["-" if row.in_flight is None else str(row.in_flight)] if isinstance(row, ShareGroupRow) else []
-        table.add_row(_name(row.name), str(row.lag), change, *held)
+        table.add_row(_name(row.name), str(Total(row.lag, row.is_partial, row.in_doubt)), change, *held)
     return table
 
 

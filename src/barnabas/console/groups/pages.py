@@ -19,8 +19,9 @@ from barnabas.console.groups.described import find, missing
 from barnabas.console.sweep.charts import chart
 from barnabas.console.sweep.rows import GroupRow, Picture, Rows
 from barnabas.console.sweep.shared import picture_of, sweep_of
-from barnabas.operations.lag import Lag, Lags, lags_of
+from barnabas.operations.lag import Lag, Lags, Total, lags_of, total_of
 from barnabas.operations.wording import places_text
+from barnabas.protocol.lag import Unread
 
 _TYPES: Final = ("classic", "consumer", "streams", "connect")
 _TOPIC_ROWS: Final = 5
@@ -44,6 +45,8 @@ def outlook(row: GroupRow | None) -> tuple[str, str, str]:
         return "shrinking", f"gone in {seconds_text(row.gone_in)}", "ok"
     if not row.lag:
         return "caught up", "", ""
+    if row.in_doubt:
+        return "may be caught up", "the console cannot fetch the rest", ""
     return "nobody reads" if row.members == 0 else "steady" if row.trend == "steady" else "measuring", "", ""
 
 
@@ -89,6 +92,7 @@ class PartitionRow(Struct, frozen=True, gc=False):
     lag: int | None
     missed: int
     member: GroupMember | None
+    in_doubt: bool
 
 
 async def _common(visit: Visit, name: str) -> dict[str, Any]:
@@ -110,13 +114,9 @@ async def _lags(visit: Visit, group: GroupDescription) -> Lags | Problem:
     return await recently(visit, ("lags", group.group), ask)
 
 
-def _partition(lag: Lag, picture: Picture | None, members: Mapping[str | None, GroupMember]) -> PartitionRow:
-    name, index = lag.place
-    topic = None if picture is None else picture.topics.get(name)
-    start = topic.facts.starts[index] if topic is not None and index < len(topic.facts.starts) else 0
-    missed = 0 if lag.committed is None or lag.unfinished is not None else max(start - lag.committed, 0)
-    left = None if lag.lag is None else max(lag.lag - missed, 0)
-    return PartitionRow(name, index, lag.committed, lag.end, left, missed, members.get(lag.member))
+def _partition(lag: Lag, members: Mapping[str | None, GroupMember]) -> PartitionRow:
+    in_doubt = lag.unread is not None and lag.unread.in_doubt
+    return PartitionRow(*lag.place, lag.committed, lag.end, lag.lag, lag.missed, members.get(lag.member), in_doubt)
 
 
 async def offsets(visit: Visit, group: str) -> Response:
@@ -128,7 +128,7 @@ async def offsets(visit: Visit, group: str) -> Response:
         shown["problem"] = found
     else:
         by_id: dict[str | None, GroupMember] = {each.member_id: each for each in shown["group"].members}
-        partitions = [_partition(each, shown["picture"], by_id) for each in found.partitions]
+        partitions = [_partition(each, by_id) for each in found.partitions]
     rows = listing(
         visit,
         partitions,
@@ -143,7 +143,7 @@ async def offsets(visit: Visit, group: str) -> Response:
         trend=outlook(shown["row"]),
         topics=listing(visit, shown["row"].readings if shown["row"] else (), size=_TOPIC_ROWS, prefix="topics-"),
         has_offsets=bool(partitions),
-        uncommitted=sum(each.offset is None and each.lag is None and bool(each.end) for each in partitions),
+        uncommitted=sum(each.offset is None and bool(each.lag) for each in partitions),
         errors=[] if isinstance(found, Problem) else found.errors,
         history=chart(sweep_of(visit).history.of_group(group), "Lag", unit="records"),
     )
@@ -155,17 +155,17 @@ async def members(visit: Visit, group: str) -> Response:
     described: GroupDescription | None = shown["group"]
     found = [] if described is None else described.members
     lags = await _lags(visit, described) if described and found and shown["kind"] != "share" else None
-    behind: dict[str | None, int] = {}
+    unread: dict[str | None, list[Unread | None]] = {}
     for each in lags.partitions if isinstance(lags, Lags) else ():
-        if (lag := _partition(each, shown["picture"], {}).lag) is not None:
-            behind[each.member] = behind.get(each.member, 0) + lag
+        unread.setdefault(each.member, []).append(each.unread)
+    behind = {member: total_of(of_member) for member, of_member in unread.items()}
     rows = listing(
         visit,
         found,
         sorts={
             "client": lambda each: (each.client_id, each.member_id),
             "host": lambda each: each.host,
-            "lag": lambda each: behind.get(each.member_id, 0),
+            "lag": lambda each: behind.get(each.member_id, Total(0)).records,
         },
         text=lambda each: f"{each.client_id} {each.host} {each.member_id} {each.instance_id or ''}",
         default="client",

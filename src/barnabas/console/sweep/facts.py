@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, MutableSequence, Sequence
+from collections.abc import Collection, Iterator, Mapping, MutableSequence, Sequence
 from typing import Final
 
 from msgspec import Struct
@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from barnabas.client.admin import ClusterDescription, QuorumDescription
 from barnabas.client.metadata import PartitionView
+from barnabas.protocol.lag import Counts, Span, span_of
 
 UNKNOWN: Final = -1
 
@@ -51,6 +52,17 @@ class GroupFacts(Struct, gc=False):
     stale: bool = False
 
 
+def spans_in(group: GroupFacts, topic: TopicFacts) -> Iterator[tuple[Span | None, int | None]]:
+    """For each partition that counts: the group's span if it is known, and a share group's unfinished records."""
+    positions = {each.partition: each for each in (group.positions or {})[topic.name]}
+    for index, (start, end) in enumerate(zip(topic.starts, topic.ends, strict=True)):
+        at = positions.get(index)
+        if at is not None or group.type != "share":
+            offset, unfinished = (None, UNKNOWN) if at is None else (at.offset, at.lag)
+            span = None if UNKNOWN in (start, end) else span_of((topic.name, index), offset, start, end)
+            yield span, None if unfinished == UNKNOWN else unfinished
+
+
 class Disk(Struct, frozen=True, gc=False):
     """A log directory. `size` is of its replicas. `total` and `usable` are of its file system, or UNKNOWN."""
 
@@ -81,6 +93,7 @@ class Survey(Struct, frozen=True):
     quorum: QuorumDescription | None = None
     silent: frozenset[int] = frozenset()
     gaps: tuple[Gap, ...] = ()
+    counts: Counts = {}
 
 
 class Patch(Struct, frozen=True):
@@ -90,9 +103,11 @@ class Patch(Struct, frozen=True):
     group_names: Collection[str]
     topics: Mapping[str, TopicFacts]
     groups: Mapping[str, GroupFacts]
+    counts: Counts = {}
 
     def applied_to(self, survey: Survey) -> Survey:
         """The survey with this news."""
         topics = {name: each for name, each in survey.topics.items() if name not in self.topic_names}
         groups = {name: each for name, each in survey.groups.items() if name not in self.group_names}
-        return replace(survey, topics={**topics, **self.topics}, groups={**groups, **self.groups})
+        counts = {**survey.counts, **self.counts}
+        return replace(survey, counts=counts, topics={**topics, **self.topics}, groups={**groups, **self.groups})

@@ -10,18 +10,22 @@ from msgspec import Struct
 
 from barnabas.client.admin import ClusterDescription, QuorumDescription
 from barnabas.client.metadata import Node
-from barnabas.console.sweep.facts import Disk, Gap, TopicFacts
+from barnabas.console.sweep.facts import Disk, Gap, GroupFacts, TopicFacts
 
 Trend = Literal["growing", "steady", "shrinking", "unknown"]
 
 
 class Reading(Struct, frozen=True, gc=False):
-    """A group reads a topic. `seconds` is about the age of the oldest record that it has not read."""
+    """A group reads a topic. `seconds` is about the age of the oldest record that it has not read.
+
+    `in_doubt`: the lag may consist of transaction markers, because the console could not fetch them.
+    """
 
     group: str
     topic: str
     lag: int | None
     seconds: float | None
+    in_doubt: bool = False
 
 
 class TopicRow(Struct, frozen=True, gc=False):
@@ -45,6 +49,9 @@ class TopicRow(Struct, frozen=True, gc=False):
     readings: tuple[Reading, ...]
     facts: TopicFacts
     partition_rates: Sequence[float | None]
+    is_partial: bool = False
+    """The lag lacks a group."""
+    in_doubt: bool = False
 
 
 class GroupRow(Struct, frozen=True, gc=False):
@@ -67,6 +74,8 @@ class GroupRow(Struct, frozen=True, gc=False):
     gone_in: float | None
     readings: tuple[Reading, ...]
     stale: bool
+    in_doubt: bool = False
+    facts: GroupFacts | None = None
 
 
 class BrokerRow(Struct, frozen=True, gc=False):
@@ -97,6 +106,8 @@ class Totals(Struct, frozen=True, gc=False):
     size: int | None
     rate: float | None
     lag: int | None
+    unknown_lags: int = 0
+    """The number of groups that `lag` lacks."""
 
 
 Row = TypeVar("Row", TopicRow, GroupRow)

@@ -21,8 +21,9 @@ from barnabas.console.sweep.facts import Gap, GroupFacts, Patch, Survey, TopicFa
 from barnabas.console.sweep.groups import read_groups
 from barnabas.console.sweep.rows import Picture
 from barnabas.console.sweep.tally import History, Tally
-from barnabas.console.sweep.topics import list_topics, read_offsets, read_past, read_sizes
+from barnabas.console.sweep.topics import list_topics, read_counts, read_offsets, read_past, read_sizes
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.lag import Counts
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumResponse
 from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
@@ -190,8 +191,9 @@ class Sweep:
         elif self._survey is not None:
             groups = _unanswered(self._survey.groups, groups, complete, brokers, topics) | groups
         self._counted = set(topics), _with_offsets(groups)
+        counts = await self._counts(cluster, brokers.silent, topics, groups)
         gaps = tuple(brokers.gaps.values())
-        survey = Survey(taken, cluster, topics, groups, disks, quorum, frozenset(brokers.silent), gaps)
+        survey = Survey(taken, cluster, topics, groups, disks, quorum, frozenset(brokers.silent), gaps, counts)
         too_old = await self._pace.run(self._tally.advance(survey))
         for place, points in (await read_past(brokers, topics, too_old[:_PASTS_AT_ONCE])).items():
             self._tally.add_past(place, points)
@@ -201,6 +203,18 @@ class Sweep:
             await self._publish(survey, record=True)
             self._age = age
         return not brokers.silent
+
+    async def _counts(
+        self,
+        cluster: ClusterDescription,
+        silent: Collection[int],
+        topics: Mapping[str, TopicFacts],
+        groups: Mapping[str, GroupFacts],
+    ) -> Counts:
+        """This has connections of its own, because a broker whose fetch waits for a quota or a bucket is not silent."""
+        asked = self._brokers(cluster, "sweep lag")
+        asked.silent.update(silent)
+        return await read_counts(asked, topics, groups.values(), self._survey.counts if self._survey else {})
 
     async def _quorum(self, cluster: ClusterDescription, brokers: Brokers) -> QuorumDescription | None:
         """This has a connection of its own, because a broker that waits for a controller is not silent."""
@@ -224,13 +238,16 @@ class Sweep:
         if topics:
             await read_offsets(brokers, topics)
             await read_sizes(brokers, topics)
+        assert self._survey is not None
+        news = Patch(names, (), topics, groups).applied_to(self._survey)
+        readers = {name: each for name, each in news.groups.items() if not names.isdisjoint(each.positions or ())}
+        counts = await self._counts(cluster, brokers.silent, news.topics, readers | groups)
         async with self._tallying:
-            assert self._survey is not None
             if self.passes > begun and not self.failure:  # a later pass has read them
                 return
             known = self._survey.groups
             told = {n for n in group_names if n in groups or n not in known or known[n].coordinator in complete}
-            patch = Patch(names, told, topics, groups)
+            patch = Patch(names, told, topics, groups, counts)
             if self._begun == begun:
                 self._patches.append(patch)
             self._tally.forget_trends(told)

@@ -12,10 +12,12 @@ from typing import Final, TypeVar
 
 from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import Place
-from barnabas.console.sweep.facts import UNKNOWN, GroupFacts, Position, Survey, TopicFacts
+from barnabas.console.sweep.facts import UNKNOWN, GroupFacts, Survey, TopicFacts, spans_in
 from barnabas.console.sweep.lag import Timeline, outlook
 from barnabas.console.sweep.rows import BrokerRow, GroupRow, Picture, Reading, Rows, TopicRow, Totals
 from barnabas.console.sweep.series import Series
+from barnabas.operations.lag import total_of
+from barnabas.protocol.lag import Counts, unread_in
 
 T = TypeVar("T")
 Steps = Generator[None, None, T]
@@ -62,15 +64,15 @@ class Tally:
         timelines: dict[Place, Timeline] = {}
         too_old: dict[Place, None] = {}
         for group in survey.groups.values():
-            for name, positions in (group.positions or {}).items():
+            for name in group.positions or ():
                 if (topic := survey.topics.get(name)) is None:
                     continue
-                for position in positions:
-                    if _lag(topic, position):
-                        place = (name, position.partition)
+                for span, unfinished in spans_in(group, topic):
+                    if span and (unread := unread_in(span, survey.counts, unfinished)).records:
+                        place = (name, span.partition)
                         if (timeline := timelines.get(place)) is None:
-                            timeline = timelines[place] = self._extended(topic, position.partition)
-                        if not timeline.has_past and timeline.written_at(_next(topic, position)) is None:
+                            timeline = timelines[place] = self._extended(topic, span.partition)
+                        if not timeline.has_past and timeline.written_at(unread.oldest) is None:
                             too_old[place] = None
                 yield
         self._timelines, self._earlier = timelines, survey.topics
@@ -109,6 +111,7 @@ class Tally:
             _sum(row.size for row in brokers),
             None if self._broker_rates is None else sum(row.rate or 0.0 for row in own.values()),
             _sum(row.lag for row in groups.values()),
+            sum(row.lag is None and _has_begun(survey.groups[name], survey) for name, row in groups.items()),
         )
         if record:
             yield from self._record(survey.taken, totals, topics, groups)
@@ -161,22 +164,25 @@ class Tally:
             timeline.add(topic.at, topic.ends[partition])
         return timeline
 
-    def _reading(self, group: str, topic: TopicFacts, positions: Sequence[Position]) -> Reading:
-        lags = [_lag(topic, position) for position in positions]
-        if not lags or None in lags:
-            return Reading(group, topic.name, None, None)
-        ages = [self._age(topic, position) for position, lag in zip(positions, lags, strict=True) if lag]
-        return Reading(group, topic.name, _sum(lags), _oldest(ages))
+    def _reading(self, group: GroupFacts, topic: TopicFacts, counts: Counts) -> Reading:
+        spans = list(spans_in(group, topic))
+        lags = {span.partition: unread_in(span, counts, unfinished) for span, unfinished in spans if span}
+        if not spans or len(lags) < len(spans):
+            return Reading(group.name, topic.name, None, None)
+        total = total_of(lags.values())
+        ages = [self._age(topic, index, lag.oldest) for index, lag in lags.items() if lag.records and not lag.in_doubt]
+        return Reading(group.name, topic.name, total.records, None if total.in_doubt else _oldest(ages), total.in_doubt)
 
-    def _age(self, topic: TopicFacts, position: Position) -> float | None:
-        timeline = self._timelines.get((topic.name, position.partition))
-        written = None if timeline is None else timeline.written_at(_next(topic, position))
+    def _age(self, topic: TopicFacts, partition: int, offset: int) -> float | None:
+        timeline = self._timelines.get((topic.name, partition))
+        written = None if timeline is None else timeline.written_at(offset)
         return None if written is None else max(topic.at - written, 0.0)
 
     def _group(self, group: GroupFacts, survey: Survey, record: bool) -> GroupRow:
         positions = {name: each for name, each in (group.positions or {}).items() if name in survey.topics}
-        readings = [self._reading(group.name, survey.topics[name], each) for name, each in sorted(positions.items())]
-        begun = [reading for reading in readings if positions[reading.topic]]
+        readings = [self._reading(group, survey.topics[name], survey.counts) for name in sorted(positions)]
+        begun = [reading for reading in readings if positions[reading.topic] or group.type != "share"]
+        in_doubt = _in_doubt(begun)
         # A sum that lacks a partition would seem to shrink, and then to grow.
         lag = None if any(reading.lag is None for reading in begun) else _sum(reading.lag for reading in begun)
         if record and lag is not None and not group.stale:
@@ -192,12 +198,14 @@ class Tally:
             group.coordinator,
             group.members,
             lag,
-            None if lag is None else _oldest([reading.seconds for reading in begun]),
+            None if lag is None or in_doubt else _oldest([each.seconds for each in begun if not each.in_doubt]),
             trend,
             change,
             gone_in,
             _worst_first(readings),
             group.stale,
+            in_doubt,
+            group,
         )
 
     def _brokers(self, survey: Survey) -> Steps[tuple[BrokerRow, ...]]:
@@ -257,18 +265,15 @@ def _series(by_name: dict[str, Series], name: str, *shape: float) -> Series:
     return by_name[name]
 
 
-def _next(topic: TopicFacts, position: Position) -> int:
-    """The offset that the group reads next. Retention may have deleted the one that it committed."""
-    return max(position.offset, topic.starts[position.partition])
+def _has_begun(group: GroupFacts, survey: Survey) -> bool:
+    """Whether the group has a lag, known or not."""
+    if group.positions is None:
+        return True
+    return any(name in survey.topics and (each or group.type != "share") for name, each in group.positions.items())
 
 
-def _lag(topic: TopicFacts, position: Position) -> int | None:
-    if position.partition >= len(topic.ends):
-        return 0  # the topic was created again, with fewer partitions
-    if position.lag != UNKNOWN:
-        return position.lag
-    end = topic.ends[position.partition]
-    return None if end == UNKNOWN else max(end - _next(topic, position), 0)
+def _in_doubt(readings: Iterable[Reading]) -> bool:
+    return {each.in_doubt for each in readings if each.lag} == {True}
 
 
 def _sum(values: Iterable[int | None]) -> int | None:
@@ -309,4 +314,6 @@ def _topic(topic: TopicFacts, rates: Sequence[float | None], readings: Sequence[
         _worst_first(readings),
         topic,
         rates,
+        any(reading.lag is None for reading in readings),
+        _in_doubt(readings),
     )

@@ -7,21 +7,24 @@ from array import array
 from collections import defaultdict
 from collections.abc import AsyncGenerator, Collection, Generator, Iterable, Mapping, Sequence
 from contextlib import aclosing
+from functools import partial
 from itertools import groupby
 from operator import itemgetter
 from typing import Final
 
-from barnabas.client.errors import BrokerError, check
+from barnabas.client.errors import BrokerError, ClientError, check
 from barnabas.client.metadata import PartitionView
 from barnabas.client.offsets import Place
 from barnabas.console.sweep.brokers import Brokers, batches
-from barnabas.console.sweep.facts import UNKNOWN, Disk, TopicFacts
+from barnabas.console.sweep.facts import UNKNOWN, Disk, GroupFacts, TopicFacts, spans_in
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.lag import FETCH_VERSION, Counts, Span, Unread, count_records, is_short
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest, DescribeLogDirsResponse
 from barnabas.protocol.messages.describe_topic_partitions import (
     DescribeTopicPartitionsRequest,
     DescribeTopicPartitionsResponse,
 )
+from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
 
@@ -137,6 +140,33 @@ async def read_offsets(brokers: Brokers, topics: Topics) -> None:
                 topics[name].at = now
 
     await brokers.each("offsets", ask)
+
+
+async def read_counts(brokers: Brokers, topics: Topics, groups: Iterable[GroupFacts], known: Counts) -> Counts:
+    """Count the records that groups near a log's end have not read. `known` is the previous result."""
+    led: defaultdict[int, set[Span]] = defaultdict(set)
+    counts: dict[Span, Unread] = {}
+
+    def collect() -> Generator[None, None, None]:
+        for group in groups:
+            for topic in (topics[name] for name in group.positions or () if name in topics):
+                for span, _ in spans_in(group, topic):
+                    if span and is_short(span):
+                        led[topic.partitions[span.partition].leader].add(span)
+                yield
+
+    async def fetch(leader: int, request: FetchRequest) -> FetchResponse | None:
+        try:
+            return await brokers.ask(leader, request, FetchResponse, FETCH_VERSION)
+        except ClientError:
+            return None  # the lags are then in doubt
+
+    async def ask(leader: int) -> None:
+        counts.update(await count_records(led[leader], partial(fetch, leader), known))
+
+    await brokers.pace.run(collect())
+    await brokers.each("unread records", ask)
+    return counts
 
 
 async def read_past(brokers: Brokers, topics: Topics, places: Iterable[Place]) -> dict[Place, list[tuple[float, int]]]:

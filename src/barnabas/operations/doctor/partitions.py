@@ -9,9 +9,10 @@ from barnabas.client.admin import TopicDescription
 from barnabas.client.metadata import NO_LEADER, PartitionView
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
 from barnabas.operations.wording import counted, listed, named_brokers
+from barnabas.protocol.lag import unread_in
 
 _LEAST_GROWTH: Final = 1
-"""Offsets by which a group's lag must grow between two snapshots."""
+"""Records by which a group's lag must grow between two snapshots."""
 
 
 def check(seen: Examination) -> Iterator[Finding]:
@@ -142,11 +143,12 @@ def _falling_behind(seen: Examination) -> Iterator[Finding]:
     seconds = now.taken - before.taken
     for group in now.committed.keys() & before.committed.keys():
         lag, earlier = now.lag(group), before.lag(group)
-        if lag - earlier < _LEAST_GROWTH:
+        if lag - earlier < _LEAST_GROWTH or not now.follows(before, group):
             continue
         stands = now.committed[group] == before.committed[group]
         # A healthy group's lag rises and falls between its commits. It has read all that the earlier look saw.
-        if not stands and all(offset >= before.ends.get(place, 0) for place, offset in now.committed[group].items()):
+        spans = now.spans(group).items()
+        if not stands and all(unread_in(span, now.counts).oldest >= before.ends[place] for place, span in spans):
             continue
         yield Finding(
             Severity.WARNING,
@@ -165,7 +167,7 @@ def _queues_falling_behind(seen: Examination) -> Iterator[Finding]:
         return
     for group in now.share_groups.keys() & before.share_groups.keys():
         progress, earlier = now.share_groups[group], before.share_groups[group]
-        if progress.lag - earlier.lag < _LEAST_GROWTH:
+        if progress.lag - earlier.lag < _LEAST_GROWTH or not now.follows(before, group):
             continue
         held = "" if progress.in_flight is None else f", with {progress.in_flight} records in flight"
         if not progress.has_members:

@@ -10,11 +10,11 @@ from typing import Final
 
 import msgspec
 
-from barnabas.client.consumer.aborted_transactions import without_aborted
 from barnabas.client.dead_letters.headers import sources_of, without_contents
 from barnabas.operations.wording import bytes_text
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.protocol.records import loops
+from barnabas.protocol.records.aborted_transactions import without_aborted
 from barnabas.protocol.records.batch import CorruptRecords, DecompressionLimitExceeded, RecordBatch, iter_batches
 from barnabas.protocol.types import decode_varint
 from barnabas.service.own_topics import has_service_records

@@ -15,8 +15,9 @@ from barnabas.client.admin_types import ReplicaTiers
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
 from barnabas.metadata.restored_topics import RESTORE_SOURCE
+from barnabas.operations.lag import ELECTION_SECONDS
 from barnabas.operations.reassignment.progress import replica_sizes
-from barnabas.operations.snapshot import ELECTION_SECONDS, is_gone
+from barnabas.operations.snapshot import is_gone
 
 _POINTS: Final[tuple[OffsetSpec, ...]] = ("earliest", "earliest_local", "latest_tiered", "latest")
 _SEGMENT_BYTES: Final = 1 << 30

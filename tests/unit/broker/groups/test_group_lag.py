@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-from barnabas.broker.groups.lag import lags_of, largest
+from barnabas.broker.groups.lag import Position, lags_of, largest
+from barnabas.protocol.lag import span_of
+
+
+def at(group, partition, offset, end):
+    place = ("orders", partition)
+    return Position(group, place, offset), None if end is None else span_of(place, offset, 0, end)
 
 
 def test_lags_of_a_topics_partitions_add_up() -> None:
-    committed = [("billing", "orders", 0, 90), ("billing", "orders", 1, 5), ("audit", "orders", 0, 100)]
-    ends = {("orders", 0): 100, ("orders", 1): 7}
-    assert lags_of(committed, ends) == {("billing", "orders"): 12, ("audit", "orders"): 0}
+    spans = [at("billing", 0, 90, 100), at("billing", 1, None, 7), at("audit", 0, 101, 100)]
+    assert lags_of(spans, {}) == ({("billing", "orders"): 17, ("audit", "orders"): 0}, 0)
 
 
-def test_a_partition_without_a_known_end_does_not_count() -> None:
-    assert lags_of([("billing", "orders", 0, 90), ("billing", "orders", 1, 5)], {("orders", 1): 7}) == {
-        ("billing", "orders"): 2
-    }
-    assert lags_of([("billing", "gone", 0, 90)], {}) == {}
-
-
-def test_a_commit_that_is_newer_than_the_end_is_no_lag() -> None:
-    assert lags_of([("billing", "orders", 0, 101)], {("orders", 0): 100}) == {("billing", "orders"): 0}
+def test_a_sum_that_lacks_a_partition_is_counted_and_never_zero() -> None:
+    assert lags_of([at("billing", 0, 90, None), at("billing", 1, 5, 7)], {}) == ({("billing", "orders"): 2}, 1)
+    assert lags_of([at("billing", 0, 90, None), at("billing", 1, 7, 7)], {}) == ({}, 1)
 
 
 def test_the_largest_lags_are_shown() -> None:

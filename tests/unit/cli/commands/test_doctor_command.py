@@ -69,7 +69,7 @@ class FakeCluster(FakeAdmin):
         self, points: Mapping[Place, OffsetSpec], patience: float = 0
     ) -> dict[Place, ListedOffset | ClientError]:
         refused = {place: self.refusals[place[0]] for place in points if place[0] in self.refusals}
-        return {place: ListedOffset(self.end) for place in points} | refused
+        return {place: ListedOffset(self.end if point == "latest" else 0) for place, point in points.items()} | refused
 
 
 @pytest.fixture

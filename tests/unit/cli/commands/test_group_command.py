@@ -70,10 +70,10 @@ def test_lag_is_shown_by_partition_and_in_all(run: Run, groups: FakeGroups) -> N
     assert (only["total"], [p["partition"] for p in only["partitions"]]) == (0, [1])
 
 
-def test_what_is_read_but_not_committed_has_no_lag(run: Run, groups: FakeGroups) -> None:
+def test_what_is_read_but_not_committed_counts_from_the_start(run: Run, groups: FakeGroups) -> None:
     add_group(groups, "Stable", MEMBER)
     groups.committed = {}
-    assert run("group", "lag", "g").words[2] == ["g", "t", "0", "-", "100", "-", "m-1"]
+    assert run("group", "lag", "g").words[2] == ["g", "t", "0", "-", "100", "90", "m-1"]
 
 
 @pytest.mark.parametrize(
@@ -161,7 +161,7 @@ def test_what_has_no_leader_has_no_lag_but_all_else_is_shown(run: Run, groups: F
     assert result.words[2:] == [
         ["g", "t", "0", "40", "-", "-", "m-1"],
         ["g", "t", "1", "100", "100", "0", "m-1"],
-        ["total", "lag:", "0"],
+        ["total", "lag:", "unknown"],
     ]
     assert [line.split(": ")[1:3] for line in result.err.splitlines()] == [
         ["t-0", "LEADER_NOT_AVAILABLE"],

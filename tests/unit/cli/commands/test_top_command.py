@@ -37,7 +37,7 @@ TOPICS = (
 def look(taken: float, *ends: int, committed: Mapping[str, int] | None = None) -> Snapshot:
     """Ends of busy-0, busy-1 and quiet-0; what groups have committed of busy-0."""
     places: list[Place] = [("busy", 0), ("busy", 1), ("quiet", 0)]
-    groups = {group: {("busy", 0): offset} for group, offset in (committed or {}).items()}
+    groups = {group: {("busy", 0): offset, ("busy", 1): ends[1]} for group, offset in (committed or {}).items()}
     return Snapshot(taken, BROKERS, TOPICS, dict(zip(places, ends, strict=False)), groups)
 
 
@@ -136,6 +136,8 @@ class FakeTop(FakeAdmin):
         return {("t", 0): OffsetAndMetadata(5)}
 
     async def list_offsets(self, points: Mapping[Place, OffsetSpec], patience: float = 0) -> dict[Place, ListedOffset]:
+        if "earliest" in points.values():
+            return dict.fromkeys(points, ListedOffset(0))
         self.end += 10
         return {place: ListedOffset(self.end) for place in points}
 
@@ -152,7 +154,7 @@ def test_one_picture_is_printed(run: Run, cluster: FakeTop) -> None:
     result = run("top", "--once", "--interval", "0")
     assert result.code == 0
     assert result.out.splitlines()[0] == "cluster the-id  1 partitions  0 under-replicated  0 offline  - records/s"
-    assert ["g", "5", "-"] in result.words
+    assert ["g", "at", "most", "5", "-"] in result.words
     assert run("top", "--interval", "0").code == 0  # nobody watches
 
 
@@ -161,7 +163,7 @@ def test_a_picture_for_programs(run: Run, cluster: FakeTop) -> None:
     assert found["topics"] == [
         {"name": "t", "partitions": 1, "under_replicated": 0, "offline": 0, "records": 10, "rate": None}
     ]
-    assert found["groups"] == [{"name": "g", "lag": 5, "change": None}]
+    assert found["groups"] == [{"name": "g", "lag": 5, "change": None, "is_partial": False, "in_doubt": True}]
     assert found["brokers"][0]["listener"] == "one:9092"
     assert run("top", "--json", "--interval", "0.01").json["rate"] > 0
 
