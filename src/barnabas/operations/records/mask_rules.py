@@ -30,6 +30,7 @@ _STATE_ENDINGS: Final = (
     "-repartition",
     "-subscription-registration-topic",
     "-subscription-response-topic",
+    "ksql_processing_log",
 )
 _UNKNOWN_ANY: Final = ("@type", "value")
 """The names in a Protobuf Any that could not be decoded."""

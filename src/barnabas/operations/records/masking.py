@@ -62,7 +62,7 @@ class Masking:
     def _masked(self, entry: Entry) -> Entry:
         sources = sources_of(entry.headers)
         sources += [data.decode(errors="replace") for name, data in entry.headers if data and name in _OTHER_SOURCES]
-        if entry.problem is not None or self._quotes_records(entry) or any(map(is_state_topic, sources)):
+        if entry.problem is not None or _quotes_records(entry) or any(map(is_state_topic, sources)):
             problem = entry.problem or "This record is hidden, because it may quote a masked field."
             headers, is_hidden = without_contents(entry.headers), entry.is_hidden or entry.problem is None
             return replace(entry, key=None, value=None, headers=headers, problem=problem, is_hidden=is_hidden)
@@ -80,11 +80,15 @@ class Masking:
             masked["headers"] = _WHOLE
         return replace(entry, key=key, value=value, headers=headers, masked=masked or None)
 
-    def _quotes_records(self, entry: Entry) -> bool:
-        """The errors of SQL's queries and of streams applications. A processing log can have any name."""
-        if self._topic.endswith("-status") and (entry.key or b"").startswith((b"instance/", b"misplaced")):
-            return True
-        return self._topic.endswith("ksql_processing_log") or bool(_PROCESSING_LOG.match(entry.value or b""))
+
+def _quotes_records(entry: Entry) -> bool:
+    """The errors of SQL's queries and of streams applications. By their form, since a replay can copy any topic."""
+    key, value = entry.key or b"", entry.value or b""
+    return bool(
+        _PROCESSING_LOG.match(value)
+        or (key.startswith(b"instance/") and b'"reported_at"' in value)
+        or (key == b"misplaced" and b'"why"' in value)
+    )
 
 
 def _replacement(paths: Paths, content: Content, *, may_be_plain: bool) -> tuple[bytes, Masked] | None:
