@@ -12,7 +12,7 @@ from typing import Any, Final
 import trio
 from msgspec import Struct
 
-from barnabas.client.dead_letters.headers import Header, own_headers
+from barnabas.client.dead_letters.headers import Header, own_headers, sources_of
 from barnabas.client.errors import ClientError, SchemaRegistryError, SerializationError
 from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.client.schemas.framing import HEADERS, split
@@ -22,7 +22,7 @@ from barnabas.console.records.turns import PAGES
 from barnabas.console.records.view import open_view
 from barnabas.operations.records.contents import Content, plain
 from barnabas.operations.records.editing import for_editing, messages_of
-from barnabas.operations.records.encoding import encode_json
+from barnabas.operations.records.encoding import encode_json, sample_json
 from barnabas.operations.records.json_text import laid_out, parse_json
 from barnabas.operations.records.limits import Limits
 from barnabas.operations.records.lines import record_fields
@@ -61,10 +61,13 @@ async def _fields(visit: Visit, form: Form) -> list[Field]:
         first = copies.get(part) or _Copy(None, "", with_schema.choices[0][0] if with_schema.exists else "text")
         if own := _WITH_SCHEMA.fullmatch(first.format) if copies else None:
             choices.append((first.format, f"JSON, encoded with schema {own['id']}, as before"))
+        text, help = first.text, ""
+        if with_schema.id is not None and not copies and part not in form and visit.request.method == "GET":
+            text, help = await _sample(visit, with_schema.id, topic, part, form.text(f"{part}_format", first.format))
         fields += [
-            Field("key", "Key", default=first.text, help="Leave it empty for a record without a key.")
+            Field("key", "Key", default=text, help=f"{help} Leave it empty for a record without a key.".strip())
             if part == "key"
-            else Field("value", "Value", "textarea", first.text),
+            else Field("value", "Value", "textarea", text, help),
             Field(f"{part}_format", f"{part.capitalize()} format", "select", first.format, choices=choices),
         ]
     headers = "" if entry is None else "\n".join(map(_header_line, own_headers(entry.headers)))
@@ -76,11 +79,24 @@ async def _fields(visit: Visit, form: Form) -> list[Field]:
     ]
 
 
+async def _sample(visit: Visit, id: int, topic: str, part: str, format: str) -> tuple[str, str]:
+    """The first text of the key or value, and a word about it."""
+    if visit.registry is None or not format.startswith("schema"):
+        return "", ""
+    subject, message = f"{topic}-{part}", format.partition(":")[2]
+    try:
+        text = await sample_json(visit.registry, id, subject, message)
+    except ClientError as error:
+        return "", f"There is no sample: {error}."
+    return laid_out(text, indented=part == "value"), f"This is a sample of {message or 'the schema'}."
+
+
 class _SchemaFormats(Struct, frozen=True):
     """The formats that use a subject's latest schema. `exists` is None if the registry did not tell."""
 
     exists: bool | None
     choices: list[tuple[str, str]]
+    id: int | None = None
 
 
 async def _schema_formats(visit: Visit, subject: str) -> _SchemaFormats:
@@ -89,12 +105,13 @@ async def _schema_formats(visit: Visit, subject: str) -> _SchemaFormats:
     latest = [("schema", f"JSON, encoded with the latest schema of {subject}")]
     try:
         with trio.fail_after(REGISTRY_SECONDS):
-            messages = await messages_of(visit.registry, (await visit.registry.version(subject)).id, subject)
+            id = (await visit.registry.version(subject)).id
+            messages = await messages_of(visit.registry, id, subject)
     except (trio.TooSlowError, ClientError, ValueError) as error:
         is_missing = isinstance(error, SchemaRegistryError) and error.status == 404
         return _SchemaFormats(False if is_missing else None, latest)
     each = [(f"schema:{name}", f"JSON, encoded as {name} of {subject}") for name in messages]
-    return _SchemaFormats(True, each or latest)
+    return _SchemaFormats(True, each or latest, id)
 
 
 async def _original(visit: Visit, form: Form) -> tuple[Entry | None, dict[str, _Copy]]:
@@ -206,6 +223,8 @@ async def _plan(visit: Visit, form: Form) -> Plan:
     count = len(await TopicReader(visit.admin.cluster, topic, Limits()).partitions())
     partition = form.number("partition", None, least=0, most=count - 1)
     headers = [_header(line) for line in form.raw("headers").replace("\r\n", "\n").split("\n") if line.strip()]
+    if visit.console.settings.withholds and sources_of(headers):  # its replay would copy the record that it points to
+        raise Problem("This console hides or masks records, so it writes no dead letters.", 403, field="headers")
     _, copies = await _original(visit, form)
     key, key_schema = await _encoded(visit, form, topic, "key", copies.get("key"))
     value, value_schema = await _encoded(visit, form, topic, "value", copies.get("value"))

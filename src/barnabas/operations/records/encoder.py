@@ -1,4 +1,7 @@
-"""The child process of `encoding`. It reads a schema and JSON, and writes the bytes or the reason for a refusal."""
+"""The child process of `encoding`. It reads a schema and JSON, and writes the bytes or the reason for a refusal.
+
+Without JSON, it writes a sample.
+"""
 
 from __future__ import annotations
 
@@ -6,20 +9,29 @@ import json
 import pickle
 import resource
 import sys
+from datetime import UTC, datetime
 from typing import Any, Final
 
 from barnabas.client.schemas.formats import format_of
 from barnabas.operations.records.bare import Bare
+from barnabas.operations.records.json_text import json_of
+from barnabas.operations.records.samples.sample import sample_of
 
 REFUSED: Final = 3
+_LONGEST_SAMPLE: Final = 100_000
 
 
 def main() -> int:
     written, message, text, seconds = pickle.load(sys.stdin.buffer)
     resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds))
     try:
-        format: Any = Bare.of(written) or format_of(written)
-        data = format.encode_as(message, json.loads(text)) if message else format.encode_json(json.loads(text))
+        if text is None:
+            data = json_of(
+                sample_of(written, message, datetime.now(UTC).replace(microsecond=0)), _LONGEST_SAMPLE
+            ).encode()
+        else:
+            format: Any = Bare.of(written) or format_of(written)
+            data = format.encode_as(message, json.loads(text)) if message else format.encode_json(json.loads(text))
     except Exception as error:  # noqa: BLE001 - the libraries raise many kinds for bad data, and the parent tells it
         sys.stdout.buffer.write(str(error)[:1000].encode(errors="backslashreplace"))
         return REFUSED

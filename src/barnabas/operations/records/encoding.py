@@ -16,6 +16,7 @@ from barnabas.client.errors import SerializationError
 from barnabas.client.schemas.formats import written_with
 from barnabas.client.schemas.framing import prefix
 from barnabas.client.schemas.rest import SchemaRegistry
+from barnabas.client.schemas.schema import WithReferences
 from barnabas.client.schemas.serializers import check_rules
 from barnabas.operations.records import encoder
 
@@ -32,6 +33,16 @@ async def encode_json(registry: SchemaRegistry, id: int, subject: str, text: str
     check_rules(subject, written.schema)
     if message and written.schema.type != "PROTOBUF":
         raise SerializationError(f"schema {id} has no message {message}")
+    return prefix(id) + await _in_child(written, message, text, f"it does not fit schema {id}")
+
+
+async def sample_json(registry: SchemaRegistry, id: int, subject: str, message: str = "") -> str:
+    """A text for `encode_json`. Under unusual constraints it may need a correction. Raises SerializationError."""
+    written = await written_with(registry, id, subject)
+    return (await _in_child(written, message, None, f"schema {id}")).decode()
+
+
+async def _in_child(written: WithReferences, message: str, text: str | None, refusal: str) -> bytes:
     try:
         one_child = _CHILDREN.get()
     except LookupError:
@@ -45,6 +56,6 @@ async def encode_json(registry: SchemaRegistry, id: int, subject: str, text: str
             check=False,
         )
     if child.returncode == 0:
-        return prefix(id) + child.stdout
+        return child.stdout
     why = child.stdout.decode() if child.returncode == encoder.REFUSED else "the check took too long, or failed"
-    raise SerializationError(f"it does not fit schema {id}: {why}")
+    raise SerializationError(f"{refusal}: {why}")
