@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import string
 from collections.abc import Iterator, Mapping
-from datetime import datetime
+from datetime import date, datetime, time
 from fractions import Fraction
 from importlib import import_module
 from itertools import islice
@@ -44,7 +44,7 @@ class JsonSampler:
         uri, registry = documents(raw, references)
         self._root: Final = ({"$ref": uri}, registry.resolver())
         self._validator: Final = validator_of(raw, references)
-        times = {"date-time": now, "date": now.date(), "time": now.timetz()}
+        times: dict[str, date | time] = {"date-time": now, "date": now.date(), "time": now.timetz()}
         self._formats: Final = _FORMATS | {name: each.isoformat() for name, each in times.items()}
 
     def sample(self) -> Any:

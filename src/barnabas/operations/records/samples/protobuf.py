@@ -18,15 +18,16 @@ def protobuf_sample(message: Any, now: datetime, outer: tuple[Any, ...] = ()) ->
     outer = (*outer, message)
     sample, taken = dict[str, Any](), set[Any]()
     for field in message.fields:
-        is_map = field.message_type is not None and field.message_type.GetOptions().map_entry
-        item = field.message_type.fields_by_name["value"] if is_map else field
+        entry = field.message_type
+        is_map = bool(entry) and entry.GetOptions().map_entry
+        item = entry.fields_by_name["value"] if is_map else field
         is_deep = item.message_type is not None and len(outer) > DEEPEST and not _is(field, "required")
         if item.message_type in outer or is_deep or field.containing_oneof in taken:
             continue
         taken.add(field.containing_oneof or field)
         value = _value(item, now, outer)
         if is_map:
-            sample[field.name] = {str(_value(field.message_type.fields_by_name["key"], now, outer)).lower(): value}
+            sample[field.name] = {str(_value(entry.fields_by_name["key"], now, outer)).lower(): value}
         else:
             sample[field.name] = [value] if _is(field, "repeated") else value
     return sample
