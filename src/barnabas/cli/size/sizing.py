@@ -33,7 +33,7 @@ from barnabas.operations.wording import bytes_text
 _MS: Final = 1000
 _GB: Final = 10**9
 
-EVENT_CPU_MICROSECONDS: Final = 32.0
+EVENT_CPU_MICROSECONDS: Final = 55.0
 """The CPU of all nodes for one event, as `make hosts` prints it for the real load."""
 _EVENT_TRAFFIC: Final = 500 * (3 + 2 + 3)
 """Such an event's bytes go into three replicas, and out to two followers and three groups."""
