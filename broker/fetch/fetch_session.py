@@ -20,6 +20,7 @@ A fetch without a session uses the same class for one request, and so does the f
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from itertools import takewhile
 from typing import TYPE_CHECKING, Final, Protocol
 
 import msgspec
@@ -322,6 +323,8 @@ class FetchSessionCache:
     If the cache is full, a session that was unused for `eviction_after` seconds is evicted. Failing that, a smaller or
     less privileged session of at least that age is evicted. A follower may also evict a younger session of a consumer.
     Otherwise the client gets no session, and names all partitions in every fetch.
+
+    A client that fails leaves its session behind. New sessions clear away those that were unused five times as long.
     """
 
     def __init__(self, max_sessions: int, new_id: Callable[[], int], eviction_after: float = 120.0) -> None:
@@ -380,7 +383,10 @@ class FetchSessionCache:
 
     def maybe_keep(self, session: FetchSession, now: float) -> None:
         """Keep the session and give it an id, if there is room or another session can be removed."""
-        size = len(session.partitions)
+        size, abandoned = len(session.partitions), now - 5 * self._eviction_after
+        for each in list(takewhile(lambda it: it.last_used_at < abandoned, self._sessions.values())):
+            if each.waiter is None:
+                self.remove(each.id)
         if len(self._sessions) >= self._max_sessions and not self._evict_for(session.privileged, size, now):
             return
         session_id = self._new_id()

@@ -21,7 +21,13 @@ from barnabas.net.descriptors import raise_limit
 from barnabas.runtime import logging
 from barnabas.runtime.failure import NodeFailure, cause_of
 from barnabas.runtime.monitoring.metrics import Metrics
-from barnabas.runtime.monitoring.probes import CollectorPauses, LoopDelay, add_probe_metrics, freeze_collector
+from barnabas.runtime.monitoring.probes import (
+    CollectorPauses,
+    LoopDelay,
+    add_probe_metrics,
+    collect_old_garbage,
+    freeze_collector,
+)
 from barnabas.runtime.settings.definitions import node_definitions
 from barnabas.runtime.settings.provided_values import hidden
 from barnabas.runtime.settings.settings import Settings, SettingsError
@@ -167,6 +173,7 @@ async def _run(main: Callable[[NodeProcess], Awaitable[None]], settings: Setting
             await nursery.start(_watch_signals, process.stop, impatience)
             nursery.start_soon(_end_a_long_start, process)
             nursery.start_soon(delay.run)
+            nursery.start_soon(collect_old_garbage)
             await main(process)
             nursery.cancel_scope.cancel()
     log.info("node stopped", reason=process.stop.reason)

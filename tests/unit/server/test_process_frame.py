@@ -7,6 +7,7 @@ import json
 import os
 import signal
 import threading
+import weakref
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,7 +18,7 @@ import trio.testing
 
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.logging import Logger
-from barnabas.runtime.monitoring.probes import CollectorPauses, LoopDelay, freeze_collector
+from barnabas.runtime.monitoring.probes import CollectorPauses, LoopDelay, collect_old_garbage, freeze_collector
 from barnabas.runtime.process import NodeProcess, StopRequest, report, run_process
 from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.listeners.listener import CannotListen
@@ -147,6 +148,16 @@ async def test_loop_delay(autojump_clock: trio.testing.MockClock, nursery: trio.
     autojump_clock.jump(2)  # as if something had held the event loop for two seconds
     await trio.testing.wait_all_tasks_blocked()
     assert delay.last == pytest.approx(1.6)
+
+
+async def test_old_cycles_are_freed(autojump_clock: trio.testing.MockClock, nursery: trio.Nursery) -> None:
+    state = LoopDelay()
+    state.itself, left = state, weakref.ref(state)
+    gc.collect(1)
+    del state
+    nursery.start_soon(collect_old_garbage)
+    await trio.sleep(61)
+    assert left() is None
 
 
 def test_collector_pauses() -> None:

@@ -11,6 +11,9 @@ import trio
 
 from barnabas.runtime.monitoring.metrics import Histogram, Metrics
 
+_COLLECTION_PERIOD: Final = 60.0
+_COLLECTION_SHARE: Final = 0.0002
+"""Of a core. A large node therefore pauses less often."""
 _PERIOD: Final = 0.5
 
 
@@ -61,6 +64,16 @@ def freeze_collector() -> None:
     gc.collect()
     gc.freeze()
     gc.set_threshold(20_000, 20, 50)
+
+
+async def collect_old_garbage() -> None:
+    """A steady node rarely reaches the thresholds, but each failover leaves cycles, such as a coordinator's state."""
+    cost = 0.0
+    while True:
+        await trio.sleep(max(_COLLECTION_PERIOD, cost / _COLLECTION_SHARE))
+        began = time.thread_time()
+        gc.collect()
+        cost = time.thread_time() - began
 
 
 def add_probe_metrics(metrics: Metrics, delay: LoopDelay, pauses: CollectorPauses) -> None:

@@ -427,3 +427,12 @@ def fetch(session: FetchSession, logs: dict[int, Log], limit: int) -> list[tuple
         if session.tell(known, told, records_size=size, urgent=False, quiet=is_quiet):
             answer.append((known.index, -1 if log.error else size))
     return answer
+
+
+def test_abandoned_sessions_do_not_wait_for_a_full_cache() -> None:
+    cache = Cache()
+    used, _ = cache.make(), cache.make(50)
+    cache.now = 601
+    cache.fetch(used, 1)
+    cache.make()
+    assert (len(cache), cache.partitions_count, cache.evictions) == (2, 2, 0)
