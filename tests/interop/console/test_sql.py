@@ -48,6 +48,23 @@ def test_declare_watch_and_stop(chromium):
         page.click("#stop")
         eventually(lambda: rest.open_queries() == [])
 
+        page.fill("#statements", "SELECT price FROM ord")
+        page.keyboard.press("Control+Space")
+        page.wait_for_selector("#choices [aria-selected=true]:has-text('orders')")
+        tab.check("sql-completion")
+        page.keyboard.press("Enter")
+        page.keyboard.insert_text(" WHERE 2 = ")
+        page.press("#sources [data-insert=QTY]", "Enter")
+        assert page.input_value("#statements") == "SELECT price FROM orders WHERE 2 = QTY"
+        assert page.locator("#colours .keyword").all_text_contents() == ["SELECT", "FROM", "WHERE"]
+        with page.expect_download() as download:
+            page.click("text=Export CSV")
+        assert download.value.path().read_bytes() == '\ufeff"PRICE"\r\n3.50\r\n'.encode()
+        page.wait_for_selector("#history button:has-text('QTY') >> text=WHERE")
+        page.click("#history button:has-text('CREATE')")
+        assert page.input_value("#statements").endswith(f"QTY\n\n{CREATE}")
+        assert page.evaluate("sessionStorage.length + localStorage.length") == 0
+
         run("SELECT *\nFORM orders;")
         page.wait_for_selector("#trouble:has-text('line 2, column 1')")
         assert page.evaluate("document.activeElement.selectionStart") == len("SELECT *\n")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from barnabas.console.frame import AS_USER, Area, Page
-from barnabas.console.sql import editor, queries
+from barnabas.console.sql import catalog, editor, history, queries
 
 AREA: Final = Area(
     "sql",
@@ -13,6 +13,9 @@ AREA: Final = Area(
     [
         Page("/sql", editor.editor_page, AS_USER),
         Page("/sql/results", editor.results, AS_USER, post=True),
+        Page("/sql/sources", catalog.sources, AS_USER),
+        Page("/sql/completions", catalog.completions, AS_USER, post=True),
+        Page("/sql/history", history.history, AS_USER, post=True),
         Page("/sql/queries", queries.query_list, AS_USER),
         Page("/sql/queries/{id:name}", queries.query_page, AS_USER),
     ],

@@ -11,9 +11,13 @@ from starlette.responses import Response
 
 from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.names import visible
+from barnabas.console.sql.export import FORMATS, send_file
+from barnabas.console.sql.history import draft_of, is_sensitive, keep_draft, remember
 from barnabas.console.sql.server import check_records, server_of
+from barnabas.console.sql.zones import zone_notes, zoned_row
 from barnabas.service.web.events import SendEvent
 from barnabas.sql.client import Rows, SqlClient, SqlRefused, value_text
+from barnabas.sql.completion import WORDS
 from barnabas.sql.language.scripts import Piece, split
 from barnabas.sql.language.tokens import scan
 from barnabas.sql.reports import blocks_of
@@ -22,7 +26,7 @@ _QUERIES: Final = ("SELECT", "PRINT")
 _QUESTIONS: Final = ("SHOW", "LIST", "DESCRIBE", "EXPLAIN")
 _SET: Final = ("SET", "STRING", "=", "STRING")
 _OFFSET_RESET: Final = "auto.offset.reset"
-_MOST_CHARACTERS: Final = 100_000
+MOST_CHARACTERS: Final = 100_000
 MOST_ROWS: Final = 1000
 """The page keeps no more. A query that ends by itself is stopped there."""
 _CELL_CHARACTERS: Final = 2000
@@ -32,8 +36,8 @@ _PAUSE_SECONDS: Final = 0.1
 class _Script:
     def __init__(self, form: Form) -> None:
         text = form.raw("statements").replace("\r\n", "\n")
-        if len(text) > _MOST_CHARACTERS:
-            raise Problem(f"The editor takes {_MOST_CHARACTERS:,} characters. `barnabas sql -f` takes more.", 413)
+        if len(text) > MOST_CHARACTERS:
+            raise Problem(f"The editor takes {MOST_CHARACTERS:,} characters. `barnabas sql -f` takes more.", 413)
         self.pieces: Final = split(text)
         self.words: Final = [
             [word.text.upper() for word in scan(piece.text) if word.kind != "SPACE"] for piece in self.pieces
@@ -73,18 +77,31 @@ def _blank(text: str) -> str:
 async def editor_page(visit: Visit) -> Response:
     if visit.cluster.sql is None:
         return visit.render("sql/none.html")
-    return visit.render("sql/editor.html", is_off=visit.console.settings.withholds, most_rows=MOST_ROWS)
+    return visit.render(
+        "sql/editor.html",
+        is_off=visit.console.settings.withholds,
+        most_rows=MOST_ROWS,
+        keywords=WORDS,
+        draft=draft_of(visit),
+    )
 
 
 async def results(visit: Visit) -> Response:
-    """The events `columns`, `rows`, `report` and `end`; or `change`, if the statements need a preview."""
+    """The events `note`, `columns`, `rows`, `report` and `end`; those of an export; or `change`, for a preview."""
 
     async def work(send: SendEvent) -> None:
         check_records(visit)
         script = _Script(visit.form)
+        remember(visit, visit.form.raw("statements"))
+        if len(draft := visit.form.raw("draft")) <= MOST_CHARACTERS:
+            keep_draft(visit, draft)
+        for note in zone_notes(script.text):
+            await send(note, "note")
         if script.is_change and visit.read_only:
             raise Problem("This console is read-only. It runs SELECT, PRINT, SHOW, DESCRIBE and EXPLAIN.", 403)
-        if script.is_change:
+        if kind := visit.form.choice("export", FORMATS, ""):
+            await _export(visit, script, send, kind)
+        elif script.is_change:
             await send("", "change")
         elif script.is_query:
             async with (await server_of(visit)).query(script.text, script.properties) as rows:
@@ -100,19 +117,33 @@ async def results(visit: Visit) -> Response:
     return visit.events(work)
 
 
+async def _export(visit: Visit, script: _Script, send: SendEvent, kind: str) -> None:
+    if script.words[-1][0] != "SELECT":
+        raise Problem("Only the rows of a SELECT can be exported.")
+    if script.has("EMIT") and not script.has("LIMIT"):
+        raise Problem("This query never ends. To export its rows, add a LIMIT or remove the EMIT.")
+    async with (await server_of(visit)).query(script.text, script.properties) as rows:
+        await send_file(rows, send, kind, has_changes=script.has("EMIT"))
+
+
 async def _send_rows(rows: Rows, send: SendEvent, *, is_live: bool) -> None:
     await send(json.dumps({"columns": rows.columns or [("Record", "")], "live": is_live}), "columns")
+    if is_live and rows.warning:
+        await send(visible(rows.warning), "note")
     count = 0
     while batch := await rows.read():
         shown = batch[-MOST_ROWS:] if is_live else batch[: MOST_ROWS - count]
         count += len(batch)
-        cells = [{"cells": list(map(_cell, row.columns)), "deleted": bool(row.tombstone)} for row in shown]
+        cells = [
+            {"cells": list(map(_cell, zoned_row(row.columns, rows.columns))), "deleted": bool(row.tombstone)}
+            for row in shown
+        ]
         await send(json.dumps({"rows": cells, "count": count if is_live else min(count, MOST_ROWS)}), "rows")
         if not is_live and count > MOST_ROWS:
-            await send("There are more. Add a WHERE, or use `barnabas sql`.", "end")
+            await send("There are more. An export has them all.", "end")
             return
         await trio.sleep(_PAUSE_SECONDS if is_live else 0)
-    await send(". ".join(filter(None, (rows.ending, visible(rows.warning)))), "end")
+    await send(". ".join(filter(None, (rows.ending, rows.warning and visible(rows.warning)))), "end")
 
 
 def _cell(value: object) -> str | None:
@@ -131,10 +162,10 @@ async def _plan(visit: Visit, form: Form) -> Plan:
     setting = [f"--set={name}={value}" for name, value in script.properties.items()]
     return Plan(
         "Run this statement" if len(script.pieces) == 1 else f"Run these {len(script.pieces)} statements",
-        [] if script.has("CONNECTOR") else ["sql", *setting, "-e", script.text.strip()],  # it may have a password
+        [] if is_sensitive(script.text) else ["sql", *setting, "-e", script.text.strip()],
         lambda: run_changes(server, script.text, script.properties),
         then=visit.url("sql"),
-        warnings=["`DELETE TOPIC` deletes the topic with all its records."] if deletes else [],
+        warnings=["`DELETE TOPIC` deletes the topic with all its records."] * deletes + zone_notes(script.text),
         confirm="delete" if deletes else None,
         template="sql/preview.html",
         context={"statements": [piece.text for piece in script.pieces]},

@@ -1,14 +1,44 @@
 // The SQL editor. EventSource cannot post, so this reads the events of a result by itself.
 
+import { complete, element, highlight, insert } from "./sql-input.js";
+
 const byId = (id) => document.getElementById(id);
 const editor = byId("editor");
 const text = byId("statements");
-const DRAFT = `barnabas-sql ${location.pathname}`;
+const latest = {};
 let running = null;
 let shape = null;
 
-function element(tag, textContent, className = "") {
-  return Object.assign(document.createElement(tag), { textContent, className });
+/** The body of the answer, or null if the console is gone or the session has ended. With `fields` it posts. */
+async function ask(path, fields) {
+  const post = fields && { method: "POST", body: new URLSearchParams({ ...fields, _token: editor.elements._token.value }) };
+  const response = await fetch(`${editor.dataset.base}/${path}`, { ...post, redirect: "manual" }).catch(() => null);
+  return response?.ok ? response.text().catch(() => null) : null;
+}
+
+async function load(id, query = "", fields) {
+  const own = (latest[id] = ask(id + query, fields));
+  const html = await own;
+  if (own === latest[id]) byId(id).innerHTML = html ?? "<p>The console does not answer. Load the page again.</p>";
+}
+
+const rowsText = (count) => `${count.toLocaleString("en")} ${count === 1 ? "row" : "rows"}`;
+
+function save(parts, name) {
+  const href = URL.createObjectURL(new Blob(parts));
+  Object.assign(element("a", ""), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  byId("counts").append(` in ${name}`);
+  setState("exported", "plain");
+}
+
+/** Add a statement and select it, so that the next run takes only that. */
+function recall(statement) {
+  const end = text.value.length;
+  if (!text.value.includes(statement)) insert(text, (end ? "\n\n" : "") + statement, end, end);
+  const start = text.value.lastIndexOf(statement);
+  text.focus();
+  text.setSelectionRange(start, start + statement.length);
 }
 
 function setState(name, tone, isRunning = false) {
@@ -34,7 +64,7 @@ function showColumns(found) {
   byId("columns").replaceChildren(
     ...shape.columns.map(([name, type], index) => {
       const heading = Object.assign(element("th", name, alignment(index)), { scope: "col", title: type });
-      heading.append(element("small", type));
+      heading.append(element("small", type === "TIMESTAMP" ? "TIMESTAMP, UTC" : type));
       return heading;
     }),
   );
@@ -54,7 +84,7 @@ function showRows({ rows, count }) {
   }
   while (body.children.length > editor.dataset.most) body.lastElementChild.remove();
   const order = shape.live && count > 1 ? ", the newest first" : "";
-  byId("counts").textContent = `${count.toLocaleString("en")} ${count === 1 ? "row" : "rows"}${order}`;
+  byId("counts").textContent = rowsText(count) + order;
 }
 
 /** Go to the preview, with only the text that was selected. */
@@ -78,19 +108,23 @@ async function* eventsOf(response) {
   }
 }
 
-async function run() {
+async function run(format) {
   running?.abort();
   const own = (running = new AbortController());
   const offset = text.selectionStart < text.selectionEnd ? text.selectionStart : 0;
   const statements = text.value.slice(text.selectionStart, text.selectionEnd) || text.value;
   const body = new URLSearchParams(new FormData(editor));
   body.set("statements", statements);
-  for (const id of ["rows", "report", "counts"]) byId(id).replaceChildren();
+  body.set("draft", text.value);
+  body.set("export", format);
+  const parts = [];
+  let isRemembered = false;
+  for (const id of ["rows", "report", "counts", "notes"]) byId(id).replaceChildren();
   byId("results").hidden = byId("trouble").hidden = true;
   byId("outcome")?.remove();
   setState("running", "info", true);
   try {
-    const response = await fetch(editor.dataset.results, { method: "POST", body, signal: own.signal });
+    const response = await fetch(`${editor.dataset.base}/results`, { method: "POST", body, signal: own.signal });
     if (!response.headers.get("content-type")?.startsWith("text/event-stream")) {
       return fail("The console has refused the request. Load the page again.");
     }
@@ -100,6 +134,15 @@ async function run() {
       if (name === "rows") showRows(JSON.parse(data));
       if (name === "report") byId("report").innerHTML = data; // the server has escaped it, as it does for every page
       if (name === "change") return preview(statements);
+      if (!isRemembered) load("history");
+      isRemembered = true;
+      if (name === "note") byId("notes").append(element("p", data, "notice warn"));
+      if (name === "part") {
+        const part = JSON.parse(data);
+        parts.push(part.text);
+        byId("counts").textContent = rowsText(part.count);
+      }
+      if (name === "save") return save(parts, data);
       if (name === "failed") return fail(data, offset);
       if (name === "end") {
         if (data) byId("counts").append(`. ${data}`);
@@ -113,15 +156,23 @@ async function run() {
 }
 
 if (editor) {
-  text.value ||= sessionStorage.getItem(DRAFT) ?? "";
-  // A connector's statement may have a password, which must not outlive the page.
-  text.addEventListener("input", () => sessionStorage.setItem(DRAFT, /connector/i.test(text.value) ? "" : text.value));
+  highlight(text, byId("colours"));
+  complete(text, byId("colours"), byId("choices"), async (fields) => JSON.parse(await ask("completions", fields)));
+  load("sources");
+  load("history");
+  byId("source-filter").addEventListener("input", ({ target }) => load("sources", `?${new URLSearchParams({ q: target.value })}`));
+  document.querySelector(".workbench aside").addEventListener("click", ({ target }) => {
+    const button = target.closest("button");
+    if (button?.id === "forget") load("history", "", {});
+    else if (button?.dataset.insert) insert(text, button.dataset.insert);
+    else if (button) recall(button.dataset.recall || button.firstChild.textContent);
+  });
   text.addEventListener("keydown", (event) => {
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) editor.requestSubmit();
   });
   editor.addEventListener("submit", (event) => {
     event.preventDefault();
-    run();
+    run(event.submitter?.value ?? "");
   });
   byId("stop").addEventListener("click", () => {
     running.abort();

@@ -7,6 +7,7 @@ import json
 import pytest
 
 from barnabas import testing
+from barnabas.console.sql import editor, export
 from tests.support.console.browser import MARKUP, Browser
 from tests.support.console.running import running_console
 
@@ -17,8 +18,10 @@ def pages(kafka, url):
         yield browser
 
 
-def events(browser, statements):
-    parts = browser.post("/sql/results", statements=statements, **{"from": "earliest"}).html.split("event: ")[1:]
+def events(browser, statements, **more):
+    parts = browser.post("/sql/results", statements=statements, **{"from": "earliest"}, **more).html.split("event: ")[
+        1:
+    ]
     return [(part.partition("\n")[0], part.partition("data: ")[2].partition("\n\n")[0]) for part in parts]
 
 
@@ -76,3 +79,78 @@ def test_a_console_with_logins_refuses_a_server_without(url):
         browser.log_in(secure.access.username, secure.access.password)
         assert "has no login" in browser.get("/sql/queries", 403).text
         assert events(browser, "SELECT * FROM sold;") == [("failed", "The SQL server has no login.")]
+
+
+def exported(browser, statement, kind):
+    found = events(browser, statement, export=kind)
+    return "".join(json.loads(data)["text"] for name, data in found if name == "part"), dict(found)
+
+
+def test_a_query_without_a_warning_ends_without_a_word(pages):
+    assert dict(events(pages, "SELECT * FROM sold"))["end"] == ""
+
+
+def test_an_export_keeps_digits_text_and_zones(pages):
+    query = """SELECT -1.50 AS a, 9007199254740993 AS b, CAST('123456789012345678901234567' AS DECIMAL(30, 0)) AS c,
+        '=1+"1"' AS d, '' AS e, CAST(NULL AS INT) AS `=f`, CAST('2026-03-29T03:00:00+02:00' AS TIMESTAMP) AS g
+        FROM orders LIMIT 1"""
+    assert exported(pages, query, "csv")[0] == (
+        '\ufeff"A","B","C","D","E","\'=f","G"\r\n'
+        '-1.50,"\'9007199254740993","\'123456789012345678901234567","\'=1+""1""","",,2026-03-29T01:00:00.000Z\r\n'
+    )
+    assert exported(pages, query, "jsonl")[0] == (
+        '{"A":-1.50,"B":9007199254740993,"C":123456789012345678901234567,"D":"=1+\\"1\\"","E":"","=f":null,'
+        '"G":"2026-03-29T01:00:00.000Z"}\n'
+    )
+
+
+def test_an_export_is_whole_or_says_that_it_is_not(pages, monkeypatch):
+    monkeypatch.setattr(editor, "MOST_ROWS", 1)
+    for query in "SELECT * FROM orders", "SELECT * FROM orders EMIT CHANGES LIMIT 3":
+        text, found = exported(pages, query, "jsonl")
+        assert (text.count("\n"), found["save"]) == (3, "results.jsonl")
+    _, found = exported(pages, "SELECT CAST(product AS INT) FROM orders", "csv")
+    assert found["save"] == "results-incomplete.csv"
+    assert "could not be read" in found["note"]
+    monkeypatch.setattr(export, "_MOST_CHARACTERS", 1)
+    for query in "SELECT * FROM orders EMIT CHANGES", "PRINT orders", "DROP TABLE sold", "SELECT * FROM orders":
+        assert {"failed", "save"} & exported(pages, query, "csv")[1].keys() == {"failed"}
+
+
+def test_times_name_their_zone(pages):
+    time = "2026-03-29T01:00:00.000"
+    query = "SELECT STRUCT(t := MAP('k' := ARRAY[CAST('{0}' AS TIMESTAMP)]), s := '{0}') FROM orders LIMIT 1"
+    found = dict(events(pages, query.format(time)))
+    assert json.loads(json.loads(found["rows"])["rows"][0]["cells"][0]) == {"T": {"k": [f"{time}Z"]}, "S": time}
+    assert "names no zone" in found["note"]
+    assert dict(events(pages, query.format(f"{time}Z"))).keys() == {"columns", "rows", "end"}
+    assert "names no zone" in pages.preview("sql-run", statements=f"INSERT INTO x VALUES ('{time}')").text
+
+
+def test_names_are_listed_and_completed(pages):
+    assert "TOTAL" in pages.get("/sql/sources", q="sold").html
+    assert "TOTAL" not in pages.get("/sql/sources", q="qty").html
+    found = pages.post("/sql/completions", before="SELECT tot", after=" FROM sold").response.json()
+    assert found == {"begun": "tot", "choices": [["total", "column"]]}
+    assert pages.post("/sql/completions", before="SELECT 'tot").response.json()["choices"] == []
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "CREATE SINK CONNECTOR c WITH ('pin' = 'sesame');",
+        "DEFINE x = 'sesame';",
+        "SET 'basic.auth.user.info' = 'u:sesame';",
+        "INSERT INTO x VALUES ('https://u:sesame@h');",
+    ],
+)
+def test_the_history_keeps_no_secret_and_belongs_to_one_session(pages, statement):
+    def remembered(browser):
+        return browser.get("/sql").html + browser.get("/sql/history").html
+
+    events(pages, "DESCRIBE mine", draft="DESCRIBE mine")
+    assert remembered(pages).count("DESCRIBE mine") == 2
+    with Browser(pages.url) as other:
+        assert "DESCRIBE mine" not in remembered(other)
+    events(pages, statement, draft=statement)
+    assert "sesame" not in remembered(pages)

@@ -1,0 +1,64 @@
+"""A query's rows as CSV or JSON Lines. The browser collects the `part` events, and makes a file only at `save`."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from typing import Final
+
+from barnabas.console.frame import Problem
+from barnabas.console.records.download import as_text_cell
+from barnabas.console.sql.zones import zoned_row
+from barnabas.service.web.events import SendEvent
+from barnabas.sql.client import Row, Rows, value_text
+
+FORMATS: Final = ("csv", "jsonl")
+_MOST_CHARACTERS: Final = 200_000_000
+_SPREADSHEET_DIGITS: Final = 15
+_WHOLE: Final = ("", "Query Completed", "Limit Reached")
+
+
+async def send_file(rows: Rows, send: SendEvent, kind: str, *, has_changes: bool) -> None:
+    """Changes get one more column, which tells a table's deleted row from a row of nulls."""
+    names, deleted = [name for name, _ in rows.columns], "_deleted"
+    while deleted in names:
+        deleted = f"_{deleted}"
+    columns = [*rows.columns, (deleted, "BOOLEAN")] if has_changes else rows.columns
+
+    def line(row: Row) -> str:
+        values = zoned_row([*row.columns, bool(row.tombstone)] if has_changes else row.columns, columns)
+        if kind == "csv":
+            return _csv_line((value, type) for value, (_, type) in zip(values, columns, strict=True))
+        return value_text({name: value for value, (name, _) in zip(values, columns, strict=True)}) + "\n"
+
+    head = "\ufeff" + _csv_line((name, "STRING") for name, _ in columns) if kind == "csv" else ""
+    await send(json.dumps({"text": head, "count": 0}), "part")
+    count = characters = 0
+    while batch := await rows.read():
+        text = "".join(map(line, batch))
+        count, characters = count + len(batch), characters + len(text)
+        if characters > _MOST_CHARACTERS:
+            raise Problem("The result is too large for a browser, so nothing is saved. Use `barnabas sql --json`.", 413)
+        await send(json.dumps({"text": text, "count": count}), "part")
+    if rows.ending not in _WHOLE:
+        raise Problem(f"The query has ended early, so nothing is saved: {rows.ending}")
+    if rows.warning:
+        await send(rows.warning, "note")
+    await send(f"results{'-incomplete' if rows.warning else ''}.{kind}", "save")
+
+
+def _csv_line(cells: Iterable[tuple[object, str]]) -> str:
+    """Before Python 3.12, `csv` cannot tell null from an empty text. Readers would skip an empty line."""
+    return (",".join(_csv_cell(value, type) for value, type in cells) or '""') + "\r\n"
+
+
+def _csv_cell(value: object, type: str) -> str:
+    if value is None:
+        return ""
+    text = value_text(value)
+    if type in ("TIMESTAMP", "DATE", "TIME"):
+        is_bare = text[:1].isdigit()
+    else:
+        fits = type == "DOUBLE" or sum(map(str.isdigit, text.lstrip("-0."))) <= _SPREADSHEET_DIGITS
+        is_bare = not isinstance(value, str | list | dict) and fits
+    return text if is_bare else '"' + as_text_cell(text).replace('"', '""') + '"'
