@@ -88,9 +88,10 @@ class ConnectClient(ServiceClient):
     async def reset_offsets(self, name: str) -> None:
         await self.ask("DELETE", "connectors", name, "offsets")
 
-    async def plugins(self) -> Any:
-        """The connector classes."""
-        return self._shaped(list[answers.Plugin], await self.ask("GET", "connector-plugins"))
+    async def plugins(self, *, connectors_only: bool = True) -> Any:
+        """The connector classes, or also the converters, transforms and predicates."""
+        found = await self.ask("GET", "connector-plugins", connectorsOnly=connectors_only)
+        return self._shaped(list[answers.Plugin], found)
 
     async def definitions(self, connector_class: str) -> Any:
         """The settings of a class."""

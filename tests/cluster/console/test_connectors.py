@@ -4,8 +4,10 @@ import json
 
 import pytest
 
+from barnabas.client import NewTopic
+from barnabas.client.blocking import Admin, Producer
 from barnabas.connect.api import Settings, Source, setting
-from barnabas.connect.client import ConnectClient
+from barnabas.connect.client import ConnectClient, WorkerError
 from barnabas.connect.data import SourceRecord
 from barnabas.console.connectors.worker import masker_of
 from tests.support.connect.workers import worker_in_thread
@@ -15,7 +17,7 @@ from tests.support.console.running import running_console
 
 class GreeterSettings(Settings):
     topic: str = setting("Where the <b>greeting</b> goes.")
-    password: str | None = setting("It must be sesame.", default=None, secret=True)
+    password: str | None = setting("It opens the door.", default=None, secret=True)
     count: int = setting("How many greetings.", default=1, minimum=1)
 
 
@@ -132,6 +134,7 @@ def test_answers_in_javas_manner_and_malformed_ones(pages, monkeypatch):
     answers = {
         "connectors/j": {"config": {"connector.class": "J", "url": url, "empty": None}},
         "connectors/j/status": {"type": "sink", "connector": failed, "tasks": []},
+        "connector-plugins": [],
         "connector-plugins/J/config": [],
         "connector-plugins/J/config/validate": {"configs": [{"value": None}, {"value": complaint}]},
     }
@@ -143,9 +146,76 @@ def test_answers_in_javas_manner_and_malformed_ones(pages, monkeypatch):
     page = pages.get("/connectors/j")
     assert "No suitable driver found for jdbc:x://h/d?password=[hidden]" in page.text
     assert "does not answer as a Connect worker does" in page.text
+    assert "Lag unknown" in page.text
     refused = pages.preview("connector-edit", 400, connector="j", more="n=1")
     assert "cannot reach" in refused.text
     assert "sesame" not in page.html + refused.html
     edited = {"setting:url": "jdbc:x://h/other?password=[hidden]"}
     assert "give the secret" in pages.preview("connector-edit", 400, connector="j", **edited).text
     assert "does not answer as a Connect worker does" in pages.get("/connectors", 503).text
+
+
+def send(pages, page, status=200, **fields):
+    """Sends the first form of a step of an action."""
+    target, hidden = next(each for each in page.forms if "/do/" in each[0])
+    answer = pages.post(target, status, **hidden | fields)
+    assert "sesame" not in page.html + page.url + answer.html + answer.url
+    return answer
+
+
+def test_a_pasted_secret_outlasts_every_step_and_is_on_no_page(pages):
+    config = {"connector.class": "Greeter", "topic": "pasted", "password": "sesame", "count": 0, "tasks.max": None}
+    text = json.dumps({"name": "pasted", "config": config, "initial_state": "PAUSED"})
+    assert "sesame" not in pages.post("/connector-classes", 400, json=text[:-1]).html
+    page = pages.post("/connector-classes", json=text)
+    with Browser(pages.url) as other:
+        other.get(page.url, 409)
+    page = send(pages, page, 400, more="password sesame\nerrors.tolerance=all")
+    assert "not added: line 1." in page.text
+    page = send(pages, page, 400, **{"setting:password": ""})
+    page = send(pages, page, _edit="1", **{"add:transforms": "RegexRouter", "add:predicates": "RecordIsTombstone"})
+    assert "transforms.RegexRouter.negate" in page.text
+    removal = {"setting:transforms.RegexRouter.type": "", "setting:transforms.RegexRouter.regex": "x"}
+    edited = send(pages, send(pages, page, **removal, **{"setting:count": "1"}))
+    preview = send(pages, edited)
+    assert "transforms" not in preview.text
+    assert "errors.tolerance = all" in preview.text
+    assert "tasks.max is null" in preview.text
+    assert "password" not in send(pages, edited, remove="password").text
+    pages.agree(preview)
+    pages.until("/connectors/pasted", "State paused")
+    pages.act("connector-resume", connector="pasted")
+    assert "Lag" not in pages.until("/connectors/pasted", "sent=1").text
+    pages.act("connector-delete", "pasted", connector="pasted")
+
+
+def test_a_transforms_secret_stays_hidden_when_javas_worker_quotes_it(pages, monkeypatch):
+    pin = {"name": "pin", "type": "PASSWORD", "required": True, "importance": "LOW"}
+
+    async def ask(self, method, *path, **_):
+        if method == "PUT":
+            raise WorkerError(400, "Invalid value sesame")
+        return {} if path == ("connectors",) else [pin | {"default_value": None, "documentation": ""}] * ("T" in path)
+
+    monkeypatch.setattr(ConnectClient, "ask", ask)
+    config = {"connector.class": "J", "transforms": "t", "transforms.t.type": "T", "transforms.t.pin": "sesame"}
+    page = pages.post("/connector-classes", json=json.dumps(config))
+    assert "Invalid value [hidden]" in send(pages, page, 400, name="j", **{"setting:transforms.t.type": "U"}).text
+
+
+def test_a_sink_shows_the_lag_of_its_group(kafka, worker, monkeypatch):
+    with Admin(kafka.bootstrap) as admin, Producer(kafka.bootstrap) as producer:
+        admin.create_topics([NewTopic("drained", 1)])
+        for _ in range(3):
+            producer.send("drained", b"x")
+        producer.flush()
+        admin.alter_group_offsets("drains", {("drained", 0): 1})
+
+    async def ask(self, method, *path, **_):
+        config = {"connector.class": "J", "consumer.override.group.id": "drains"}
+        sink = {"config": config, "type": "sink", "connector": {"state": "PAUSED", "worker_id": "w"}, "tasks": []}
+        return sink if path[0] == "connectors" else []
+
+    monkeypatch.setattr(ConnectClient, "ask", ask)
+    with running_console(kafka.bootstrap, connect=worker.url) as url, Browser(url) as browser:
+        assert "/test/groups/drains" in browser.until("/connectors/j", "Lag 2 records").links

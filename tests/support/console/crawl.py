@@ -9,7 +9,7 @@ from starlette.routing import compile_path
 
 from barnabas.console.areas import all_areas
 
-_NO_PAGES = re.compile(r"/download$|/events$|/\d+/\d+/\w+$|/count$")
+_NO_PAGES = re.compile(r"/download$|/events$|/\d+/\d+/\w+$|/count$|^/sql/(?:results|sources|completions|history)$")
 
 
 def kinds() -> dict[str, re.Pattern[str]]:

@@ -48,7 +48,7 @@ AREA: Final = Area(
     "Connectors",
     [
         Page("/connectors", pages.connector_list, AS_USER),
-        Page("/connector-classes", pages.class_list, AS_USER),
+        Page("/connector-classes", pages.class_list, AS_USER, post=True),
         Page("/connectors/{name:name}", pages.connector_page, AS_USER),
     ],
     [

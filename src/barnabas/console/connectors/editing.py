@@ -2,129 +2,103 @@
 
 from __future__ import annotations
 
-from typing import Any, Final, NamedTuple
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import Final
 
-from barnabas.connect.client import ConnectClient
-from barnabas.console.connectors.worker import definitions_of, masker_of, worker_of
+from barnabas.connect.client import ConnectClient, WorkerError
+from barnabas.console.connectors.drafts import Draft, draft_of, keep, worker_for_edits
+from barnabas.console.connectors.form import PREFIX, Inputs, unused_notes
+from barnabas.console.connectors.pasted import STATES
+from barnabas.console.connectors.worker import all_definitions, parts_of
 from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
-from barnabas.service.masking import MASK, Masker, shown_names
-
-_PREFIX: Final = "setting:"
-_FIXED: Final = ("name", "connector.class")
-_ORDER: Final = {"HIGH": 0, "MEDIUM": 1}
-"""Settings of low importance get an input only once they are set."""
+from barnabas.service.masking import MASK, shown_names
 
 
-class _Subject(NamedTuple):
-    """`stored` is empty for a new connector."""
-
-    worker: ConnectClient
-    connector_class: str
-    definitions: list[Any]
-    stored: dict[str, str]
-
-
-async def _subject(visit: Visit, form: Form) -> _Subject:
-    if visit.console.settings.withholds:
-        advice = "A connector could copy them elsewhere. Use `barnabas connector create`."
-        raise Problem("This console hides some records, so it configures no connectors.", 403, advice)
-    worker = await worker_of(visit)
+async def _first_draft(worker: ConnectClient, form: Form) -> Draft:
     stored = (await worker.info(form.raw("connector")))["config"] if "connector" in form else {}
-    connector_class = stored.get("connector.class") or form.raw("class")
-    if not connector_class:
+    config = stored | {"name": form.raw("connector")} if stored else {"connector.class": form.raw("class")}
+    if not config.get("connector.class"):
         raise Problem("Choose the connector's class first.", advice="Begin with “New connector” in the list.")
-    return _Subject(worker, connector_class, await definitions_of(worker, connector_class), stored)
+    return Draft(config, stored, await all_definitions(worker, config))
+
+
+async def _check_unchanged(worker: ConnectClient, draft: Draft) -> None:
+    if draft.stored and (await worker.info(draft.config["name"]))["config"] != draft.stored:
+        raise Problem("Somebody has changed the connector since you began.", 409, "Edit it again.")
+
+
+async def _prepare(visit: Visit, form: Form) -> tuple[Form, Problem | None]:
+    """Moves what was posted into a new draft."""
+    worker = await worker_for_edits(visit)
+    old = draft_of(visit, form) if "draft" in form else await _first_draft(worker, form)
+    await _check_unchanged(worker, old)
+    config, problem = Inputs(old).read(form)
+    draft = replace(
+        old,
+        config=config,
+        definitions=await all_definitions(worker, config),
+        initial_state=form.choice("initial_state", STATES, old.initial_state),
+        secret=frozenset(filter(old.masker.is_secret, config)),
+    )
+    items = [("draft", keep(visit, draft)), ("_class", config["connector.class"])]
+    items += [("connector", config["name"])] if draft.stored else []
+    items += [("_note", note) for note in draft.notes]
+    items += [("_changed", it.title) for it in parts_of(config) if config.get(it.setting) != old.config.get(it.setting)]
+    return Form(items), problem
 
 
 async def _fields(visit: Visit, form: Form) -> list[Field]:
-    _, _, definitions, stored = await _subject(visit, form)
-    masker = masker_of(definitions, stored)
-    shown, defined = masker.masked(), {each["name"]: each for each in definitions}
-    offered = sorted(
-        (each for each in definitions if _is_required(each) or each["importance"] in _ORDER),
-        key=lambda each: (not _is_required(each), _ORDER.get(each["importance"], 2)),
-    )
-    names = [name for name in dict.fromkeys([*shown, *(each["name"] for each in offered)]) if name not in _FIXED]
-    return [
-        *([Field("connector", kind="hidden")] if stored else [Field("class", kind="hidden"), _NAME]),
-        *(
-            _field(name, defined.get(name), shown.get(name, ""), is_secret=_is_password(masker, shown, name))
-            for name in names
-        ),
-        Field("more", "Other settings", "textarea", help="A `name=value` on each line, such as those of transforms."),
-    ]
+    plugins = await (await worker_for_edits(visit)).plugins(connectors_only=False)
+    return [Field("draft", kind="hidden"), *Inputs(draft_of(visit, form)).fields(plugins)]
 
 
-def _is_password(masker: Masker, shown: dict[str, str], name: str) -> bool:
-    """A reference to a secret gets an ordinary input."""
-    return masker.is_secret(name) and shown.get(name, "") in ("", MASK)
+@contextmanager
+def _without_secrets(draft: Draft) -> Iterator[None]:
+    """Java's worker quotes values in its refusals."""
+    try:
+        yield
+    except WorkerError as error:
+        raise WorkerError(error.status, draft.scrubbed(str(error))) from None
 
 
-def _is_required(definition: Any) -> bool:
-    return bool(definition["required"]) and definition["default_value"] is None
-
-
-def _field(name: str, definition: Any, value: str, *, is_secret: bool) -> Field:
-    help_text = (definition and definition["documentation"]) or ""
-    if is_secret:
-        kept = " Leave it empty to keep the stored one." if value else ""
-        return Field(_PREFIX + name, name, "password", help=help_text + kept)
-    return Field(
-        _PREFIX + name,
-        name,
-        "textarea" if "\n" in value or "\r" in value else "text",
-        value,
-        help_text,
-        choices=("true", "false") if definition and definition["type"] == "BOOLEAN" else (),
-        required=bool(definition) and _is_required(definition),
-        placeholder=(definition and definition["default_value"]) or "",
-    )
-
-
-def _wanted(subject: _Subject, form: Form) -> dict[str, str]:
-    """A value that is as the form showed it stands for the stored one. An emptied input removes its setting."""
-    stored, masker = subject.stored, masker_of(subject.definitions, subject.stored)
-    shown, config = masker.masked(), dict(stored)
-    real = {label: name for name, label in shown_names(stored).items()}
-    for key, text in form.items:
-        name, value = key.removeprefix(_PREFIX), text.replace("\r\n", "\n")
-        in_form = "" if _is_password(masker, shown, name) else shown.get(name, "").replace("\r\n", "\n")
-        is_as_shown = name in shown and value == in_form
-        if key.startswith(_PREFIX) and not is_as_shown:
-            name = real.get(name, name)
-            config.pop(name, None)
-            config |= {name: value} if value else {}
-    name = form.raw("connector") if stored else form.text("name")
-    return config | form.pairs("more") | {"name": name, "connector.class": subject.connector_class}
+async def _validate(worker: ConnectClient, draft: Draft) -> None:
+    config, labels = draft.config, shown_names(draft.config)
+    if not config["name"]:
+        raise Problem("Name is missing.", field="name")
+    if not draft.stored and config["name"] in await worker.connectors():
+        raise Problem(f"There is a connector named {config['name']} already.", 409, field="name")
+    for key, text in config.items():
+        if text != draft.stored.get(key) and MASK in text:  # Java's worker would store the mask in place of the secret
+            raise Problem(f"{labels[key]}: give the secret in place of {MASK}.", field=PREFIX + labels[key])
+    with _without_secrets(draft):
+        values = [each["value"] for each in (await worker.validate(config))["configs"]]
+    if wrong := {labels.get(it["name"], it["name"]): str(it["errors"][0]) for it in values if it and it["errors"]}:
+        first, *others = (f"{name}: {draft.scrubbed(said).removesuffix('.')}." for name, said in wrong.items())
+        raise Problem(first, advice=" ".join(others), field=PREFIX + next(iter(wrong)))
 
 
 async def _plan(visit: Visit, form: Form) -> Plan:
-    worker, _, definitions, stored = subject = await _subject(visit, form)
-    config = _wanted(subject, form)
+    worker, draft = await worker_for_edits(visit), draft_of(visit, form)
+    await _validate(worker, draft)
+    config, stored, shown = draft.config, draft.stored, draft.masker.masked()
     name = config["name"]
-    if not stored and name in await worker.connectors():
-        raise Problem(f"There is a connector named {name} already.", 409, field="name")
-    for key, text in config.items():
-        if text != stored.get(key) and MASK in text:  # Java's worker would store the mask in place of the secret
-            raise Problem(f"{key}: you have changed it, so give the secret in place of {MASK}.", field=_PREFIX + key)
-    for each in (await worker.validate(config))["configs"]:
-        if (value := each["value"]) and value["errors"]:
-            said = masker_of(definitions, stored).scrubbed(str(value["errors"][0]))
-            raise Problem(f"{value['name']}: {said}", field=_PREFIX + value["name"])
-    shown = masker_of(definitions, config).masked()
+    state = None if draft.initial_state == "RUNNING" else draft.initial_state  # older workers refuse the field
     changes = [
         f"{label} = {shown[label]}" for key, label in shown_names(config).items() if config[key] != stored.get(key)
     ]
     changes += [f"{label} is removed" for key, label in shown_names(stored).items() if key not in config]
+    changes += [f"It begins {state.lower()}"] if state and not stored else []
 
     async def run() -> str:
-        if not stored:
-            await worker.create(name, config)
-            return f"The connector {name} is created."
-        if (await worker.info(name))["config"] != stored:
-            raise Problem("Somebody has changed the connector since the preview.", 409, "Edit it again.")
-        await worker.put(name, config)
+        with _without_secrets(draft):
+            if not stored:
+                await worker.create(name, config, initial_state=state)
+                return f"The connector {name} is created."
+            await _check_unchanged(worker, draft)
+            await worker.put(name, config)
         return f"The connector {name} has its new settings."
 
     if not changes:
@@ -135,11 +109,12 @@ async def _plan(visit: Visit, form: Form) -> Plan:
         run,
         then=visit.url("connectors", name),
         changes=changes,
-        warnings=["Its tasks restart."] if stored else [],
+        warnings=[*draft.notes, *unused_notes(config), *(["Its tasks restart."] if stored else [])],
     )
 
 
-_NAME: Final = Field("name", "Name", required=True)
-_INTRO: Final = "An empty input keeps its default. The command reads the same settings from a file."
-CREATE: Final = Action("connector-create", "New connector", AS_USER, _plan, _fields, _INTRO)
-EDIT: Final = Action("connector-edit", "Edit connector", AS_USER, _plan, _fields, _INTRO)
+_INTRO: Final = "An empty input keeps its default."
+CREATE: Final = Action(
+    "connector-create", "New connector", AS_USER, _plan, _fields, _INTRO, "connectors/form.html", _prepare
+)
+EDIT: Final = replace(CREATE, name="connector-edit", title="Edit connector")

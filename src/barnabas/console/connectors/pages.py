@@ -9,8 +9,11 @@ from typing import Any
 from starlette.responses import Response
 
 from barnabas.connect.client import WorkerError
-from barnabas.console.connectors.worker import definitions_of, masker_of, worker_of
+from barnabas.console.connectors.drafts import paste
+from barnabas.console.connectors.worker import all_definitions, masker_of, worker_of
 from barnabas.console.frame import Visit, explain, listing
+from barnabas.console.sweep.rows import GroupRow
+from barnabas.console.sweep.shared import sweep_of
 from barnabas.protocol.acls import AclOperation
 
 
@@ -26,6 +29,22 @@ class Row:
 
 def state_of(status: Any) -> str:
     return "FAILED" if any(task["state"] == "FAILED" for task in status["tasks"]) else str(status["connector"]["state"])
+
+
+def group_of(sink: str, config: dict[str, Any]) -> str:
+    return str(config.get("consumer.override.group.id") or f"connect-{sink}").strip()
+
+
+async def _lag_of(visit: Visit, sink: str, config: dict[str, Any]) -> tuple[GroupRow | None, str]:
+    """The row of a sink's group, or why its lag is unknown."""
+    if (config.get("consumer.override.bootstrap.servers") or visit.bootstrap) != visit.bootstrap:
+        return None, "it may read another cluster"
+    sweep = sweep_of(visit)
+    if (picture := await sweep.picture()) is None or sweep.failure:
+        return None, "the cluster has not answered"
+    if (row := picture.groups.get(group_of(sink, config))) is None:
+        return None, "it has no group that you may see"
+    return (None, "its group's offsets are not known") if row.stale or row.lag is None else (row, "")
 
 
 def _row(name: str, found: Any) -> Row:
@@ -45,6 +64,8 @@ async def connector_list(visit: Visit) -> Response:
 
 
 async def class_list(visit: Visit) -> Response:
+    if visit.request.method == "POST":
+        return await paste(visit)
     plugins = await (await worker_of(visit, AclOperation.DESCRIBE)).plugins()
     return visit.render("connectors/classes.html", plugins=sorted(plugins, key=lambda each: each["type"], reverse=True))
 
@@ -53,7 +74,7 @@ async def connector_page(visit: Visit, name: str) -> Response:
     """A trace or an offset may quote a record, so neither is shown while any records are hidden."""
     worker, shows_records = await worker_of(visit, AclOperation.DESCRIBE), not visit.console.settings.withholds
     config = (await worker.info(name))["config"]
-    definitions = await definitions_of(worker, config.get("connector.class") or "")
+    definitions = await all_definitions(worker, config)
     masker = masker_of(definitions, config)
     parts: dict[str, Any] = {"status": None, "topics": [], "offsets": []}
     problems = []
@@ -66,9 +87,13 @@ async def connector_page(visit: Visit, name: str) -> Response:
     for each in [parts["status"]["connector"], *parts["status"]["tasks"]] if parts["status"] else ():
         each["trace"] = masker.scrubbed(each.get("trace") or "")
     offsets = [(_pairs(each["partition"]), _pairs(each["offset"])) for each in parts["offsets"] if shows_records]
+    is_sink = parts["status"] and parts["status"]["type"] == "sink"
+    group, why_unknown = await _lag_of(visit, name, config) if is_sink else (None, "")
     return visit.render(
         "connectors/connector.html",
         name=name,
+        group=group,
+        why_unknown=why_unknown,
         status=parts["status"],
         topics=sorted(parts["topics"]),
         offsets=listing(visit, offsets, {"partition": lambda row: row[0]}, lambda row: row[0]),

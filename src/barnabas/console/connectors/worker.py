@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import Any
+from typing import Any, Final, NamedTuple
 
 from barnabas.client.errors import AuthenticationFailed
 from barnabas.connect.client import ConnectClient, WorkerError
@@ -11,6 +11,35 @@ from barnabas.console.frame import Problem, Visit
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.permissions import on_cluster
 from barnabas.service.masking import Masker, may_have_secret
+
+CHAINS: Final = {"transforms": "transformation", "predicates": "predicate"}
+"""The settings that list aliases, each with its kind of plugin."""
+_CONVERTERS: Final = {"key": "converter", "value": "converter", "header": "header_converter"}
+
+
+class Part(NamedTuple):
+    """A converter, or a member of a chain. `setting` names its class, and `prefix` begins its own settings."""
+
+    title: str
+    kind: str
+    setting: str
+    prefix: str
+    chain: str = ""
+    alias: str = ""
+
+
+def aliases_of(config: Mapping[str, str], chain: str) -> list[str]:
+    return list(dict.fromkeys(filter(None, map(str.strip, (config.get(chain) or "").split(",")))))
+
+
+def parts_of(config: Mapping[str, str]) -> list[Part]:
+    return [
+        Part(f"{of.title()} converter", kind, f"{of}.converter", f"{of}.converter.") for of, kind in _CONVERTERS.items()
+    ] + [
+        Part(f"{chain[:-1].title()} {alias}", kind, f"{chain}.{alias}.type", f"{chain}.{alias}.", chain, alias)
+        for chain, kind in CHAINS.items()
+        for alias in aliases_of(config, chain)
+    ]
 
 
 async def worker_of(visit: Visit, needed: AclOperation = AclOperation.ALTER) -> ConnectClient:
@@ -34,7 +63,7 @@ async def worker_of(visit: Visit, needed: AclOperation = AclOperation.ALTER) -> 
     raise Problem("The Connect worker has no login.", 403, advice)
 
 
-async def definitions_of(worker: ConnectClient, connector_class: str) -> list[Any]:
+async def _definitions_of(worker: ConnectClient, connector_class: str) -> list[Any]:
     """The settings of a class. There are none if the worker lacks it."""
     try:
         return list(await worker.definitions(connector_class))
@@ -44,9 +73,23 @@ async def definitions_of(worker: ConnectClient, connector_class: str) -> list[An
         raise
 
 
-def masker_of(definitions: Collection[Any], config: Mapping[str, str]) -> Masker:
+async def all_definitions(worker: ConnectClient, config: Mapping[str, str]) -> list[Any]:
+    """The settings of a connector and of its parts, by their full names. A worker sets `converter.type` itself."""
+    classes = {part.prefix: config[part.setting].strip() for part in parts_of(config) if config.get(part.setting)}
+    classes = {"": config.get("connector.class") or "", **classes}
+    found = {name: await _definitions_of(worker, name) for name in set(classes.values())}
+    return [
+        each | {"name": prefix + each["name"]}
+        for prefix, name in classes.items()
+        for each in found[name]
+        if each["name"] != "converter.type"
+    ]
+
+
+def masker_of(definitions: Collection[Any], config: Mapping[str, str], secret: Collection[str] = ()) -> Masker:
     """Java's workers answer with the passwords, and their classes do not define every setting."""
     kinds = {each["name"]: each["type"] for each in definitions}
+    kinds |= {part.setting: "CLASS" for part in parts_of(config)}
     guessed = {name for name in config if name not in kinds and may_have_secret(name)}
     declared = {name for name, kind in kinds.items() if kind == "PASSWORD"}
-    return Masker({name: value or "" for name, value in config.items()}, guessed | declared)
+    return Masker({name: value or "" for name, value in config.items()}, {*guessed, *declared, *secret})

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from barnabas.client.admin import Admin
 from barnabas.client.admin.one_by_one import for_each
 from barnabas.client.errors import ClientError
-from barnabas.console.connectors.pages import state_of
+from barnabas.console.connectors.pages import group_of, state_of
 from barnabas.console.connectors.worker import worker_of
 from barnabas.console.flow.layout import Program
 from barnabas.console.frame import Problem, Visit
@@ -94,5 +94,5 @@ def _connector(name: str, config: dict[str, Any], status: Any, used: list[str]) 
     state = state_of(status).lower()
     if status["type"] != "sink":
         return Program("source", name, f"source {name}", state, writes=used or named("topic", "kafka.topic"))
-    group = (config.get("consumer.override.group.id") or f"connect-{name}").strip()
+    group = group_of(name, config)
     return Program("sink", name, group, state, named("topics") or used, named("errors.deadletterqueue.topic.name"))

@@ -31,10 +31,11 @@ async def act(action: Action, visit: Visit) -> Response:
         return await _carry_out(action, visit)
     is_posted = visit.request.method == "POST"
     form = Form([*(item for item in visit.query.items if item[0] not in visit.form), *visit.form.items])
+    form, problem = await action.prepare(visit, form) if action.prepare else (form, None)
     fields = await action.fields(visit, form) if callable(action.fields) else action.fields
     has_inputs = any(field.kind != "hidden" for field in fields)
-    if has_inputs and (not is_posted or "_edit" in visit.form):
-        return _form_page(action, visit, fields, form, None)
+    if has_inputs and (problem or not is_posted or "_edit" in visit.form):
+        return _form_page(action, visit, fields, form, problem)
     age = Age()
     try:
         for field in fields:
@@ -49,8 +50,9 @@ async def act(action: Action, visit: Visit) -> Response:
     visit.console.make_room(visit.link, characters)
     key = visit.kept_session().keep_plan(action.name, plan, visit.link, age, characters)
     secret = {field.name for field in fields if field.kind == "password"}
-    typed = [item for item in visit.form.items if item[0] not in secret and not item[0].startswith("_")]
-    return _preview_page(action, visit, plan, key, typed=typed)
+    sent = form if action.prepare else visit.form
+    typed = [item for item in sent.items if item[0] not in secret and not item[0].startswith("_")]
+    return _preview_page(action, visit, plan, key, typed=typed if plan.is_editable else ())
 
 
 def page_before(visit: Visit) -> str:
@@ -66,7 +68,7 @@ def _form_page(action: Action, visit: Visit, fields: Sequence[Field], form: Form
     """The values of hidden fields stay in the URL, because an input cannot hold every character."""
     hidden = {field.name: form.all(field.name) or field.default or None for field in fields if field.kind == "hidden"}
     return visit.render(
-        "frame/form.html",
+        action.template,
         status_code=200 if problem is None else problem.status,
         action=action,
         fields=[field for field in fields if field.kind != "hidden"],

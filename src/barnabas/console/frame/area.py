@@ -10,6 +10,7 @@ from starlette.responses import Response
 
 from barnabas.console.frame.forms import Field, Form
 from barnabas.console.frame.plans import Plan
+from barnabas.console.frame.problems import Problem
 from barnabas.console.frame.visit import Visit
 from barnabas.service.access.policy import Access, Requirement
 
@@ -39,6 +40,9 @@ class Action:
     fields: Sequence[Field] | Callable[[Visit, Form], Awaitable[Sequence[Field]]] = ()
     intro: str = ""
     """A sentence above the form."""
+    template: str = "frame/form.html"
+    prepare: Callable[[Visit, Form], Awaitable[tuple[Form, Problem | None]]] | None = None
+    """Replaces what the browser has sent, so that no page repeats it. After a problem, the form is shown again."""
 
 
 @dataclass(frozen=True, slots=True)

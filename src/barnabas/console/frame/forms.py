@@ -32,6 +32,8 @@ class Field:
     """Values, or values with their labels. For a text, they are suggestions."""
     required: bool = False
     placeholder: str = ""
+    section: str = ""
+    """For an action whose template groups its inputs."""
 
     @property
     def options(self) -> list[tuple[str, str]]:

@@ -41,6 +41,8 @@ class Plan:
     """The topics and groups that change, so that the next page can show them anew."""
     shown_with: Permission = SEES_CLUSTER
     """What the user needs to see the job."""
+    is_editable: bool = True
+    """Whether the preview may carry the form's values, for the way back."""
 
 
 def about(name: str, *options: str) -> list[str]:

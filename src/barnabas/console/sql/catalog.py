@@ -29,7 +29,8 @@ async def sources(visit: Visit) -> Response:
 
     async def ask(_: Admin) -> list[Entity]:
         entities = await (await server_of(visit)).execute(DESCRIBE_SOURCES)
-        return sorted((each for entity in entities for each in entity["sourceDescriptions"]), key=lambda it: it["name"])
+        described = [each for entity in entities for each in entity["sourceDescriptions"]]
+        return sorted(described, key=lambda it: (it["name"] == "KSQL_PROCESSING_LOG", it["name"]))
 
     check_records(visit)
     found, wanted = await recently(visit, "sql sources", ask), visit.query.text("q").casefold()

@@ -18,6 +18,7 @@ from barnabas.console.sql.zones import zone_notes, zoned_row
 from barnabas.service.web.events import SendEvent
 from barnabas.sql.client import Rows, SqlClient, SqlRefused, value_text
 from barnabas.sql.completion import WORDS
+from barnabas.sql.language.masking import masked_statement
 from barnabas.sql.language.scripts import Piece, split
 from barnabas.sql.language.tokens import scan
 from barnabas.sql.reports import blocks_of
@@ -168,7 +169,8 @@ async def _plan(visit: Visit, form: Form) -> Plan:
         warnings=["`DELETE TOPIC` deletes the topic with all its records."] * deletes + zone_notes(script.text),
         confirm="delete" if deletes else None,
         template="sql/preview.html",
-        context={"statements": [piece.text for piece in script.pieces]},
+        context={"statements": [masked_statement(piece.text) for piece in script.pieces]},
+        is_editable=not script.has("CONNECTOR"),
     )
 
 

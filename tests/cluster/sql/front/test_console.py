@@ -79,6 +79,13 @@ def test_a_console_with_logins_refuses_a_server_without(url):
         browser.log_in(secure.access.username, secure.access.password)
         assert "has no login" in browser.get("/sql/queries", 403).text
         assert events(browser, "SELECT * FROM sold;") == [("failed", "The SQL server has no login.")]
+        assert "FROM sold" in browser.get("/sql/history").html
+        browser.log_in(secure.access.username, secure.access.password)
+        assert "FROM sold" not in browser.get("/sql/history").html
+
+
+def test_a_preview_does_not_repeat_a_connectors_secret(pages):
+    assert "sesame" not in pages.preview("sql-run", statements="CREATE SINK CONNECTOR c WITH ('pin' = 'sesame')").html
 
 
 def exported(browser, statement, kind):
