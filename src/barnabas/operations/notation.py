@@ -63,8 +63,8 @@ def duration_text(ms: float) -> str:
     return " ".join(parts[:2])
 
 
-def parse_datetime(text: str, option: str = "--to-datetime", zone: tzinfo = UTC) -> int:
-    """Milliseconds since 1970, or 0 for an earlier time. A time without an offset is in `zone`.
+def parse_datetime(text: str, option: str = "--to-datetime", zone: tzinfo = UTC, *, before_1970: bool = False) -> int:
+    """Milliseconds since 1970, or 0 for an earlier time unless `before_1970`. A time without an offset is in `zone`.
 
     InvalidInput names the option. A time that the zone's clocks skip or repeat is refused.
     """
@@ -82,7 +82,8 @@ def parse_datetime(text: str, option: str = "--to-datetime", zone: tzinfo = UTC)
             trouble = "occurs twice" if time - _EPOCH < twin - _EPOCH else "does not exist"
             offsets = " or ".join(each.isoformat(timespec="seconds")[19:] for each in (time, twin))
             raise InvalidInput(f"{option} {text!r} {trouble} in {zone}; add {offsets}")
-    return max((time - _EPOCH) // timedelta(milliseconds=1), 0)
+    ms = (time - _EPOCH) // timedelta(milliseconds=1)
+    return ms if before_1970 else max(ms, 0)
 
 
 def parse_bytes(text: str, option: str) -> int:

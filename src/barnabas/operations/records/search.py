@@ -1,4 +1,4 @@
-"""Chooses records by key, header, text or JSON field. A query is plain data: it has no patterns and no code."""
+"""Chooses records by time, key, header, text, a simple test of a field, or a WHERE condition."""
 
 from __future__ import annotations
 
@@ -14,9 +14,19 @@ from barnabas.operations.errors import InvalidInput
 from barnabas.operations.records.contents import Content, Decoder
 from barnabas.operations.records.json_text import Number, laid_out, parse_json
 from barnabas.operations.records.slices import Entry
+from barnabas.operations.records.where import Decoded, Findings, Part, Where
 
 _CONDITION: Final = re.compile(r"(?P<path>[^=!<>~]*)(?:(?P<operator>!=|<=|>=|[=<>~])(?P<operand>.*))?", re.DOTALL)
 _STEP: Final = re.compile(r'"([^"]*)"|([^.\[\]"]+)')
+_ESCAPES: Final = re.compile(r"(?:\\u.{4}|\\.)++")
+_QUOTED: Final = re.compile(r'"[^"]*"')
+_SQL: Final = re.compile(
+    r"^[^=<>~]*?(?P<early>->|<>|=>|\s(?:like\s+'|in\s*\(|is\s+(?:not\s+)?null\b|between\s+['\d]))"
+    r"|^[^=<>~]*[=<>~]=?\s*(?P<string>'.*')"
+    r"|\s(?P<logic>and|or|&&|\|\|)\s.*(?:[=<>~]|\s(?:like\s+'|in\s*\(|null\b))",
+    re.IGNORECASE | re.DOTALL,
+)
+"""SQL that a simple test would take for a part of its field or of its value."""
 _PIECE: Final = 256 * 1024
 _ORDERS: Final = {"=": (0,), "!=": (-1, 1), "<": (-1,), "<=": (-1, 0), ">": (1,), ">=": (0, 1)}
 
@@ -36,10 +46,25 @@ class Condition(msgspec.Struct, frozen=True):
         steps = _STEP.findall(found["path"].strip().removeprefix("$.")) if found else []
         if found is None or not steps:
             raise InvalidInput(f"{text!r} is not a field and a test, such as customer.city = Oslo or total > 100")
+        if sql := _SQL.search(_QUOTED.sub(lambda quoted: "_" * len(quoted[0]), text)):
+            raise InvalidInput(
+                f"Column {sql.start(sql.lastgroup or 0) + 1}: this is SQL, which belongs under Where. "
+                "If it is a part of the name or the value, put that in double quotes"
+            )
         operand = (found["operand"] or "").removeprefix("=" if found["operator"] == "=" else "").strip()
         is_quoted = len(operand) > 1 and operand[0] == operand[-1] == '"'
         path = tuple(quoted or bare for quoted, bare in steps)
         return cls(path, found["operator"], operand[1:-1] if is_quoted else operand, is_quoted)
+
+    @property
+    def name(self) -> str:
+        return ".".join(self.path)
+
+    @property
+    def caution(self) -> str:
+        """`a = salt and pepper` may have been meant as two tests."""
+        is_unclear = '"' in self.operand or (not self.is_quoted and " " in self.operand)
+        return f"The simple test compares {self.name} with all of the text {self.operand!r}." if is_unclear else ""
 
     def holds(self, document: Any) -> bool:
         """Whether any value at the path passes the test."""
@@ -101,9 +126,22 @@ class Query(msgspec.Struct, frozen=True):
     header: str = ""
     """`name`, or `name=value`."""
     field: Condition | None = None
+    where: Where | None = None
+    times: range | None = None
+    """Each record's own time is tested, because timestamps may be out of order."""
 
     def __bool__(self) -> bool:
-        return bool(self.text or self.key or self.header or self.field)
+        return bool(self.text or self.key or self.header or self.field or self.where) or self.times is not None
+
+
+def _part(content: Content) -> Part:
+    if content.kind == "json":
+        return Part(content.text)
+    return Part(data=None if content.kind == "null" else content.data, is_binary=content.kind == "hex")
+
+
+def _without_escapes(text: str) -> str:
+    return _ESCAPES.sub(lambda found: json.loads(f'"{found[0]}"'), text)
 
 
 class Search:
@@ -112,36 +150,65 @@ class Search:
     def __init__(self, query: Query, decoder: Decoder) -> None:
         self.undecoded = 0
         """How many values could be searched only as bytes."""
+        self.findings: Final = Findings()
+        self.fields: Final = [
+            *(query.where.fields if query.where else ()),
+            *([query.field.name] if query.field else ()),
+        ]
+        self.caution: Final = query.field.caution if query.field else ""
         self._query: Final = query
         self._decoder: Final = decoder
         self._text: Final = query.text.casefold()
 
     async def sift(self, entries: Sequence[Entry]) -> tuple[list[Entry], int]:
         query = self._query
-        verdicts = await self._decoder.turn(
-            entries, self._matches, decodes=bool(query.text or query.key or query.field)
-        )
-        return [entry for entry, matches in zip(entries, verdicts, strict=False) if matches], len(verdicts)
+        decodes = bool(query.text or query.key or query.field or query.where)
+        looks = await self._decoder.turn(entries, self._look, decodes=decodes)
+        verdicts: list[bool] = []
+        if query.where and (records := [each for each, _ in looks if isinstance(each, Decoded)]):
+            verdicts, findings = await query.where.test(records)
+            self.findings.add(findings)
+        matches, answers = list[Entry](), iter(verdicts)
+        for done, (look, is_undecoded) in enumerate(looks):
+            if (verdict := next(answers, None) if isinstance(look, Decoded) else look) is None:
+                return matches, done
+            self.undecoded += is_undecoded
+            if verdict:
+                matches.append(entries[done])
+        return matches, len(looks)
 
-    def _matches(self, entry: Entry) -> bool:
+    def _look(self, entry: Entry) -> tuple[bool | Decoded, bool]:
+        """The verdict, or the record if the condition decides; and whether the value could not be decoded."""
         query = self._query
         if entry.problem is not None:
-            return not entry.is_hidden
-        if query.header and not self._has_header(entry):
-            return False
-        if query.key and not self._is_key(self._decoder.key(entry)):
-            return False
-        if not query.text and query.field is None:
-            return True
+            return not entry.is_hidden, False
+        if (
+            (query.times is not None and entry.timestamp not in query.times)
+            or (query.header and not self._has_header(entry))
+            or (query.key and not self._is_key(self._decoder.key(entry)))
+        ):
+            return False, False
+        if not (query.text or query.field or query.where):
+            return True, False
         value = self._decoder.value(entry)
-        self.undecoded += value.note is not None
+        is_undecoded = value.note is not None
         if query.text and not (self._is_in(value) or self._is_in(self._decoder.key(entry)) or self._in_headers(entry)):
-            return False
+            return False, is_undecoded
         try:
-            return query.field is None or (value.kind == "json" and query.field.holds(parse_json(value.text)))
+            if query.field and not self._holds(query.field, parse_json(value.text) if value.kind == "json" else None):
+                return False, is_undecoded
         except ValueError:
-            self.undecoded += 1
-            return False
+            return False, True
+        if query.where is None:
+            return True, is_undecoded
+        key = _part(self._decoder.key(entry))
+        return Decoded(entry.partition, entry.offset, entry.timestamp, key, _part(value), entry.headers), is_undecoded
+
+    def _holds(self, field: Condition, document: Any) -> bool:
+        if field.name not in self.findings.seen and any(True for _ in _at(document, field.path)):
+            self.findings.seen.add(field.name)
+        self.findings.tested += self._query.where is None
+        return field.holds(document)
 
     def _has_header(self, entry: Entry) -> bool:
         name, equals, wanted = self._query.header.partition("=")
@@ -159,8 +226,10 @@ class Search:
         text = content.text
         if self._contains(text if content.kind == "json" else content.data):
             return True
+        if content.kind == "json" and "\\" in text and self._contains(_without_escapes(text)):
+            return True
         may_differ = content.kind == "json" and ("\\u" in text or ": " in self._text or ", " in self._text)
-        return may_differ and self._contains(laid_out(text, indented=False))
+        return may_differ and any(map(self._contains, (line := laid_out(text, indented=False), _without_escapes(line))))
 
     def _contains(self, whole: str | bytes) -> bool:
         """In overlapping pieces, because folding the case of a text takes twelve times its size."""

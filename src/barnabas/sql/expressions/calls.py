@@ -26,6 +26,10 @@ CompileLambda: TypeAlias = Callable[[Lambda, Sequence[SqlType], Callable[[SqlTyp
 """Takes a lambda, the types of its parameters, and what turns the type of its body into the type of its result."""
 
 
+class UnknownResult(SqlError):
+    """The arguments fit, but their nulls leave the type of the result open."""
+
+
 class Resolved(msgspec.Struct, frozen=True):
     signature: Signature
     parameters: list[Parameter]
@@ -143,5 +147,7 @@ def _checked_result(function: Function, signature: Signature, codes: Sequence[Co
     else:
         type = binding.resolve(signature.returns)
     if contains(type, lambda part: part == NULL):
-        raise SqlError(f"{function.name} cannot tell the type of its result from a bare NULL. Use CAST(NULL AS ...).")
+        raise UnknownResult(
+            f"{function.name} cannot tell the type of its result from a bare NULL. Use CAST(NULL AS ...)."
+        )
     return type
