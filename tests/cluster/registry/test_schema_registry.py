@@ -139,6 +139,9 @@ def test_commands_write_and_read_json_with_schemas(
     assert [json.loads(line)["value"]["item"] for line in lines.splitlines()] == ["tea", "té"]
     assert run("produce", "lines", "--schema", "latest", "--json", *at, stdin=lines).err == ""
     assert run("consume", "lines", "--schema", *at).output == (first + second) * 2
+    where = ("consume", "lines", "--where", "day IS NULL", "--max-records", "1")
+    assert run(*where, "--schema", *at).output == second
+    assert "Try --schema" in run(*where, *at[:2]).err
     for line, reason in ((b"tea", "the value is not JSON"), (b'{"itm": "tea"}', "Order, which has no field 'itm'")):
         result = run("produce", "lines", "--schema", "latest", *at, stdin=first + line)
         assert result.code == 1
@@ -148,6 +151,8 @@ def test_commands_write_and_read_json_with_schemas(
     result = run("consume", "lines", "--schema", *at)
     assert (result.code, result.output) == (1, (first + second) * 2 + first * 2)
     assert "lines-0, offset 6: " in result.err
+    run("produce", "lines", "--json", *at[:2], stdin=b'{"value": null}')
+    assert run("consume", "lines", "--where", "ROWVALUE IS NULL", *at[:2]).output == b"null\n"
 
 
 def test_the_client_manages_subjects(client: SchemaRegistryClient) -> None:

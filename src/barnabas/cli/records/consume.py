@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection, Mapping
-from typing import Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import trio
 import typer
@@ -40,6 +40,9 @@ from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.groups.committed import CommitFailed
 from barnabas.client.offsets import Place
 
+if TYPE_CHECKING:
+    from barnabas.cli.records.consume_where import RecordFilter
+
 app = noun()
 
 _LOOK_SECONDS: Final = 0.2
@@ -55,6 +58,10 @@ def consume(
     partition: Partitions = None,
     follow: Follow = False,
     max_records: MaxRecords = None,
+    where: Annotated[
+        str | None,
+        typer.Option(metavar="CONDITION", help="Print only records that pass this SQL condition: \"city = 'Oslo'\"."),
+    ] = None,
     isolation_level: IsolationLevel = Isolation.UNCOMMITTED,
     print_key: Annotated[bool, typer.Option("--print-key", help="Print the key and a tab before the value.")] = False,
     key_separator: Annotated[
@@ -90,13 +97,28 @@ def consume(
     separator = parse_separator(key_separator) if key_separator is not None else HEADERS_END if print_key else None
     form = TextForm(separator, headers, null.encode())
     deserializer = _deserializer(schema, schema_registry, access, bare_bytes)
+    chooser = None
+    if where is not None:
+        from barnabas.cli.records.consume_where import RecordFilter  # noqa: PLC0415 - loads SQL's compiler
+
+        chooser = RecordFilter(where, source, access, deserializer, schema_registry)
+        deserializer = chooser.deserializer
     interrupted = False
     try:
-        in_trio(_consume, access, source, deserializer, _json if as_json else lambda record: form.line(_line(record)))
+        in_trio(
+            _consume,
+            access,
+            source,
+            deserializer,
+            _json if as_json else lambda record: form.line(_line(record)),
+            chooser,
+        )
     except* KeyboardInterrupt:
         interrupted = True
     except* BrokenPipeError:
         leave_stdout()
+    if chooser is not None:
+        chooser.warn()
     if interrupted and not source.follow:
         raise typer.Exit(EXIT_INTERRUPTED)
 
@@ -118,6 +140,7 @@ async def _consume(
     source: Source,
     deserializer: RecordDeserializer[Any] | None,
     line: Callable[[ConsumerRecord], bytes],
+    chooser: RecordFilter | None,
 ) -> None:
     settings: dict[str, Any] = {
         "request_timeout": access.timeout,
@@ -135,7 +158,7 @@ async def _consume(
             await _consume_queue(consumer, source.queue, source, deserializer, line)
             return
         if source.group is None:
-            await print_records(consumer, source, line)
+            await print_records(consumer, source, line, chooser)
             await _warn_if_past_end(consumer, source)
             return
         starts, ends = await _bounds_in_group(consumer, source)
@@ -253,7 +276,9 @@ async def _offsets(consumer: Consumer, places: Collection[Place], start: int | S
     return {place: found[place] if found[place] >= 0 else ends[place] for place in places}
 
 
-async def print_records(consumer: Consumer, source: Source, line: Callable[[ConsumerRecord], bytes]) -> None:
+async def print_records(
+    consumer: Consumer, source: Source, line: Callable[[ConsumerRecord], bytes], chooser: RecordFilter | None = None
+) -> None:
     """Print the records of a source until its end, its maximum, or cancellation."""
     partitions = source.partitions or sorted((await find_topic(consumer.cluster, source.topic)).partitions)
     places, start = [(source.topic, partition) for partition in partitions], source.start
@@ -262,9 +287,9 @@ async def print_records(consumer: Consumer, source: Source, line: Callable[[Cons
     )
     await consumer.assign(starts, stop_at_end=not source.follow)
     watched = not source.follow and is_watched(prints=True)
-    total = await _count(consumer, source) if watched else 0
+    total = await _count(consumer, None if chooser else source.max_records) if watched else 0
     with progress_bar(source.topic, total, watched=watched) as progress:
-        ended = await _print(consumer, source, line, progress)
+        ended = await _print(consumer, source, line, progress, chooser)
     if not ended:
         raise _stalled(source)
 
@@ -277,28 +302,34 @@ def _stalled(source: Source) -> CommandError:
 
 
 async def _print(
-    consumer: Consumer, source: Source, line: Callable[[ConsumerRecord], bytes], progress: Progress
+    consumer: Consumer,
+    source: Source,
+    line: Callable[[ConsumerRecord], bytes],
+    progress: Progress,
+    chooser: RecordFilter | None,
 ) -> bool:
     """Returns True if everything was read, and False if no record arrived for too long."""
     patience = float("inf") if source.follow else source.patience
-    printed = 0
+    printed = skipped = 0
     while source.max_records is None or printed < source.max_records:
         batch: list[ConsumerRecord] | None = None
         with trio.move_on_after(patience) as scope:
             batch = await consumer.next_batch()
         if batch is None:
             return not scope.cancelled_caught
-        chosen = batch if source.max_records is None else batch[: source.max_records - printed]
+        matches = batch if chooser is None else await chooser.choose(batch)
+        skipped += len(batch) - len(matches)
+        chosen = matches if source.max_records is None else matches[: source.max_records - printed]
         await write_stdout(map(line, chosen))
         printed += len(chosen)
-        progress(printed)
+        progress(printed + skipped)
     return True
 
 
-async def _count(consumer: Consumer, source: Source) -> int:
+async def _count(consumer: Consumer, most: int | None) -> int:
     """How many records there are to read, assuming that the log has no gaps."""
     total = sum((await consumer.lag()).values())
-    return total if source.max_records is None else min(total, source.max_records)
+    return total if most is None else min(total, most)
 
 
 def _line(record: ConsumerRecord) -> LineRecord:

@@ -40,6 +40,20 @@ def test_what_is_printed_of_a_record(run: Run, consumer: FakeConsumer, options: 
     assert run("consume", "t", *options).output == line
 
 
+@pytest.mark.parametrize(
+    ("options", "why"),
+    [
+        (["a = = 1"], "column 5"),
+        (["a = 1", "--group", "g"], "cannot go with"),
+        (["a = 1", "--queue", "q"], "cannot go with"),
+    ],
+)
+def test_a_condition_is_refused_before_anything_is_read(run: Run, options: list[str], why: str) -> None:
+    result = run("consume", "t", "--where", *options)
+    assert result.code == 2
+    assert why in result.err
+
+
 def test_json_has_everything(run: Run, consumer: FakeConsumer) -> None:
     consumer.records = [record(7), record(8, None, None)]
     first, second = (json.loads(line) for line in run("consume", "t", "--json").out.splitlines())
