@@ -80,6 +80,6 @@ def name_for(bootstrap: str) -> str:
 
 def missing_extra() -> str | None:
     """The line that says what to install, if the console cannot run."""
-    if all(map(find_spec, ("starlette", "hypercorn", "jinja2"))):
+    if all(map(find_spec, ("starlette", "hypercorn", "jinja2", "lark", "regex"))):
         return None
     return "the console needs an extra: pip install 'barnabas[console]'"

@@ -79,6 +79,7 @@ def test_pages_lead_to_each_record_and_back(console, orders, start, on, back, st
         ({"from": "time", "at": "15m"}, []),
         ({"partition": "0-1"}, ["k118", "k117"]),
         ({"field": "n < 2"}, ["k1", "k0"]),
+        ({"where": "n < 9 AND ROWPARTITION = 1", "field": "n > 1"}, ["k7", "k4"]),
         ({"key": "k7"}, ["k7"]),
         ({"text": "K11", "from": "oldest"}, ["k11", "k110"]),
     ],
@@ -96,6 +97,12 @@ def test_the_url_chooses_the_records(console, orders, query, first):
         ({"partition": "2-1"}, "not a list of partitions"),
         ({"after": "0-x"}, "damaged"),
         ({"field": "= 1"}, "not a field"),
+        ({"field": "n != 1 AND n > 100"}, "Column 8: this is SQL"),
+        ({"field": "city = 'Oslo'"}, "Read it as SQL"),
+        ({"field": "n <> 1"}, "Read it as SQL"),
+        ({"where": "n = AND"}, "column 5"),
+        ({"where": "note ~ urgent"}, "Read it as a simple field test"),
+        ({"from": "time", "at": "5m", "until": "1h"}, "before the start"),
         ({"values": "pickle"}, "must be one of"),
         ({"text": "x" * 2000}, "longer than"),
     ],
@@ -132,6 +139,27 @@ def test_a_search_goes_on_where_its_last_step_ended(console, orders, monkeypatch
     assert len(pages) >= 3
     assert sorted(key for page in pages for key in keys(page)) == [f"k{n}" for n in range(100, 120)]
     assert "Searched 120 of 120 offsets" in pages[-1].text
+
+
+def test_the_last_step_tells_what_all_steps_met(console, orders, monkeypatch):
+    monkeypatch.setattr(browse, "STEP_SECONDS", 0)
+    page = console.get(orders, where="n = 'x' OR m = 1")
+    while following := re.search('data-next="([^"]*)"', page.html):
+        page = console.get(html.unescape(following[1]))
+    assert "No searched record has the field M." in page.text
+    assert "a problem with 120 records" in page.text
+    assert "No searched record has the field m." in console.get(orders, field="m = 1").text
+
+
+def test_times_out_of_order_and_columns_reach_the_download(console, kafka):
+    topic = new_topic(kafka.bootstrap)
+    value = r'{"a": {"b": [1.10, "\ud800"]}, "\ud800": 1, "url": "x\/y"}'
+    write(kafka.bootstrap, topic, [{"value": value, "timestamp": T0 + n} for n in (2, 9, 0, 3, 2)])
+    query = {"from": "time", "at": T0 + 1, "until": T0 + 3, "where": "ROWOFFSET < 4", "text": "x/y", "column": "a->b"}
+    page = console.get(f"/topics/{topic}/records", **query)
+    assert places(page) == [(0, 0), (0, 3)]
+    rows = csv.DictReader(io.StringIO(download(console, page, "all", "csv").text))
+    assert [(row["offset"], row["value->a->b"]) for row in rows] == [(n, r'[1.10, "\ud800"]') for n in "03"]
 
 
 def test_a_broker_that_fails_is_asked_again_and_then_reported(console, kafka, orders):
@@ -255,7 +283,7 @@ def test_schemas_of_all_types_are_decoded_and_failures_say_why(console, kafka):
     write(kafka.bootstrap, topic, [*cases, {"value": avro_order("x"), "headers": [("__value_schema_id", avro)]}])
     path = f"/topics/{topic}/records"
     for row, text in zip(console.get(path, **{"from": "oldest"}).rows(), [*cases.values(), '"note": "x"'], strict=True):
-        assert text in row[4]
+        assert text in row[-1]
     assert places(console.get(path, field=f"id = {BIG}")) == [(0, 7), (0, 0)]
     assert "3 values could not be decoded" in console.get(path, text="tea").text
     assert "magic byte" in console.get(f"{path}/0/6", values="schema").text

@@ -65,7 +65,7 @@ def test_browse_download_and_send_again(site, tab):
     page.fill("#field-value", page.input_value("#field-value").replace(str(BIG), str(BIG - 1)))
     tab.check("record-produce")
     tab.submit()
-    assert str(BIG - 1) in page.inner_text("#rows summary")
+    assert str(BIG - 1) in page.inner_text("#rows tr")
     assert page.inner_text("#rows .key") == MARKUP
 
 
@@ -76,7 +76,7 @@ def test_a_search_shows_its_progress_and_can_be_stopped(site, tab, monkeypatch):
     write(site.bootstrap, topic, [{**order(number), "partition": number % 3} for number in range(30)])
     held = []
     page.route("**/*began=*", lambda route: held.append(route), times=1)
-    tab.go(f"/topics/{topic}/records?field=customer.city+!%3D+Lyon")
+    tab.go(f"/topics/{topic}/records?where=customer->city+!%3D+'Lyon'")
     page.wait_for_selector("button:text('Stop')")
     assert "Searched 10 of 30" in tab.text
     tab.check("records-search")
@@ -91,6 +91,25 @@ def test_a_search_shows_its_progress_and_can_be_stopped(site, tab, monkeypatch):
 
 
 @pytest.mark.turns("site")
+def test_a_search_is_typed_narrowed_by_a_click_and_keeps_its_columns(site, tab):
+    page, topic = tab.page, new_topic(site.bootstrap, name="orders")
+    night = 1_761_433_200_000  # 01:00 in Berlin on 2025-10-26, when 02:00 comes twice
+    write(site.bootstrap, topic, [{**order(n), "timestamp": night + n * 3_600_000} for n in range(9)])
+    tab.go(f"/topics/{topic}/records")
+    page.fill("#field-where", "ROWTIME >= '2025-10-26 03:00' OR cuopon = 1")
+    page.fill("#field-until", "2025-10-26 07:00")
+    follow(tab, "#show")
+    assert offsets(tab) == [7, 6, 5, 4, 3]
+    page.click("#chooser summary")
+    page.uncheck("#offered [value=paid]")
+    tab.check("records-columns")
+    follow(tab, "#chooser button")
+    follow(tab, "#rows a:text('Kyoto')")
+    assert offsets(tab) == [5]
+    assert page.locator("th.cell").all_inner_texts() == ["id", "customer->city"]
+
+
+@pytest.mark.turns("site")
 def test_a_tail_can_be_paused_and_keeps_a_bounded_number_of_rows(site, tab, monkeypatch):
     monkeypatch.setattr(tail, "PAUSE_SECONDS", 0.05)
     monkeypatch.setattr(tail, "RECORDS_AT_ONCE", 250)
@@ -100,6 +119,7 @@ def test_a_tail_can_be_paused_and_keeps_a_bounded_number_of_rows(site, tab, monk
     write(site.bootstrap, topic, [order(1), {"key": MARKUP, "value": MARKUP}])
     page.wait_for_selector("#counts:text('2 received')")
     assert page.inner_text("#rows .key") == page.inner_text("#rows .line") == MARKUP
+    assert page.locator("th.cell").all_inner_texts() == ["id", "customer->city", "paid"]
     tab.check("records-tail")
     page.click("#pause")
     write(site.bootstrap, topic, ["v"] * 300)

@@ -15,6 +15,7 @@ from barnabas.console.frame.rendering import Renderer
 from barnabas.console.frame.trust import Age
 from barnabas.console.settings import ConsoleSettings
 from barnabas.service.web.sessions import Sessions, new_token
+from barnabas.sql.search.pool import SearchPool
 
 if TYPE_CHECKING:
     from barnabas.console.oidc.provider import Provider
@@ -98,6 +99,7 @@ class Console:
         self.clusters: Final = {cluster.name: cluster for cluster in settings.clusters}
         self.renderer: Final = Renderer()
         self.links: Final = Links(settings, nursery)
+        self.searches: Final = SearchPool(nursery)
         self.gates: Final = {cluster.name: gate_of(cluster) for cluster in settings.clusters}
         self.provider: Final = _provider(settings)
         self.sessions: Final = Sessions[Session](

@@ -6,25 +6,36 @@ script follows those links until the page is full, so a search ends when its use
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, Final
 
 from starlette.responses import Response
 
 from barnabas.console.frame import Form, Problem, Visit
-from barnabas.console.records.shown import rows_of
+from barnabas.console.records.columns import MOST_COLUMNS
+from barnabas.console.records.shown import table_of
 from barnabas.console.records.turns import PAGES, SCANS
-from barnabas.console.records.view import View, open_view, position_text, read_position, within
-from barnabas.operations.notation import is_duration, parse_duration
+from barnabas.console.records.view import (
+    FROM_START,
+    View,
+    open_view,
+    other_reading,
+    position_text,
+    read_position,
+    time_in,
+    within,
+)
+from barnabas.operations.errors import InvalidInput
 from barnabas.operations.records.pages import read_page
+from barnabas.operations.records.where import Findings
+from barnabas.sql.search.names import before_and
 
 PAGE_SIZE: Final = 50
 STEP_SECONDS: Final = 1.0
 _PAGE_SECONDS: Final = 4.0
 _STARTS: Final = ("newest", "oldest", "offset", "time")
-_LATEST_TIME: Final = 2**63 - 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,13 +50,9 @@ class _Start:
         kind, text = query.choice("from", _STARTS, "newest"), query.text("at")
         if kind in ("newest", "oldest"):
             return cls(kind)
-        if text.isdecimal() and len(text) <= 19:
-            return cls(kind, min(int(text), _LATEST_TIME))
-        if kind == "offset":
+        if kind == "offset" and not (text.isdecimal() and len(text) <= 19):
             raise Problem("Give the offset to start at, such as 1200.", field="at")
-        if len(text) < 20 and is_duration(text):
-            return cls(kind, max(time.time_ns() // 1_000_000 - parse_duration(text, "The time"), 0))
-        return cls(kind, query.time("at"))
+        return cls(kind, time_in(query, "at"))
 
     async def offsets(self, view: View, bounds: Mapping[int, range]) -> dict[int, int]:
         if self.kind != "time":
@@ -56,18 +63,22 @@ class _Start:
 
 async def browse(visit: Visit, topic: str) -> Response:
     visit.check_records(topic)
+    render = partial(visit.render, "records/browse.html", topic=topic, other=other_reading(visit), afresh=FROM_START)
     try:
         start = _Start.of(visit.query)
         view = await open_view(visit, topic, visit.query)
     except Problem as problem:
         if not problem.field:
             raise
-        return visit.render("records/browse.html", status_code=400, topic=topic, problem=problem, view=None)
+        return render(status_code=400, problem=problem, view=None)
     bounds = await view.bounds()  # a dead broker makes this slow, so it holds no turn
     origin = await start.offsets(view, bounds)
     async with (PAGES if view.search is None else SCANS).take():
-        context = await _page(visit, view, start, bounds, origin)
-    return visit.render("records/browse.html", topic=topic, problem=None, view=view, **context)
+        try:
+            context = await _page(visit, view, start, bounds, origin)
+        except InvalidInput as error:
+            return render(status_code=400, problem=Problem(str(error), field="where"), view=None)
+    return render(problem=None, view=view, **context)
 
 
 async def _page(
@@ -94,10 +105,10 @@ async def _page(
     low, high = (reached, began) if backwards else (began, reached)
     choices: dict[str, Any] = {**view.choices, "from": None if is_descending else start.kind}
     choices["at"] = query.text("at") if start.kind in ("offset", "time") else None
-    choices["zone"] = query.text("zone") or None
+    choices["until"] = query.text("until") or None
 
     def link(**more: Any) -> str:
-        return visit.url("topics", topic, "records", **choices, **more)
+        return visit.url("topics", topic, "records", **{**choices, **more})
 
     onwards: dict[str, Any] = {"before" if backwards else "after": position_text(reached)}
     found += len(page.entries)
@@ -106,10 +117,27 @@ async def _page(
     whole = {n: range(bounds[n].start if is_descending else origin[n], bounds[n].stop) for n in at}
     total = sum(map(len, (whole if backwards == is_descending else bounds).values()))
     left = sum(map(len, page.left.values()))
-    so_far = {"began": position_text(began), "found": found, "undecoded": undecoded}
+    columns = (query.all("shown")[:MOST_COLUMNS] or None) if view.columns is None else view.columns
+    if columns is None and found > len(page.entries):
+        columns = []  # an earlier step has drawn the table without any
+    table = await table_of(view.decoder, page.entries if backwards == is_descending else page.entries[::-1], columns)
+    so_far: dict[str, Any] = {
+        "began": position_text(began),
+        "found": found,
+        "undecoded": undecoded,
+        "shown": list(table.columns),
+    }
+    if view.search is not None:
+        findings = view.search.findings
+        findings.add(Findings(query.number("tested", 0), set(query.all("seen")), query.number("failed", 0, least=0)))
+        so_far |= {"tested": findings.tested, "seen": sorted(findings.seen), "failed": findings.failed}
+    condition = before_and(query.raw("where"))
     return {
         "undecoded": undecoded,
-        "rows": await rows_of(view.decoder, page.entries if backwards == is_descending else page.entries[::-1]),
+        "table": table,
+        "rows": table.rows,
+        "narrowed": lambda test: link(where=condition + test),
+        "choices": choices,
         "is_descending": is_descending,
         "older": link(before=position_text(low)) if any(low[n] > bounds[n].start for n in at) else None,
         "newer": link(after=position_text(high)) if any(high[n] < bounds[n].stop for n in at) else None,

@@ -6,6 +6,7 @@ import csv
 import io
 import json
 import re
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import aclosing
 from dataclasses import replace
@@ -21,8 +22,10 @@ from starlette.types import Receive, Scope, Send
 from barnabas.client.errors import ClientError
 from barnabas.console.frame import Problem, Visit
 from barnabas.console.frame.trust import Age
+from barnabas.console.records.columns import cell_text, fields_of
 from barnabas.console.records.turns import DOWNLOADS, PAGES
 from barnabas.console.records.view import View, open_view, read_position, within
+from barnabas.operations.errors import InvalidInput
 from barnabas.operations.records.contents import Content, plain
 from barnabas.operations.records.json_text import laid_out, strict_line
 from barnabas.operations.records.lines import long_line, record_fields, record_line
@@ -34,8 +37,6 @@ from barnabas.service.access.permissions import on_topic
 
 log = get_logger("barnabas.console")
 
-_COLUMNS: Final = "\ufeffpartition,offset,time,key,value,headers,problem\r\n".encode()
-"""The byte order mark tells spreadsheets that the file is UTF-8."""
 _FORMULA_INSIDE: Final = re.compile(r'(?<=[;\t\r\n])(?=[" ]*+[=+\-@])')
 """A spreadsheet that expects semicolons or tabs begins a new cell here, in spite of the quotes."""
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
@@ -65,7 +66,7 @@ async def download(visit: Visit, topic: str) -> Response:
         view.raise_trouble()
     line = partial({"jsonl": _exact_line, "decoded": _decoded_line, "csv": _csv_line}[kind], view)
     if kind == "csv":
-        return _Download(visit, view, spans, line, _COLUMNS, "text/csv; charset=utf-8", f"{topic}.csv")
+        return _Download(visit, view, spans, line, _csv_head(view), "text/csv; charset=utf-8", f"{topic}.csv")
     return _Download(visit, view, spans, line, b"", "application/jsonl", f"{topic}.jsonl")
 
 
@@ -124,7 +125,7 @@ class _Download(Response):
                     await self._send_all(send)
             except Problem as busy:
                 await PlainTextResponse(f"{busy.text} {busy.advice}", busy.status)(scope, receive, send)
-            except ClientError as error:
+            except (ClientError, InvalidInput) as error:
                 log.warning("a download was broken off", topic=self._view.reader.topic, reason=repr(error))
             nursery.cancel_scope.cancel()
 
@@ -194,15 +195,29 @@ def _decoded_line(view: View, entry: Entry) -> Iterable[bytes]:
     return long_line(start, raw, entry.headers)
 
 
+def _csv_head(view: View) -> bytes:
+    """The byte order mark tells spreadsheets that the file is UTF-8."""
+    line = io.StringIO()
+    fields = (as_text_cell(f"value->{name.removeprefix('ROWVALUE->')}") for name in view.columns or ())
+    csv.writer(line).writerow(["partition", "offset", "time", "key", "value", "headers", "problem", *fields])
+    return line.getvalue().encode("utf-8-sig")
+
+
 def _csv_line(view: View, entry: Entry) -> Iterable[bytes]:
     if entry.weight > _LARGEST_ROW:
         entry = msgspec.structs.replace(entry, key=None, value=None, headers=[], problem=_TOO_LARGE)
     headers = [[name, None if value is None else _text(plain(value))] for name, value in entry.headers]
+    content, problem = view.decoder.value(entry), entry.problem
+    try:
+        fields = fields_of(content, view.columns) if view.columns else {}
+    except ValueError as error:
+        fields, problem = {}, f"The value has no columns: {error}."
     texts = [
         _text(view.decoder.key(entry)),
-        _text(view.decoder.value(entry)),
+        _text(content),
         json.dumps(headers, ensure_ascii=False) if headers else "",
-        entry.problem or "",
+        problem or "",
+        *(cell_text(fields[name].value, sys.maxsize) if name in fields else "" for name in view.columns or ()),
     ]
     line = io.StringIO()
     cells = [entry.partition, entry.offset, _time(entry.timestamp), *map(as_text_cell, texts)]

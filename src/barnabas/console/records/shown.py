@@ -10,9 +10,12 @@ from typing import Final
 import msgspec
 
 from barnabas.client.dead_letters.headers import sources_of
+from barnabas.console.records.columns import MOST_OFFERED, cell_text, default_columns, fields_of
 from barnabas.operations.records.contents import Content, Decoder, plain
-from barnabas.operations.records.json_text import tokens
+from barnabas.operations.records.json_text import parse_json, tokens
+from barnabas.operations.records.mask_rules import MASK
 from barnabas.operations.records.slices import Batch, Entry
+from barnabas.sql.search.names import equals_text
 
 _VISIBLE: Final = {
     **{code: chr(0x2400 + code) for code in range(32) if chr(code) not in "\t\n"},
@@ -53,6 +56,14 @@ class Shown(msgspec.Struct, frozen=True):
     note: str | None
 
 
+class Cell(msgspec.Struct, frozen=True):
+    """A field's value. `test` is the condition that finds it."""
+
+    text: str
+    kind: str
+    test: str | None
+
+
 class Row(msgspec.Struct, frozen=True):
     """A record. It holds none of the record's bytes."""
 
@@ -66,13 +77,35 @@ class Row(msgspec.Struct, frozen=True):
     headers: list[tuple[str, str | None]]
     header_count: int
     is_dead_letter: bool
+    cells: dict[str, Cell]
+    key_test: str | None
+
+
+class Table(msgspec.Struct, frozen=True):
+    """`offered` has the columns, and then the rows' other fields."""
+
+    rows: list[Row]
+    columns: Sequence[str]
+    offered: list[str]
+
+
+async def table_of(decoder: Decoder, entries: Sequence[Entry], columns: Sequence[str] | None) -> Table:
+    """Without `columns`, the records decide."""
+    rows = await decoder.each(entries, partial(_row, decoder, IN_LIST, wanted=columns or ()))
+    if columns is None:
+        columns = default_columns([[name for name, cell in row.cells.items() if cell.kind != "nested"] for row in rows])
+        if columns and any(len(row.cells) >= MOST_OFFERED for row in rows):
+            return await table_of(decoder, entries, columns)  # a row may have left one of them out
+    offered = dict.fromkeys([*columns, *(name for row in rows for name in row.cells)])
+    return Table(rows, columns, list(offered)[:MOST_OFFERED])
 
 
 async def rows_of(decoder: Decoder, entries: Sequence[Entry], room: Room = IN_LIST) -> list[Row]:
     return await decoder.each(entries, partial(_row, decoder, room))
 
 
-def _row(decoder: Decoder, room: Room, entry: Entry) -> Row:
+def _row(decoder: Decoder, room: Room, entry: Entry, wanted: Sequence[str] | None = None) -> Row:
+    key, content = decoder.key(entry), decoder.value(entry)
     headers = [(_cut(name, _LINE), _header(value, room.header)) for name, value in entry.headers[: room.headers]]
     return Row(
         entry.partition,
@@ -80,12 +113,37 @@ def _row(decoder: Decoder, room: Room, entry: Entry) -> Row:
         entry.timestamp,
         entry.batch,
         entry.problem,
-        shown(decoder.key(entry), room.content),
-        shown(decoder.value(entry), room.content),
+        shown(key, room.content),
+        shown(content, room.content),
         headers,
         len(entry.headers),
         bool(sources_of(entry.headers)),
+        {} if wanted is None else _cells(content, wanted),
+        _key_test(key),
     )
+
+
+def _cells(content: Content, wanted: Sequence[str]) -> dict[str, Cell]:
+    try:
+        fields = fields_of(content, wanted)
+    except ValueError:
+        return {}  # the row shows the value's first line instead
+    return {
+        name: Cell(
+            _cut(cell_text(value, _LINE).replace("\n", "↵"), _LINE),
+            "nested" if isinstance(value, dict | list) else "string" if type(value) is str else "literal",
+            None if value == MASK else equals_text(exact, value),
+        )
+        for name, (exact, value) in fields.items()
+    }
+
+
+def _key_test(key: Content) -> str | None:
+    if key.kind == "null" or len(key.text) > _LINE or "\ufffd" in key.text or MASK in key.text:
+        return None
+    if key.kind == "json":
+        return equals_text("ROWKEY", parse_json(key.text))
+    return equals_text("ROWKEY", key.data if key.kind == "hex" else key.text)
 
 
 def _header(value: bytes | None, most: int) -> str | None:

@@ -8,18 +8,29 @@ from __future__ import annotations
 
 import itertools
 import json
-from typing import Final
+from functools import partial
+from typing import Any, Final
 
 import trio
 from starlette.responses import Response
 
 from barnabas.console.frame import Problem, Visit
-from barnabas.console.records.shown import rows_of
+from barnabas.console.records.columns import MOST_COLUMNS
+from barnabas.console.records.shown import table_of
 from barnabas.console.records.turns import SCANS
-from barnabas.console.records.view import View, open_view, position_text, read_position, within
+from barnabas.console.records.view import (
+    FROM_START,
+    View,
+    open_view,
+    other_reading,
+    position_text,
+    read_position,
+    within,
+)
 from barnabas.operations.records.pages import read_page
-from barnabas.operations.wording import listed
+from barnabas.operations.wording import counted, listed
 from barnabas.service.web.events import SendEvent
+from barnabas.sql.search.names import before_and
 
 PAUSE_SECONDS: Final = 1.0
 RECORDS_AT_ONCE: Final = 25
@@ -30,14 +41,15 @@ _LOOKS: Final = 10
 
 
 async def tail_page(visit: Visit, topic: str) -> Response:
+    render = partial(visit.render, "records/tail.html", topic=topic, other=other_reading(visit), afresh=FROM_START)
     try:
         view = await open_view(visit, topic, visit.query)
     except Problem as problem:
         if not problem.field:
             raise
-        return visit.render("records/tail.html", status_code=400, topic=topic, problem=problem, view=None)
+        return render(status_code=400, problem=problem, view=None)
     ends = position_text({number: span.stop for number, span in (await view.bounds()).items()})
-    return visit.render("records/tail.html", topic=topic, problem=None, view=view, position=ends)
+    return render(problem=None, view=view, position=ends)
 
 
 async def tail_events(visit: Visit, topic: str) -> Response:
@@ -46,20 +58,27 @@ async def tail_events(visit: Visit, topic: str) -> Response:
 
     async def work(send: SendEvent) -> None:
         view = first
+        columns = (visit.query.all("shown")[:MOST_COLUMNS] or None) if view.columns is None else view.columns
         for look in itertools.count(1):
             if look % _LOOKS == 0 or view.reader.troubles:
-                view = await open_view(visit, topic, visit.query)
+                before, view = view.search, await open_view(visit, topic, visit.query)
+                if before and view.search:
+                    view.search.findings.add(before.findings)
+                    view.search.undecoded = before.undecoded
                 position.update({n: 0 for n in view.partitions if n >= first.partition_count and n not in position})
             bounds = await view.reader.bounds(view.partitions)  # a dead broker makes this slow, so it holds no turn
             async with SCANS.take():
-                news = await _look(visit, view, bounds, position)
-            await send(news)
+                news = await _look(visit, view, bounds, position, columns)
+            columns = news["columns"] or columns
+            await send(json.dumps(news))
             await trio.sleep(PAUSE_SECONDS)
 
     return visit.events(work)
 
 
-async def _look(visit: Visit, view: View, bounds: dict[int, range], position: dict[int, int]) -> str:
+async def _look(
+    visit: Visit, view: View, bounds: dict[int, range], position: dict[int, int], columns: list[str] | None
+) -> dict[str, Any]:
     """Moves the position to the end of the topic. Returns the event for the browser."""
     spans = {number: range(within(span, position.get(number, span.stop)), span.stop) for number, span in bounds.items()}
     page = await read_page(
@@ -75,12 +94,21 @@ async def _look(visit: Visit, view: View, bounds: dict[int, range], position: di
     if len(troubles) == len(view.partitions) and not any(error.retriable for error in troubles.values()):
         view.raise_trouble()
     position.update({number: span.stop for number, span in spans.items()})
-    rows = await rows_of(view.decoder, page.entries)
-    return json.dumps(
-        {
-            "rows": visit.fragment("records/tail_rows.html", topic=view.reader.topic, view=view, rows=rows),
-            "skipped": sum(map(len, page.left.values())),
-            "position": position_text(position),
-            "trouble": f"These partitions cannot be read now: {listed(sorted(troubles))}." if troubles else "",
-        }
-    )
+    topic, table = view.reader.topic, await table_of(view.decoder, page.entries, columns)
+    condition = before_and(visit.query.raw("where"))
+
+    def narrowed(test: str) -> str:
+        return visit.url("topics", topic, "records", "tail", **{**view.choices, "where": condition + test})
+
+    warnings = [f"These partitions cannot be read now: {listed(sorted(troubles))}." if troubles else ""]
+    if search := view.search:
+        undecoded = f"{counted(search.undecoded, 'value')} could not be decoded." if search.undecoded else ""
+        warnings += [view.missing, search.findings.failures, search.findings.first_failure, undecoded]
+    return {
+        "rows": visit.fragment("records/tail_rows.html", topic=topic, view=view, table=table, narrowed=narrowed),
+        "columns": table.columns,
+        "offered": table.offered,
+        "skipped": sum(map(len, page.left.values())),
+        "position": position_text(position),
+        "trouble": " ".join(filter(None, warnings)),
+    }

@@ -3,28 +3,39 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Mapping
 from contextlib import aclosing
 from dataclasses import dataclass
-from typing import Final, cast
+from typing import Any, Final, cast
 
 from barnabas.console.frame import Form, Link, Problem, Visit
+from barnabas.console.records.columns import MOST_COLUMNS
 from barnabas.operations.errors import InvalidInput
+from barnabas.operations.notation import is_duration, parse_duration
 from barnabas.operations.records.contents import FORMATS, Decoder, Format
 from barnabas.operations.records.limits import Limits
+from barnabas.operations.records.masking import Masking
 from barnabas.operations.records.pages import read_all
 from barnabas.operations.records.reader import TopicReader
 from barnabas.operations.records.search import Condition, Query, Search
 from barnabas.operations.records.slices import Entry
 from barnabas.operations.records.writer_schemas import WriterSchemas
 from barnabas.operations.wording import counted
+from barnabas.sql.search.names import ADVICE
 
 MOST_PARTITIONS: Final = 400
 """A position has an offset for each partition, and must fit into a URL."""
 _PARTITIONS: Final = re.compile(r"([0-9]{1,9})(?:-([0-9]{1,9}))?")
 _POSITION: Final = re.compile(r"([0-9]{1,9})-([0-9]{1,19})")
 _LONGEST_TERM: Final = 1000
-_KEPT: Final = ("partition", "isolation", "keys", "values", "text", "key", "header", "field")
+_LONGEST_CONDITION: Final = 2000
+FROM_START: Final = dict.fromkeys(
+    ("before", "after", "began", "found", "undecoded", "tested", "seen", "failed", "shown")
+)
+"""Takes the position and the state of a search out of a URL."""
+_KEPT: Final = ("partition", "isolation", "keys", "values", "text", "key", "header", "field", "where", "zone")
+_LATEST_TIME: Final = 2**63 - 1
 
 
 class _Schemas(WriterSchemas):
@@ -41,7 +52,22 @@ class View:
     search: Search | None
     partitions: list[int]
     partition_count: int
-    choices: Mapping[str, str]
+    choices: Mapping[str, Any]
+
+    @property
+    def columns(self) -> list[str] | None:
+        """The fields that the user chose. A URL says "none" with an empty name."""
+        return [name for name in self.choices["column"] if name] if "column" in self.choices else None
+
+    @property
+    def has_typed_time(self) -> bool:
+        return bool(re.search(r"'\s*\d{4}[-']", self.choices.get("where", "")))
+
+    @property
+    def missing(self) -> str:
+        """A warning about the fields that no searched record had, or nothing."""
+        text = self.search.findings.missing(self.search.fields) if self.search else ""
+        return f"{text} {ADVICE}" if text and "where" in self.choices else text
 
     @property
     def portions(self) -> list[str]:
@@ -91,19 +117,55 @@ async def open_view(visit: Visit, topic: str, query: Form, *, read_committed: bo
         limits,
         read_committed=read_committed or isolation == "read_committed",
         shows=visit.shows_records,
+        screen=Masking(visit.masks, topic, visit.shared(_Schemas), limits),
     )
     decoder = Decoder(topic, visit.shared(_Schemas), limits, _format(query, "keys"), _format(query, "values"))
-    wanted = _query(query)
     count = len(await reader.partitions())
-    choices = {name: text for name in _KEPT if (text := query.raw(name))}
+    wanted = await _query(visit, query)
+    choices: dict[str, Any] = {name: text for name in _KEPT if (text := query.raw(name))}
+    if columns := list(dict.fromkeys(query.all("column"))):
+        if len(names := list(filter(None, columns))) > MOST_COLUMNS:
+            raise Problem(f"Choose at most {MOST_COLUMNS} columns.")
+        choices["column"] = names or columns
     return View(reader, decoder, Search(wanted, decoder) if wanted else None, _partitions(query, count), count, choices)
+
+
+def other_reading(visit: Visit) -> tuple[str, str] | None:
+    """A link, with its title, that moves a text between the inputs for SQL and for a simple test."""
+    where, field = visit.query.text("where"), visit.query.text("field")
+    if bool(where) == bool(field):
+        return None
+    try:
+        Condition.parse((where or field)[:_LONGEST_TERM])
+    except InvalidInput:
+        return ("Read it as SQL", visit.here(where=field, field=None, **FROM_START)) if field else None
+    return ("Read it as a simple field test", visit.here(field=where, where=None, **FROM_START)) if where else None
 
 
 def _format(query: Form, name: str) -> Format:
     return cast("Format", query.choice(name, FORMATS, "auto"))
 
 
-def _query(query: Form) -> Query:
+def time_in(query: Form, name: str) -> int:
+    """From milliseconds, a time, or how long ago it was."""
+    text = query.text(name)
+    if text.isdecimal() and len(text) <= 19:
+        return min(int(text), _LATEST_TIME)
+    if len(text) < 20 and is_duration(text):
+        return max(time.time_ns() // 1_000_000 - parse_duration(text, "The time"), 0)
+    return query.time(name)
+
+
+def _times(query: Form) -> range | None:
+    if not query.text("until"):
+        return None
+    first, last = time_in(query, "at") if query.text("from") == "time" else -_LATEST_TIME, time_in(query, "until")
+    if last < first:
+        raise Problem("The end time is before the start.", field="until")
+    return range(first, last + 1)
+
+
+async def _query(visit: Visit, query: Form) -> Query:
     for name in ("text", "key", "header", "field"):
         if len(query.raw(name)) > _LONGEST_TERM:
             raise Problem(f"The {name} to search for is longer than {_LONGEST_TERM} characters.", field=name)
@@ -111,7 +173,13 @@ def _query(query: Form) -> Query:
         field = Condition.parse(text) if (text := query.text("field")) else None
     except InvalidInput as error:
         raise Problem(f"{error}.", field="field") from None
-    return Query(query.raw("text"), query.raw("key"), query.raw("header"), field)
+    if len(text := query.raw("where")) > _LONGEST_CONDITION:
+        raise Problem(f"The condition is longer than {_LONGEST_CONDITION} characters.", field="where")
+    try:
+        where = await visit.console.searches.condition(text, query.zone) if text.strip() else None
+    except InvalidInput as error:
+        raise Problem(str(error), field="where") from None
+    return Query(query.raw("text"), query.raw("key"), query.raw("header"), field, where, _times(query))
 
 
 def _partitions(query: Form, count: int) -> list[int]:

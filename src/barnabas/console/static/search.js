@@ -1,5 +1,7 @@
 // Takes a search through its steps. Each step is a page, whose rows are added to those that are already shown.
 
+import { showColumns } from "./columns.js";
+
 const byId = (id) => document.getElementById(id);
 let running = null;
 
@@ -19,6 +21,9 @@ function compare(one, other) {
 }
 
 function add(page) {
+  const values = (selector) => [...page.querySelectorAll(selector)].map((each) => each.value);
+  showColumns(values("#offered :checked"), values("#offered input"));
+  if (byId("failure")) page.getElementById("failure").replaceWith(byId("failure"));
   const rows = page.getElementById("rows");
   const sign = "descending" in byId("progress").dataset ? -1 : 1;
   for (const row of [...rows.children]) {

@@ -1,10 +1,13 @@
 // The live tail. While it is paused or its tab is hidden, it has no connection, and the console reads nothing for it.
 
+import { showColumns } from "./columns.js";
+
 const MOST_ROWS = 200;
 const byId = (id) => document.getElementById(id);
 const tail = byId("tail");
 let source = null;
 let isWanted = true;
+let columns = [];
 let shown = 0;
 let skipped = 0;
 
@@ -19,10 +22,12 @@ function setTrouble(text) {
 
 function receive(news) {
   const rows = byId("rows");
+  columns = news.columns;
+  showColumns(columns, news.offered);
   if (news.skipped) {
     const row = Object.assign(rows.insertRow(0), { className: "skipped" });
     const textContent = `${news.skipped.toLocaleString("en")} offsets skipped: more arrived than the tail shows.`;
-    Object.assign(row.insertCell(), { colSpan: 5, textContent });
+    Object.assign(row.insertCell(), { colSpan: 5 + columns.length, textContent });
   }
   const fresh = document.createElement("template");
   fresh.innerHTML = news.rows; // the server has escaped it, as it does for every page
@@ -51,6 +56,7 @@ function update() {
   if (!isWanted || document.hidden) return setState("paused", "warn");
   const url = new URL(tail.dataset.events, location.href);
   url.searchParams.set("after", tail.dataset.position);
+  for (const name of columns) url.searchParams.append("shown", name);
   source = new EventSource(url);
   setState("connecting", "plain");
   source.addEventListener("open", () => setState("live", "ok"));
