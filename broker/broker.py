@@ -126,7 +126,16 @@ class Broker:
 
                 parts, table, stay_fenced = self._parts, self._listeners.table, self._heartbeats.stay_fenced
                 lag = self._environment.retention_lag_ms
-                controls = TestControls(table, parts.replicas, parts.cleaner, clock, stay_fenced, self._members, lag)
+                controls = TestControls(
+                    table,
+                    parts.replicas,
+                    parts.cleaner,
+                    clock,
+                    stay_fenced,
+                    self._members,
+                    lag,
+                    parts.injected_failures,
+                )
                 made.append(controls.handle)
             return await made[0](request)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import trio
 
@@ -30,6 +30,9 @@ from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authorization.setup import audit_log
 from barnabas.server.quorum.driver import Quorum
 from barnabas.server.quorum.metadata_log import MetadataLog
+
+if TYPE_CHECKING:
+    from barnabas.server.requests.injected_failures import ChosenFailure
 
 
 class BrokerParts(BrokerContext):
@@ -66,3 +69,4 @@ class BrokerParts(BrokerContext):
         self.share_delivery: Final = ShareDelivery(self, self.share_state.client, self.forwarder)
         self.client_metrics: Final = wire_client_metrics(self)
         self.schema_checks: Final = schema_checks(settings, environment.network, self.rng, self.spawn)
+        self.injected_failures: Final[list[ChosenFailure]] = []

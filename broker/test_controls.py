@@ -72,6 +72,7 @@ class TestControls:
         stay_fenced: Callable[[bool], None],
         members: MemberConnections,
         retention_lag_ms: Callable[[], int],
+        pending: list[ChosenFailure] | None = None,
     ) -> None:
         self._retention_lag_ms = retention_lag_ms
         self._members = members
@@ -82,7 +83,7 @@ class TestControls:
         self._cleaner = cleaner
         self._clock = clock
         self._stay_fenced = stay_fenced
-        self._failures = ChosenFailures(table, self._topic_id)
+        self._failures = ChosenFailures(table, self._topic_id, pending)
         self._actions: Final[Mapping[str, Callable[[dict[str, Any]], Awaitable[None]]]] = {
             "fail": self._fail,
             "heal": self._heal,

@@ -213,6 +213,8 @@ class BrokerDisks:
     """The bytes that more replicas may take in each log directory. None if the broker does not say."""
     tiers: Mapping[tuple[str, int], ReplicaTiers] = field(default_factory=dict)
     """The replicas of tiered topics, by topic and partition."""
+    failing_apis: Sequence[str] = ()
+    """The requests that `barnabas dev fail` or a test makes fail."""
 
 
 @dataclass(frozen=True, slots=True)

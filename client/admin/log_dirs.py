@@ -39,6 +39,7 @@ async def describe_log_dirs(
             tuple(answer.almost_full),
             rooms or None,
             {(each.topic, each.partition): _tiers(each) for each in answer.tiers},
+            tuple(answer.failing_apis),
         )
 
     return await for_each(brokers, ask)

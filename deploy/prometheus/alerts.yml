@@ -68,14 +68,16 @@ groups:
       - alert: BarnabasDeadLettersWait
         expr: sum by (group) (barnabas_share_dead_letters_waiting) > 0
         for: 1m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations: {summary: "{{ $value }} records of group {{ $labels.group }} wait for their dead letters"}
       - alert: BarnabasDeadLettersLost
         expr: sum by (instance) (increase(barnabas_share_dead_letters_lost_total[10m])) > 0
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} has archived {{ $value }} records without their dead letters"}
       - alert: BarnabasPartitionSkew
-        expr: max(barnabas_partitions_led) > 10 + 1.5 * avg(barnabas_partitions_led)
+        expr: |
+          max(barnabas_partitions_led) > 1.5 * avg(barnabas_partitions_led)
+          and max(barnabas_partitions_led) >= 5 + avg(barnabas_partitions_led)
         for: 30m
         labels: {severity: warning}
         annotations: {summary: "One broker leads {{ $value }} partitions, far more than the others"}
@@ -111,7 +113,7 @@ groups:
           max by (instance) (barnabas_remote_failing_replicas) > 0
           or sum by (instance) (increase(barnabas_remote_fetch_errors_total[2m]) - increase(barnabas_remote_damaged_objects_total[2m])) > 0
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} cannot use the bucket of tiered storage"}
       - alert: BarnabasDamagedObject
         expr: sum by (instance) (increase(barnabas_remote_damaged_objects_total[10m])) > 0
@@ -143,7 +145,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has refused {{ $value }} connections"}
       - alert: BarnabasCertificateEnds
-        expr: min by (instance, listener) (barnabas_certificate_end_seconds) - time() < 14 * 86400
+        expr: min by (instance, listener) (barnabas_certificate_end_seconds) - time() < 30 * 86400
         labels: {severity: warning}
         annotations: {summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"}
       - alert: BarnabasHandlerFails
@@ -153,7 +155,7 @@ groups:
       - alert: BarnabasConnectTaskFails
         expr: sum by (connector) (increase(barnabas_connect_task_failures_total[10m])) > 2 or sum by (connector) (barnabas_connect_task_state{state="failed"}) > 0
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations: {summary: "A task of the connector {{ $labels.connector }} keeps failing"}
       - alert: BarnabasConnectTaskWaits
         expr: max by (connector) (barnabas_connect_task_held_back_seconds) > 0 or max by (connector) (barnabas_connect_task_call_seconds) > 30
@@ -187,7 +189,7 @@ groups:
       - alert: BarnabasSqlQueryFails
         expr: sum by (query) (barnabas_sql_query_state{state="ERROR"}) > 0 or sum by (query) (increase(barnabas_sql_query_restarts_total[10m])) > 2
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations: {summary: "The query {{ $labels.query }} keeps failing"}
       - alert: BarnabasSqlDegraded
         expr: barnabas_sql_degraded > 0

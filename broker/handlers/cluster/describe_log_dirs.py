@@ -6,9 +6,9 @@ The additions from `protocol.log_dirs` go to every client whose version has tagg
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.parts import BrokerParts
@@ -23,6 +23,9 @@ from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import LogDirectory
 from barnabas.storage.log_dirs.stray_logs import SetAside, set_aside_in
 
+if TYPE_CHECKING:
+    from barnabas.server.requests.injected_failures import ChosenFailure
+
 log = get_logger("barnabas.broker.handlers.describe_log_dirs")
 
 Futures: TypeAlias = list[tuple[Partition, LogDirectory, int, int]]
@@ -33,7 +36,8 @@ Look: TypeAlias = tuple[tuple[int, int], list[SetAside]]
 
 def make_handler(parts: BrokerParts) -> Handler:
     tiers = None if parts.tier_reports is None else parts.tier_reports.describe
-    return DescribeLogDirsHandler(parts.replicas, parts.threads, parts.log_dirs.moves.futures, tiers).handle
+    futures = parts.log_dirs.moves.futures
+    return DescribeLogDirsHandler(parts.replicas, parts.threads, futures, tiers, parts.injected_failures).handle
 
 
 class DescribeLogDirsHandler:
@@ -45,7 +49,9 @@ class DescribeLogDirsHandler:
         threads: Threads,
         futures: Callable[[], Futures] = list,
         tiers: Callable[[Partition], LogDirsAnswer.TieredReplica | None] | None = None,
+        injected: Sequence[ChosenFailure] = (),
     ) -> None:
+        self._injected = injected
         self._replicas = replicas
         self._threads = threads
         self._futures = futures
@@ -85,6 +91,7 @@ class DescribeLogDirsHandler:
                 for each in self._replicas.logs.directories
             ],
             tiers=list(self._tiered(wanted)),
+            failing_apis=sorted({each.api_name for each in self._injected}),
         )
 
     def _tiered(self, wanted: Callable[[str, int], bool]) -> Iterator[LogDirsAnswer.TieredReplica]:

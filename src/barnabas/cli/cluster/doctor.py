@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import os
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Annotated, Any
@@ -12,18 +11,17 @@ from typing import Annotated, Any
 import typer
 
 from barnabas.cli.arguments.options import AsJson, noun
+from barnabas.cli.cluster.programs import diagnose_with_applications, find_services, finding_json
 from barnabas.cli.connection.access import Access
-from barnabas.cli.connection.local_services import local_service
 from barnabas.cli.connection.session import in_trio, with_admin
 from barnabas.cli.failures import EXIT_FAILED
-from barnabas.cli.schema.session import known_registry
 from barnabas.cli.terminal.output import show_json
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.errors import ClientError
-from barnabas.client.network.http_endpoint import HttpEndpoint
 from barnabas.operations.doctor.causes import causes
-from barnabas.operations.doctor.diagnosis import Diagnosis, diagnose, worst_first
+from barnabas.operations.doctor.diagnosis import Diagnosis
 from barnabas.operations.doctor.finding import Finding, Severity
+from barnabas.operations.doctor.health import Health
 from barnabas.operations.doctor.services import ServiceReport, check_services
 from barnabas.operations.wording import counted
 
@@ -61,12 +59,12 @@ def doctor(
     It finds the services of `barnabas dev` by itself. Exits with 1 if there are errors or warnings.
     """
     services = list(
-        _services({"registry": registries, "connect": connect, "sql": sql, "console": console}, authority, access)
+        find_services({"registry": registries, "connect": connect, "sql": sql, "console": console}, authority, access)
     )
     if between and sys.stderr.isatty():
         say(f"checking twice, {between:g} seconds apart", err=True)
     try:
-        diagnosis = with_admin(access, lambda admin: diagnose(admin, between=between))
+        diagnosis = with_admin(access, lambda admin: diagnose_with_applications(admin, between, access.timeout))
     except ClientError:
         if services:
             _show_services_alone(in_trio(check_services, services, access.timeout), as_json=as_json)
@@ -83,27 +81,8 @@ def doctor(
         raise typer.Exit(EXIT_FAILED)
 
 
-def _services(
-    asked: Mapping[str, str | None], authority: Path | None, access: Access
-) -> Iterator[tuple[str, HttpEndpoint]]:
-    """No address is guessed, because a cluster need not have any service."""
-    for role, option in asked.items():
-        urls, login = option or os.environ.get(f"BARNABAS_{role.upper()}_URL") or None, None
-        tls: Any = {}
-        if role == "registry":
-            tls = known_registry(urls, access) or {}
-            urls, login = tls.pop("url", None), tls.pop("basic_auth_user_info", None)
-        elif (local := local_service(f"{role}.url", access)) is not None and urls in (None, local.url):
-            urls, login, tls = local.url, local.login, local.tls
-        if authority is not None:
-            tls = {**tls, "ssl_cafile": str(authority)}
-        for url in urls.split(",") if urls else ():
-            yield role, HttpEndpoint(url.strip(), login, tls, f"an address for --{role} looks like http://HOST:PORT")
-
-
 def _with_services(findings: Sequence[Finding], reports: Sequence[ServiceReport]) -> list[Finding]:
-    """Several workers of one group report the same connectors."""
-    return worst_first([*findings, *dict.fromkeys(finding for report in reports for finding in report.findings)])
+    return Health([*findings, *(finding for report in reports for finding in report.findings)]).findings
 
 
 def _show_services_alone(reports: Sequence[ServiceReport], *, as_json: bool) -> None:
@@ -136,17 +115,7 @@ def _show_totals(diagnosis: Diagnosis) -> None:
 def _json(findings: Sequence[Finding], reports: Sequence[ServiceReport]) -> dict[str, Any]:
     states = [{"role": each.role, "url": each.url, "state": each.state} for each in reports]
     return {
-        "findings": [
-            {
-                "severity": finding.severity.value,
-                "check": finding.check,
-                "entity": finding.entity,
-                "problem": finding.problem,
-                "why": finding.why,
-                "advice": finding.advice,
-            }
-            for finding in findings
-        ],
+        "findings": [finding_json(finding) for finding in findings],
         "causes": [
             {
                 "finding": findings.index(cause.finding),

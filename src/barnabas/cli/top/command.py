@@ -10,13 +10,16 @@ import trio
 import typer
 
 from barnabas.cli.arguments.options import AsJson, noun
+from barnabas.cli.cluster.programs import finding_json
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.terminal.output import show_json
 from barnabas.cli.top.frame import Frame, make_frame
+from barnabas.cli.top.health import Doctor
 from barnabas.cli.top.keys import wait_for_q
 from barnabas.client.admin import Admin
 from barnabas.client.errors import ClientError
+from barnabas.operations.doctor.health import Health, no_answer
 from barnabas.operations.moving_topics import with_moves
 from barnabas.operations.snapshot import Snapshot, take
 
@@ -35,21 +38,24 @@ def top(
     *,
     access: Access,
 ) -> None:
-    """Watch a cluster until `q` or Ctrl-C: brokers, throughput, out-of-sync partitions, and group lag.
+    """Watch a cluster until `q` or Ctrl-C: its health, brokers, throughput, out-of-sync partitions, and group lag.
 
     With --once or --json, or if the output is not a terminal, prints one snapshot and exits.
     """
+    doctor = Doctor(access)
     if once or as_json or not sys.stdout.isatty():
         frame = with_admin(access, lambda admin: _one(admin, interval))
+        health = with_admin(access, doctor.check)
         if as_json:
-            show_json(asdict(frame))
+            findings = [finding_json(finding) for finding in health.findings]
+            show_json({**asdict(frame), "healthy": not health.problems, "findings": findings})
         else:
             from barnabas.cli.top.view import draw, show  # noqa: PLC0415 - rich takes 40 ms
 
-            show(draw(frame, None))
+            show(draw(frame, None, health))
         return
     try:
-        with_admin(access, lambda admin: _watch_until_q(admin, max(interval, _LEAST_INTERVAL)))
+        with_admin(access, lambda admin: _watch_until_q(admin, doctor, max(interval, _LEAST_INTERVAL)))
     except* KeyboardInterrupt:
         pass
 
@@ -77,18 +83,17 @@ async def _one(admin: Admin, interval: float) -> Frame:
     return make_frame(await _Looks().take(admin), earlier)
 
 
-async def _watch_until_q(admin: Admin, interval: float) -> None:
+async def _watch_until_q(admin: Admin, doctor: Doctor, interval: float) -> None:
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(_watch, admin, interval)
+        nursery.start_soon(_watch, admin, doctor, interval)
+        nursery.start_soon(doctor.run)
         await wait_for_q()
         nursery.cancel_scope.cancel()
 
 
-async def _watch(admin: Admin, interval: float) -> None:
+async def _watch(admin: Admin, doctor: Doctor, interval: float) -> None:
     """Draw until cancelled. The first snapshot must succeed. A later failure is shown, and the loop continues."""
-    from rich.console import Group  # noqa: PLC0415 - rich takes 40 ms
     from rich.live import Live  # noqa: PLC0415 - rich takes 40 ms
-    from rich.text import Text  # noqa: PLC0415 - rich takes 40 ms
 
     from barnabas.cli.top.view import draw  # noqa: PLC0415 - rich takes 40 ms
 
@@ -98,8 +103,8 @@ async def _watch(admin: Admin, interval: float) -> None:
     failure = ""
     with Live(screen=True, auto_refresh=False) as live:
         while True:
-            picture = draw(make_frame(now, earlier), live.console.size.height - (1 if failure else 0))
-            live.update(Group(picture, Text(failure, style="bold red")) if failure else picture, refresh=True)
+            health = Health([no_answer(failure)]) if failure else doctor.latest
+            live.update(draw(make_frame(now, earlier), live.console.size.height, health), refresh=True)
             await trio.sleep(interval)
             try:
                 earlier, now = now, await looks.take(admin)

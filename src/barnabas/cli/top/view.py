@@ -14,26 +14,30 @@ from rich.text import Text
 from barnabas.cli.terminal.narrow_tables import Narrowing
 from barnabas.cli.terminal.wrapping import width_of
 from barnabas.cli.top.frame import BrokerRow, Frame, GroupRow, ShareGroupRow, TopicRow
+from barnabas.operations.doctor.health import Health
 from barnabas.operations.lag import Total
 
 _FRAME_LINES: Final = 9
 """The summary, and each table's head and the line below it."""
 _FAILURE_LINES: Final = 2
+_MOST_PROBLEMS: Final = 3
 _LEAST_ROWS: Final = 3
 
 
-def draw(frame: Frame, lines: int | None) -> RenderableType:
+def draw(frame: Frame, lines: int | None, health: Health | None = None) -> RenderableType:
     """Draw the frame in at most `lines` lines, if possible. None means no limit."""
+    verdict = _verdict(frame, health)
     room = (
         None
         if lines is None
-        else max(lines - _FRAME_LINES - len(frame.brokers) - _FAILURE_LINES * len(frame.failures), 0)
+        else max(lines - _FRAME_LINES - len(verdict) - len(frame.brokers) - _FAILURE_LINES * len(frame.failures), 0)
     )
     groups: list[GroupRow | ShareGroupRow] = [*frame.groups, *frame.share_groups]
     groups.sort(key=lambda row: -row.lag)
     for_topics = None if room is None else max(room - min(len(groups), room // 2), _LEAST_ROWS)
     for_groups = None if room is None else max(room - min(len(frame.topics), for_topics or 0), _LEAST_ROWS)
-    parts: list[RenderableType] = [_summary(frame), _brokers(frame.brokers), _topics(frame.topics[:for_topics])]
+    parts: list[RenderableType] = [_summary(frame), *verdict]
+    parts += [_brokers(frame.brokers), _topics(frame.topics[:for_topics])]
     if groups:
         parts.append(_groups(groups[:for_groups]))
     return Group(*parts, *(Text(f"not seen: {failure}", style="red") for failure in frame.failures))
@@ -55,6 +59,18 @@ def _summary(frame: Frame) -> Text:
     text.append(f"{frame.offline} offline  ", style="bold red" if frame.offline else "")
     text.append(f"{_rate(frame.rate)} records/s")
     return text
+
+
+def _verdict(frame: Frame, health: Health | None) -> list[Text]:
+    """The frame may have seen trouble that began after the last check."""
+    is_troubled = frame.offline or frame.under_replicated or any(row.state == "fenced" for row in frame.brokers)
+    if health is None or (not health.problems and (is_troubled or frame.failures)):
+        return [Text("health: not checked yet", style="yellow")]
+    if not health.problems:
+        return [Text(f"health: {health}", style="green")]
+    lines = (f"  {cause.finding.entity}: {cause.finding.problem}" for cause in health.problems[:_MOST_PROBLEMS])
+    head = Text(f"health: {health}; `barnabas doctor` says what to do", style="bold red" if health.errors else "yellow")
+    return [head, *map(_name, lines)]
 
 
 def _brokers(rows: Sequence[BrokerRow]) -> Narrowing:

@@ -1,4 +1,4 @@
 """The first page: what is wrong and what to do, the last hour as charts, and the brokers, disks and quorum.
 
-`checkup` runs the doctor on the sweep's result. It uses the frame, the sweep and the operations.
+`checkup` runs the doctor on the sweep's result and on streams applications, and `services` on the services.
 """

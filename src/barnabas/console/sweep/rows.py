@@ -108,6 +108,8 @@ class Totals(Struct, frozen=True, gc=False):
     lag: int | None
     unknown_lags: int = 0
     """The number of groups that `lag` lacks."""
+    unknown_ends: int = 0
+    """The number of topics that have leaders, which did not tell all their offsets."""
 
 
 Row = TypeVar("Row", TopicRow, GroupRow)

@@ -112,6 +112,7 @@ class Tally:
             None if self._broker_rates is None else sum(row.rate or 0.0 for row in own.values()),
             _sum(row.lag for row in groups.values()),
             sum(row.lag is None and _has_begun(survey.groups[name], survey) for name, row in groups.items()),
+            sum(row.records is None and not row.offline for row in topics.values()),
         )
         if record:
             yield from self._record(survey.taken, totals, topics, groups)

@@ -21,12 +21,12 @@ from barnabas.operations.doctor import (
 )
 from barnabas.operations.doctor.causes import Cause, causes
 from barnabas.operations.doctor.examine import examine
-from barnabas.operations.doctor.finding import Examination, Finding, Severity
+from barnabas.operations.doctor.finding import Examination, Finding
+from barnabas.operations.doctor.health import Health, not_checked, worst_first
 from barnabas.operations.wording import listed
 
 _BROKER: Final = re.compile(r"\bbroker (\d+)\b")
 _FORBIDDEN: Final = "_AUTHORIZATION_FAILED"
-_UNSEEN: Final = "there may be problems that cannot be seen"
 _CHECKS = (
     partitions.check,
     placement.check,
@@ -50,7 +50,7 @@ class Diagnosis:
     @property
     def is_healthy(self) -> bool:
         """Whether there are no errors and no warnings."""
-        return all(finding.severity is Severity.NOTE for finding in self.findings)
+        return not Health(self.findings).problems
 
     @property
     def causes(self) -> list[Cause]:
@@ -88,32 +88,17 @@ def judge(seen: Examination) -> list[Finding]:
     return worst_first(found)
 
 
-def worst_first(found: Sequence[Finding]) -> list[Finding]:
-    order = list(Severity)
-    return sorted(found, key=lambda finding: order.index(finding.severity))
-
-
 def _not_checked(seen: Examination, what: str) -> Finding:
-    return Finding(
-        Severity.WARNING,
-        "not-checked",
-        what.partition(":")[0],
-        what,
-        _UNSEEN,
-        "check that the brokers run and that you have access; then try again",
-        due_to=frozenset(map(int, _BROKER.findall(what))) or frozenset(each.broker for each in seen.unreachable),
-    )
+    brokers = frozenset(map(int, _BROKER.findall(what))) or frozenset(each.broker for each in seen.unreachable)
+    return not_checked(what.partition(":")[0], what, due_to=brokers)
 
 
 def _not_allowed(failures: Sequence[str]) -> Finding:
     """One finding for everything that the user may not see, because the fix is the same."""
     things = [what.partition(_FORBIDDEN)[0].rpartition(":")[0].rpartition(": ")[2] for what in failures]
-    return Finding(
-        Severity.WARNING,
-        "not-checked",
+    return not_checked(
         "your user",
         f"may not look at everything: {listed(dict.fromkeys(things))}",
-        _UNSEEN,
         "log in as a super user, or grant this user access: barnabas acl allow USER describe,describe-configs "
         "--cluster --topic '*'; barnabas acl allow USER describe,describe-configs --group '*'",
     )

@@ -21,7 +21,7 @@ from barnabas.operations.doctor.finding import ControllerDoor, Examination, Unre
 from barnabas.operations.doctor.mirrors import ask_for_links
 from barnabas.operations.doctor.security import ask_certificate_end, encrypted_ports
 from barnabas.operations.moving_topics import with_moves
-from barnabas.operations.snapshot import Snapshot, is_gone, take
+from barnabas.operations.snapshot import Snapshot, is_gone, offsets_of, take
 from barnabas.operations.tier.status import tiers_of
 from barnabas.protocol.errors import ErrorCode
 
@@ -94,7 +94,8 @@ async def _look(admin: Admin) -> Examination:
 async def examine_snapshot(admin: Admin, snapshot: Snapshot, *, silent: Collection[int] = ()) -> Examination:
     """Like one pass of `examine`, for a program that has the topics already and must stay small and responsive.
 
-    `silent`: the brokers that have left the caller's requests unanswered. They are not asked again.
+    `silent`: the brokers that have left the caller's requests unanswered. They are not asked again. The ends of
+    the partitions in which the snapshot's groups have offsets are read anew.
     """
     unreachable = {
         each.node.id: Unreachable(each.node.id, host_port_text(each.node.host, each.node.port), "it does not answer")
@@ -104,6 +105,9 @@ async def examine_snapshot(admin: Admin, snapshot: Snapshot, *, silent: Collecti
     unreachable |= {each.broker: each for each in await _unreachable(admin, snapshot.cluster.brokers)}
     snapshot = await _settled(admin, snapshot)
     failures = list(snapshot.failures)
+    queues = (each.start_offsets for each in snapshot.share_groups.values())
+    if places := {place for offsets in (*snapshot.committed.values(), *queues) for place in offsets}:
+        snapshot = replace(snapshot, ends=await offsets_of(admin, places, "latest", failures))
     topics = await _checked_settings(admin, [topic.name for topic in snapshot.topics], failures)
     return await _look_at_nodes(admin, snapshot, tuple(unreachable.values()), topics, failures)
 

@@ -12,7 +12,7 @@ from barnabas.operations.mirror.status import LinkStatus, NoMirrorLinks, list_li
 from barnabas.operations.notation import duration_text
 from barnabas.operations.wording import listed
 
-_LONG_LAG: Final = 300.0
+_LONG_LAG: Final = 60.0
 _AT_RISK: Final = "a failover would lose what is not copied, and the source's retention may delete it"
 
 

@@ -22,6 +22,19 @@ def check(seen: Examination) -> Iterator[Finding]:
     yield from _not_following(seen)
     yield from _clocks(seen)
     yield from _disks(seen)
+    yield from _injected(seen)
+
+
+def _injected(seen: Examination) -> Iterator[Finding]:
+    if failing := {broker: disks.failing_apis for broker, disks in seen.disks.items() if disks.failing_apis}:
+        yield Finding(
+            Severity.WARNING,
+            "injected-failure",
+            named_brokers(failing),
+            f"requests fail on purpose: {listed(sorted({api for apis in failing.values() for api in apis}))}",
+            "clients get errors, late answers or no answers",
+            "`barnabas dev heal` ends it",
+        )
 
 
 def _without_controller(seen: Examination) -> Iterator[Finding]:

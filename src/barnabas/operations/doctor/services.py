@@ -16,10 +16,13 @@ from barnabas.net.http.client import exchange
 from barnabas.net.http.conversation import Request, Response
 from barnabas.net.transport import TlsError
 from barnabas.operations.doctor.finding import Finding, Severity
+from barnabas.operations.doctor.health import not_checked, reason_line
 from barnabas.operations.wording import counted, listed
 
 T = TypeVar("T")
+_Obstacle = Callable[[str], Awaitable[str | None]]
 _MOST_BYTES: Final = 64 * 1024 * 1024
+_ASK_FOR_ACCESS: Final = "ask for access, or let a user who has it run `barnabas doctor`"
 _READ_LOG: Final = "check that it reaches the brokers; its log has the reason"
 
 
@@ -41,9 +44,19 @@ class _Trouble(Exception):
         self.state, self.advice = state, advice
 
 
-async def check_services(services: Sequence[tuple[str, HttpEndpoint]], patience: float) -> list[ServiceReport]:
-    """Each service is a role and its address. `patience` is the seconds that one answer may take."""
-    visits = [_Visit(role, endpoint, patience) for role, endpoint in services]
+async def check_services(
+    services: Sequence[tuple[str, HttpEndpoint]],
+    patience: float,
+    *,
+    quotes: bool = True,
+    obstacle: _Obstacle | None = None,
+) -> list[ServiceReport]:
+    """Each service is a role and its address. `patience` is the seconds that one answer may take.
+
+    Without `quotes`, errors' texts stay out, because they may have records. `obstacle(role)` tells why the user must
+    not look into a service that is ready. No login is sent before it has returned None.
+    """
+    visits = [_Visit(role, endpoint, patience, quotes, obstacle) for role, endpoint in services]
     async with trio.open_nursery() as nursery:
         for visit in visits:
             nursery.start_soon(visit.run)
@@ -55,7 +68,10 @@ class _Readiness(msgspec.Struct):
 
 
 class _Visit:
-    def __init__(self, role: str, endpoint: HttpEndpoint, patience: float) -> None:
+    def __init__(
+        self, role: str, endpoint: HttpEndpoint, patience: float, quotes: bool, obstacle: _Obstacle | None
+    ) -> None:
+        self._quotes, self._obstacle = quotes, obstacle
         self._endpoint, self._patience, self._role = endpoint, patience, role
         self.report: Final = ServiceReport(role, endpoint.url)
         self.name: Final = f"{role} at {endpoint.url}"
@@ -64,9 +80,11 @@ class _Visit:
     async def run(self) -> None:
         _, loss, check = _ROLES[self._role]
         try:
-            if (answer := await self.ask("/health/ready")).status == 503:
+            if (answer := await self.ask("/health/ready", logs_in=self._obstacle is None)).status == 503:
                 lacks = self.read(answer, _Readiness, 503).missing or ["its start"]
-                raise _Trouble("unready", f"waits for {_line(listed(lacks))}", _READ_LOG)
+                raise _Trouble("unready", f"waits for {reason_line(listed(lacks))}", _READ_LOG)
+            if self._obstacle is not None and (reason := await self._obstacle(self._role)) is not None:
+                raise _Trouble("not checked", reason, _ASK_FOR_ACCESS)
             if (b"barnabas-users", b"file") in (await self.ask("/", logs_in=False)).headers:
                 self.has_users_file = True
                 why = "its users have the service's own rights, whatever the cluster's ACLs say"
@@ -76,13 +94,15 @@ class _Visit:
         except _Trouble as trouble:
             self.report.state = trouble.state
             if trouble.state == "not checked":
-                why = "there may be problems that cannot be seen"
-                self.found(Severity.WARNING, "not-checked", self.name, str(trouble), why, trouble.advice)
+                self.report.findings.append(not_checked(self.name, str(trouble), trouble.advice))
             else:
                 self.found(Severity.ERROR, f"service-{trouble.state}", self.name, str(trouble), loss, trouble.advice)
 
     def found(self, severity: Severity, check: str, entity: str, problem: str, why: str, advice: str) -> None:
         self.report.findings.append(Finding(severity, check, entity, problem, why, advice))
+
+    def quoted(self, error: str) -> str:
+        return f": {reason_line(error)}" if self._quotes else ""
 
     async def ask(self, path: str, body: bytes = b"", *, logs_in: bool = True) -> Response:
         to, start = self._endpoint, _ROLES[self._role][0]
@@ -108,8 +128,9 @@ class _Visit:
         """`also` has the statuses besides 200 whose body has this shape."""
         if answer.status in (401, 403):
             advice = f"put USER:PASSWORD@ before the host in BARNABAS_{self._role.upper()}_URL"
+            advice = advice if self._obstacle is None else _ASK_FOR_ACCESS
             raise _Trouble("not checked", "needs a user who may look, and the right password", advice)
-        problem = f"answers {answer.status}: {_line(answer.body[:1000].decode(errors='replace'))}"
+        problem = f"answers {answer.status}{self.quoted(answer.body[:1000].decode(errors='replace'))}"
         if answer.status in (200, *also):
             try:
                 return msgspec.json.decode(answer.body, type=shape)
@@ -118,12 +139,6 @@ class _Visit:
         if answer.status >= 500:
             raise _Trouble("unready", problem, _READ_LOG)
         raise _Trouble("unreachable", problem, f"give the address of its API with --{self._role}")
-
-
-def _line(text: str) -> str:
-    """The line that says most: the last of Python's traceback, and else the first."""
-    lines = text.strip().splitlines() or [""]
-    return "".join(filter(str.isprintable, lines[-1 if lines[0].startswith("Traceback") else 0]))[:300]
 
 
 async def _registry(visit: _Visit) -> str:
@@ -140,7 +155,7 @@ async def _console(visit: _Visit) -> str:
 def _note_ownerless(visit: _Visit, owners: Mapping[str, str | None]) -> None:
     """An owner is empty if the answer has none. Only Kafka's users are told None."""
     if jobs := [job for job, owner in owners.items() if owner is None or (visit.has_users_file and not owner)]:
-        problem = f"runs {_line(listed(sorted(jobs)))} with its own rights"
+        problem = f"runs {reason_line(listed(sorted(jobs)))} with its own rights"
         why = "what an administrator or an earlier release has created goes on when its creator is removed"
         advice = "to tie one to a user's ACLs, let that user replace it with a Kafka login; see docs/connect/rights.md"
         visit.found(Severity.NOTE, "no-owner", visit.name, problem, why, advice)
@@ -176,7 +191,7 @@ async def _connect(visit: _Visit) -> str:
                 Severity.ERROR,
                 "connector-failed",
                 f"connector {name}",
-                f"{which} failed: {_line(failed[0].trace or 'no reason is known')}",
+                f"{which} failed{visit.quoted(failed[0].trace or 'no reason is known')}",
                 "what has failed moves no records",
                 f"mend the cause that `barnabas connector status {word}` shows; "
                 f"then: barnabas connector restart {word} --only-failed",
@@ -213,7 +228,7 @@ async def _sql(visit: _Visit) -> str:
             "its log names the command; if a newer server wrote it, upgrade this one",
         )
     elif not health.is_healthy:
-        raise _Trouble("unready", f"fails its health check: {_line(', '.join(ailing))}", _READ_LOG)
+        raise _Trouble("unready", f"fails its health check: {reason_line(', '.join(ailing))}", _READ_LOG)
     answers = visit.read(await visit.ask("/ksql", b'{"ksql": "SHOW QUERIES;"}'), list[_Queries])
     queries = [query for answer in answers for query in answer.queries]
     _note_ownerless(visit, {query.id: query.owner for query in queries if query.query_type == "PERSISTENT"})
@@ -227,6 +242,9 @@ async def _sql(visit: _Visit) -> str:
                 "its results fall behind",
                 f"mend the cause that `barnabas sql -e {shlex.quote(f'EXPLAIN {query.id};')}` shows",
             )
+        elif servers := query.status_count.get("UNRESPONSIVE"):
+            problem, advice = f"its state on {counted(servers, 'server')} is unknown", "check that all SQL servers run"
+            visit.report.findings.append(not_checked(f"query {query.id}", problem, advice))
     return f"{'degraded' if ailing else 'ready'}, {len(queries)} {'query' if len(queries) == 1 else 'queries'}"
 
 

@@ -21,6 +21,7 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.error_replies import error_reply
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import Struct
+from barnabas.protocol.messages.index import APIS
 
 if TYPE_CHECKING:
     from barnabas.server.requests.dispatch import Api, ApiTable, Request
@@ -66,6 +67,10 @@ class ChosenFailure(msgspec.Struct, eq=False):
         if self.client_id is not None and _SPARED.match(self.client_id):
             raise ValueError(f"requests of {self.client_id} never fail: nodes and the fixture use such client ids")
 
+    @property
+    def api_name(self) -> str:
+        return "all" if self.api is None else APIS[self.api]
+
     def covers(self, key: ApiKey) -> bool:
         """Whether the failure applies to this API."""
         return key is not ApiKey.API_VERSIONS if self.api is None else key == self.api
@@ -74,10 +79,13 @@ class ChosenFailure(msgspec.Struct, eq=False):
 class ChosenFailures:
     """See the module's text. `topic_id` returns a topic's id, or None if there is none."""
 
-    def __init__(self, table: ApiTable, topic_id: Callable[[str], bytes | None]) -> None:
+    def __init__(
+        self, table: ApiTable, topic_id: Callable[[str], bytes | None], pending: list[ChosenFailure] | None = None
+    ) -> None:
+        """It keeps the failures in `pending`, where others can see them."""
         self._table = table
         self._topic_id = topic_id
-        self._failures: list[ChosenFailure] = []
+        self._failures = [] if pending is None else pending
         self._replaced: dict[ApiKey, Api] = {}
 
     def __iter__(self) -> Iterator[ChosenFailure]:

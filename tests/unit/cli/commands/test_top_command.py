@@ -15,6 +15,7 @@ from barnabas.client.errors import NoBrokersAvailable
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.metadata import NO_LEADER, Node
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.operations.doctor.health import Health, not_checked
 from barnabas.operations.share_groups import ShareGroupProgress
 from barnabas.operations.snapshot import Snapshot
 from tests.support.cli.command_harness import FakeAdmin, Run, partition
@@ -78,6 +79,7 @@ def drawn(frame: Frame, lines: int | None = None) -> list[str]:
 
 PICTURE = """\
 cluster c  4 partitions  2 under-replicated  1 offline  110.0 records/s
+health: not checked yet
 broker  listener  rack  state   replicas  leaders  behind  records/s
 ─────────────────────────────────────────────────────────────────────
      1  one:9092  a     active         2        1       1      100.0
@@ -144,6 +146,10 @@ class FakeTop(FakeAdmin):
 
 @pytest.fixture
 def cluster(monkeypatch: pytest.MonkeyPatch) -> FakeTop:
+    async def check(*_):
+        return Health([not_checked("the quorum", "no answer")])
+
+    monkeypatch.setattr("barnabas.cli.top.health.Doctor.check", check)
     fake = FakeTop()
     fake.add("t", partition(1))
     monkeypatch.setattr("barnabas.cli.connection.session.Admin", fake)
@@ -154,6 +160,7 @@ def test_one_picture_is_printed(run: Run, cluster: FakeTop) -> None:
     result = run("top", "--once", "--interval", "0")
     assert result.code == 0
     assert result.out.splitlines()[0] == "cluster the-id  1 partitions  0 under-replicated  0 offline  - records/s"
+    assert "health: 1 warning;" in result.out
     assert ["g", "at", "most", "5", "-"] in result.words
     assert run("top", "--interval", "0").code == 0  # nobody watches
 

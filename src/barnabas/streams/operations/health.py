@@ -1,0 +1,97 @@
+"""The doctor's check of streams applications, from their status topics."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+import trio
+
+from barnabas.client.admin import TOPIC, Admin
+from barnabas.client.errors import BrokerError, ClientError
+from barnabas.operations.doctor.finding import Finding, Severity
+from barnabas.operations.doctor.health import not_checked, reason_line
+from barnabas.operations.wording import counted, listed
+from barnabas.protocol.errors import ErrorCode
+from barnabas.service.own_topics import is_service_topic
+from barnabas.streams.operations.describe import NoSuchApplication, describe_application
+from barnabas.streams.operations.overview import Overview
+from barnabas.streams.status import SUFFIX, status_topic
+
+_AT_ONCE: Final = 8
+_RECENT_SECONDS: Final = 600.0
+"""A failed instance's report stays, even if an instance with another name has replaced it."""
+
+
+async def check_applications(
+    admin: Admin, topics: Iterable[tuple[str, int]], patience: float, *, quotes: bool = True
+) -> list[Finding]:
+    """`topics` has names and numbers of partitions. Without `quotes`, errors' texts stay out: they may have records.
+
+    SQL's queries are left to the check of their server.
+    """
+    wanted = (name for name, count in topics if name.endswith(SUFFIX) and count == 1 and not is_service_topic(name))
+    names = sorted(name.removesuffix(SUFFIX) for name in wanted)
+    found: dict[str, list[Finding]] = {}
+    limit = trio.CapacityLimiter(_AT_ONCE)
+
+    async def ask(name: str, waiting: trio.CancelScope) -> None:
+        async with limit:
+            try:
+                found[name] = await _check(admin, name, quotes)
+            except ClientError as error:
+                advice = f"check that you may read the topic {status_topic(name)}, and that it has a leader"
+                found[name] = [not_checked(f"application {name}", f"its status cannot be read: {error}", advice)]
+            waiting.deadline = trio.current_time() + patience
+
+    with trio.move_on_after(patience) as waiting:
+        async with trio.open_nursery() as nursery:
+            for name in names:
+                nursery.start_soon(ask, name, waiting)
+    findings = [finding for name in names for finding in found.get(name, ())]
+    if late := [status_topic(name) for name in names if name not in found]:
+        findings.append(not_checked("streams applications", f"no answer within {patience:g} s for {listed(late)}"))
+    return findings
+
+
+async def _check(admin: Admin, name: str, quotes: bool) -> list[Finding]:
+    try:
+        return list(judge_application(await describe_application(admin, name), quotes=quotes))
+    except NoSuchApplication:
+        return []  # a topic such as order-status
+    except BrokerError as error:
+        if error.code == ErrorCode.TOPIC_AUTHORIZATION_FAILED and await _is_not_compacted(admin, status_topic(name)):
+            return []
+        raise
+
+
+async def _is_not_compacted(admin: Admin, topic: str) -> bool:
+    values = (await admin.describe_configs(TOPIC, [topic]))[topic]
+    return isinstance(values, list) and any((each.name, each.value) == ("cleanup.policy", "delete") for each in values)
+
+
+def judge_application(app: Overview, *, quotes: bool) -> Iterator[Finding]:
+    """An application that was stopped in good order is no problem."""
+    entity, command = f"application {app.name}", f"`barnabas streams describe {shlex.quote(app.name)}`"
+    runs = any(each.state not in ("failed", "silent", "stopped") for each in app.instances)
+    if failed := [each for each in app.instances if each.state == "failed"]:
+        last = min(failed, key=lambda each: each.reported_ago)
+        beside_others = Severity.WARNING if last.reported_ago < _RECENT_SECONDS else Severity.NOTE
+        yield Finding(
+            beside_others if runs else Severity.ERROR,
+            "application-failed",
+            entity,
+            f"{counted(len(failed), 'instance')} failed" + (f": {reason_line(last.error)}" if quotes else ""),
+            "the other instances may fail at the same record" if runs else "its results fall behind",
+            f"mend the cause that {command} shows, and start it again",
+        )
+    elif app.state == "silent":
+        yield Finding(
+            Severity.WARNING,
+            "application-silent",
+            entity,
+            "no instance reports any more, though it was not stopped",
+            "it may have crashed, and then its results fall behind",
+            f"start it again; {command} names its hosts",
+        )
