@@ -211,12 +211,14 @@ def test_a_sink_shows_the_lag_of_its_group(kafka, worker, monkeypatch):
             producer.send("drained", b"x")
         producer.flush()
         admin.alter_group_offsets("drains", {("drained", 0): 1})
+    config = {"connector.class": "J", "consumer.override.group.id": "drains"}
 
     async def ask(self, method, *path, **_):
-        config = {"connector.class": "J", "consumer.override.group.id": "drains"}
         sink = {"config": config, "type": "sink", "connector": {"state": "PAUSED", "worker_id": "w"}, "tasks": []}
         return sink if path[0] == "connectors" else []
 
     monkeypatch.setattr(ConnectClient, "ask", ask)
     with running_console(kafka.bootstrap, connect=worker.url) as url, Browser(url) as browser:
         assert "/test/groups/drains" in browser.until("/connectors/j", "Lag 2 records").links
+        config["topics"] = "drained, unread"
+        assert "Lag unknown" in browser.get("/connectors/j").text

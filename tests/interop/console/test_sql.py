@@ -53,7 +53,11 @@ def test_declare_watch_and_stop(chromium):
         page.wait_for_selector("#choices [aria-selected=true]:has-text('orders')")
         tab.check("sql-completion")
         page.keyboard.press("Enter")
-        page.keyboard.insert_text(" WHERE 2 = ")
+        page.keyboard.insert_text(" WHE")
+        page.keyboard.press("R")
+        page.wait_for_selector("#choices [aria-selected=true]:has-text('WHERE')")
+        page.keyboard.press("Tab")
+        page.keyboard.insert_text(" 2 = ")
         page.press("#sources [data-insert=QTY]", "Enter")
         assert page.input_value("#statements") == "SELECT price FROM orders WHERE 2 = QTY"
         assert page.locator("#colours .keyword").all_text_contents() == ["SELECT", "FROM", "WHERE"]

@@ -77,7 +77,7 @@ async def _validate(worker: ConnectClient, draft: Draft) -> None:
         values = [each["value"] for each in (await worker.validate(config))["configs"]]
     if wrong := {labels.get(it["name"], it["name"]): str(it["errors"][0]) for it in values if it and it["errors"]}:
         first, *others = (f"{name}: {draft.scrubbed(said).removesuffix('.')}." for name, said in wrong.items())
-        raise Problem(first, advice=" ".join(others), field=PREFIX + next(iter(wrong)))
+        raise Problem(first, advice=" ".join(others), field=f"{PREFIX}{next(iter(wrong))}")
 
 
 async def _plan(visit: Visit, form: Form) -> Plan:

@@ -79,7 +79,9 @@ class Inputs:
 
     def _field(self, name: str, section: str) -> Field:
         definition, value = self._defined.get(name, {}), self._shown.get(name, "")
-        help_text = "Required. " * self._is_required(name) + (definition.get("documentation") or "")
+        help_text = "Required. " * self._is_required(name) + re.sub(
+            "</?code>", "`", definition.get("documentation") or ""
+        )
         if self._is_password(name):
             kept = " It is set. Leave the input empty to keep it." if value else ""
             return Field(PREFIX + name, name, "password", value, help_text + kept, section=section)

@@ -75,7 +75,7 @@ export function complete(text, copy, list, ask) {
     );
     list.hidden = false;
     const [box, frame] = [boxAt(copy, start), copy.getBoundingClientRect()];
-    list.style.left = `${Math.max(0, Math.min(box.left - frame.left, frame.width - list.offsetWidth))}px`;
+    list.style.left = `clamp(0px, ${box.left - frame.left}px, 100% - ${list.offsetWidth}px)`;
     list.style.top = `${box.bottom - frame.top + 4}px`;
     choose(0);
   }
