@@ -69,7 +69,7 @@ class RecordCompiler(Compiler):
         return replace(code, type=type) if _is_open(code.type) else self._cast(code, type, node)
 
     def _fitted(self, node: Expression) -> Code:
-        operands = {
+        operands: dict[Expression, SqlType] = {
             each: self._type(each)
             for each in tree.children(node)
             if not isinstance(each, tree.Lambda | tree.IntervalUnit | tree.NullLiteral)
@@ -181,7 +181,7 @@ def _milliseconds(literal: tree.StringLiteral, zone: tzinfo) -> int:
 def _assumptions(node: Expression, operands: Mapping[Expression, SqlType]) -> Iterator[Mapping[Expression, SqlType]]:
     """Other types for some operands, the most likely first."""
     read = {each: type for each, type in operands.items() if isinstance(each, _READS)}
-    numbers = {each: _ANY_NUMBER for each, type in read.items() if type == STRING}
+    numbers: dict[Expression, SqlType] = {each: _ANY_NUMBER for each, type in read.items() if type == STRING}
     if isinstance(node, tree.In) and numbers and any(map(is_numeric, operands.values())):
         yield numbers  # IN would turn the numbers into text
     computed = [each for each in operands if isinstance(each, tree.Arithmetic | tree.Sign) and operands[each] == NULL]

@@ -80,7 +80,7 @@ class _Test:
         self._paths: Final[dict[str, _Path]] = {}
         self._node: Final = tree.rewrite(node, self._as_column)
         self._needs_types: Final = not (isinstance(node, tree.IsNull) and _path(node.operand))
-        inner = [f"->{each.name}" for each in tree.walk(self._node) if isinstance(each, tree.FieldAccess)]
+        inner = [f"->{name}" for each in tree.walk(self._node) if (name := _inner_field(each))]
         self.fields: Final = [*(name for name, (_, steps) in self._paths.items() if steps), *inner]
         self._compile(tuple(BIGINT if name in NUMBERS else NULL for name in self._paths))
         self._compiled: Final = lru_cache(maxsize=256)(self._compile_or_refuse)
@@ -138,6 +138,14 @@ def _path(node: Expression) -> _Path | None:
             return (name, ()) if name in PSEUDOCOLUMNS else ("ROWVALUE", (name,))
         case tree.FieldAccess(base, step) | tree.Subscript(base, tree.IntegerLiteral(step) | tree.StringLiteral(step)):
             return None if (path := _path(base)) is None else (path[0], (*path[1], step))
+        case _:
+            return None
+
+
+def _inner_field(node: Expression) -> str | None:
+    match node:
+        case tree.FieldAccess(_, name) | tree.Subscript(tree.LambdaVariable(), tree.StringLiteral(name)):
+            return name
         case _:
             return None
 

@@ -61,6 +61,7 @@ def test_a_condition_holds(text):
         ("city = Oslo", "has the field OSLO"),
         ('city = "Oslo"', "has the field `Oslo`"),
         ("ARRAY_LENGTH(FILTER(items, i => i->cots > 7)) > 0", "has the field ->COTS"),
+        ("ARRAY_LENGTH(FILTER(items, i => i['cots'] > 7)) > 0", "has the field ->cots"),
         ("city > 5", "offset 7 of partition 3"),
         ("NOT n = 'x'", "cannot compare"),
         ("items->n = 1", "A list has no field N"),
