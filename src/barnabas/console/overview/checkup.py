@@ -104,6 +104,8 @@ class Checkup:
 
     def __init__(self, link: Link) -> None:
         self._parts: Final = {name: _Part(link) for name in ("the services", "streams applications", "the cluster")}
+        self._found: list[Finding] = []
+        self._health = Health(())
 
     async def result(self, visit: Visit, sweep: Sweep, picture: Picture) -> Checked:
         """What may be shown now. Waits only for a moment."""
@@ -120,7 +122,9 @@ class Checkup:
         if picture.growing:
             found.append(_growing_lag(picture.growing))
         pending = [name for name, part in self._parts.items() if not part.is_current(state, history)]
-        return Checked(Health(found), pending, min(part.taken for part in self._parts.values()))
+        if found != self._found:  # a lost broker leaves a finding for each topic
+            self._found, self._health = found, Health(found)
+        return Checked(self._health, pending, min(part.taken for part in self._parts.values()))
 
 
 async def _cluster(visit: Visit, picture: Picture) -> list[Finding]:

@@ -194,7 +194,7 @@ async def _connect(visit: _Visit) -> str:
                 f"{which} failed{visit.quoted(failed[0].trace or 'no reason is known')}",
                 "what has failed moves no records",
                 f"mend the cause that `barnabas connector status {word}` shows; "
-                f"then: barnabas connector restart {word} --only-failed",
+                f"then run `barnabas connector restart {word} --only-failed`",
             )
     return f"ready, {counted(len(connectors), 'connector')}"
 
