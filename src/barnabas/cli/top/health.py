@@ -24,7 +24,7 @@ class Doctor:
 
     def __init__(self, access: Access) -> None:
         self._access: Final = access
-        roles = dict.fromkeys(("registry", "connect", "sql", "console"))
+        roles: dict[str, None] = dict.fromkeys(("registry", "connect", "sql", "console"))
         self._services: Final = list(find_services(roles, None, access))
         self._latest: Health | None = None
         self._good_until = -inf
