@@ -162,6 +162,14 @@ def test_times_out_of_order_and_columns_reach_the_download(console, kafka):
     assert [(row["offset"], row["value->a->b"]) for row in rows] == [(n, r'[1.10, "\ud800"]') for n in "03"]
 
 
+def test_fields_of_the_key_are_columns_too(console, kafka):
+    topic = new_topic(kafka.bootstrap)
+    commits = [{"key": json.dumps({"group": g, "topic": "t", "partition": 0}), "value": '{"offset": 7}'} for g in "ab"]
+    write(kafka.bootstrap, topic, commits)
+    click = re.search(r'href="([^"]*)" title="[^"]*">a</a>', console.get(f"/topics/{topic}/records").html)
+    assert [row[4:8] for row in console.get(html.unescape(click[1])).rows()] == [["a", "t", "0", "7"]]
+
+
 def test_a_broker_that_fails_is_asked_again_and_then_reported(console, kafka, orders):
     topic = orders.split("/")[2]
     try:

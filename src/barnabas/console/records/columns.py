@@ -1,4 +1,4 @@
-"""The fields of values as columns. A column is named as a condition names its field: `customer->city`."""
+"""The fields of keys and values as columns. A column is named as a condition names its field: `customer->city`."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from barnabas.sql.search.names import field_text
 MOST_COLUMNS: Final = 30
 MOST_OFFERED: Final = 100
 _DEFAULT_COLUMNS: Final = 4
+_OF_COMMITS: Final = ("ROWKEY->`group`", "ROWKEY->topic", "ROWKEY->partition", "offset")
 _DEEPEST: Final = 8
 _LONGEST_NAME: Final = 100
 
@@ -25,7 +26,7 @@ class Found(NamedTuple):
     value: Any
 
 
-def fields_of(content: Content, wanted: Collection[str] = ()) -> dict[str, Found]:
+def fields_of(key: Content, content: Content, wanted: Collection[str] = ()) -> dict[str, Found]:
     """The wanted fields, and the first of the others. Raises ValueError if the value is too large to take apart."""
     found: dict[str, Found] = {}
 
@@ -44,15 +45,20 @@ def fields_of(content: Content, wanted: Collection[str] = ()) -> dict[str, Found
             if has_fields:
                 visit(value, column, exact, depth + 1)
 
-    if content.kind == "json" and isinstance(document := parse_json(content.text), dict):
-        visit(document, "", "", 1)
+    for part, root in ((content, ""), (key, "ROWKEY")):
+        if part.kind == "json" and isinstance(document := parse_json(part.text), dict):
+            visit(document, root, root, 1)
     return found
 
 
 def default_columns(rows: Sequence[Collection[str]]) -> list[str]:
     """Takes the plain fields of each row. Returns the first few that at least half of the rows with fields have."""
     counts, total = Counter(name for row in rows for name in row), sum(map(bool, rows))
-    return [name for name, count in counts.items() if 2 * count >= total][:_DEFAULT_COLUMNS]
+    if all(name in counts for name in _OF_COMMITS):
+        return list(_OF_COMMITS)
+    return [name for name, count in counts.items() if 2 * count >= total and not name.startswith("ROWKEY")][
+        :_DEFAULT_COLUMNS
+    ]
 
 
 def cell_text(value: Any, most: int) -> str:

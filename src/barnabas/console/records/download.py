@@ -198,7 +198,10 @@ def _decoded_line(view: View, entry: Entry) -> Iterable[bytes]:
 def _csv_head(view: View) -> bytes:
     """The byte order mark tells spreadsheets that the file is UTF-8."""
     line = io.StringIO()
-    fields = (as_text_cell(f"value->{name.removeprefix('ROWVALUE->')}") for name in view.columns or ())
+    fields = (
+        as_text_cell(name if name.startswith(("ROWKEY", "ROWVALUE")) else f"value->{name}")
+        for name in view.columns or ()
+    )
     csv.writer(line).writerow(["partition", "offset", "time", "key", "value", "headers", "problem", *fields])
     return line.getvalue().encode("utf-8-sig")
 
@@ -209,7 +212,7 @@ def _csv_line(view: View, entry: Entry) -> Iterable[bytes]:
     headers = [[name, None if value is None else _text(plain(value))] for name, value in entry.headers]
     content, problem = view.decoder.value(entry), entry.problem
     try:
-        fields = fields_of(content, view.columns) if view.columns else {}
+        fields = fields_of(view.decoder.key(entry), content, view.columns) if view.columns else {}
     except ValueError as error:
         fields, problem = {}, f"The value has no columns: {error}."
     texts = [

@@ -118,14 +118,14 @@ def _row(decoder: Decoder, room: Room, entry: Entry, wanted: Sequence[str] | Non
         headers,
         len(entry.headers),
         bool(sources_of(entry.headers)),
-        {} if wanted is None else _cells(content, wanted),
+        {} if wanted is None else _cells(key, content, wanted),
         _key_test(key),
     )
 
 
-def _cells(content: Content, wanted: Sequence[str]) -> dict[str, Cell]:
+def _cells(key: Content, content: Content, wanted: Sequence[str]) -> dict[str, Cell]:
     try:
-        fields = fields_of(content, wanted)
+        fields = fields_of(key, content, wanted)
     except ValueError:
         return {}  # the row shows the value's first line instead
     return {

@@ -4,7 +4,7 @@ const make = (tag, properties) => Object.assign(document.createElement(tag), pro
 
 export function showColumns(columns, offered) {
   if (!document.querySelector("#records th.cell")) {
-    const heads = columns.map((textContent) => make("th", { scope: "col", className: "cell", textContent }));
+    const heads = columns.map((title) => make("th", { scope: "col", className: "cell", textContent: title, title }));
     document.querySelector("#records th.value").before(...heads);
   }
   const list = document.getElementById("offered");
