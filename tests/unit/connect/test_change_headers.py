@@ -5,12 +5,12 @@ import pytest
 from barnabas.connect.changes.events import is_change_event
 from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes
 from barnabas.connect.changes.transformed import transformed_by
+from barnabas.connect.connectors.capture.codec import ColumnType
+from barnabas.connect.connectors.capture.definitions import Column, Definition
+from barnabas.connect.connectors.capture.history import ColumnHistory
 from barnabas.connect.connectors.exact import with_true_row
-from barnabas.connect.connectors.postgres.events.definitions import Column, Definition
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
-from barnabas.connect.connectors.postgres.events.history import ColumnHistory
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
-from barnabas.connect.connectors.postgres.types.codec import ColumnType
 from barnabas.connect.data import DataError, Schema
 from barnabas.connect.transforms import keys
 from barnabas.connect.transforms.debezium import ExtractNewRecordState

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from barnabas.cli.kafka_tools.patterns import topic_pattern
-from barnabas.connect.connectors.postgres import settings as postgres
+from barnabas.connect.connectors.capture import settings as capture
 from barnabas.connect.runtime.common_settings import matches
 from barnabas.java import regexes, times
 from barnabas.java.dates import DatePattern, SimpleDatePattern
@@ -53,7 +53,7 @@ def test_pythons_spellings_keep_working(compiled, pattern, text):
 def test_all_settings_read_a_pattern_alike(pattern, name):
     answers = [
         matches("topics.regex", pattern, name),
-        postgres.matches([pattern], name),
+        capture.matches([pattern], name),
         parse_rules(f"RULE:{pattern}/user/")[0].apply(name),
         topic_pattern(pattern).fullmatch(name),
     ]
@@ -61,7 +61,7 @@ def test_all_settings_read_a_pattern_alike(pattern, name):
 
 
 def test_stored_connectors_match_what_they_matched():
-    assert postgres.matches([r"t\.Ä\w+"], "t.äußeres")
+    assert capture.matches([r"t\.Ä\w+"], "t.äußeres")
     assert matches("topics.regex", "[[:alpha:]_]+", "x_y")
 
 

@@ -6,18 +6,19 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from barnabas.connect.connectors.capture.codec import ColumnType
+from barnabas.connect.connectors.capture.definitions import Column, Definition
 from barnabas.connect.connectors.postgres.events.changes import Changes
-from barnabas.connect.connectors.postgres.events.definitions import Column, Definition
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
-from barnabas.connect.connectors.postgres.events.tables import Table
 from barnabas.connect.connectors.postgres.pgoutput import Begin, Change, Commit, Keepalive, Note, Truncate
 from barnabas.connect.connectors.postgres.position import LastChange, Position, Progress
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
-from barnabas.connect.connectors.postgres.types.codec import ColumnType
 
 LOGIN = dict.fromkeys(("database.hostname", "database.user", "database.dbname", "topic.prefix"), "shop")
 SETTINGS = PostgresSettings.parse(LOGIN | {"provide.transaction.metadata": "true", "skipped.operations": "none"})
-TABLE = Table(Definition("public", "t", (Column("id", ColumnType("int4"), in_identity=True),), ("id",)), SETTINGS)
+TABLE = Envelopes(SETTINGS, "run").table(
+    Definition("public", "t", (Column("id", ColumnType("int4"), in_identity=True),), ("id",))
+)
 STEPS = {
     "insert": lambda lsn, n: [Change(lsn, "INSERT", 1, None, [n])],
     "new key": lambda lsn, n: [Change(lsn, "UPDATE", 1, [n], [f"-{n}"])],

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from psycopg import errors, sql
 
 from barnabas.connect.changes.literals import array_items
+from barnabas.connect.connectors.capture.codec import ColumnType
+from barnabas.connect.connectors.capture.definitions import Column, Definition
 from barnabas.connect.connectors.postgres.connection import Connection
-from barnabas.connect.connectors.postgres.events.definitions import Column, Definition
 from barnabas.connect.connectors.postgres.pgoutput import Relation
-from barnabas.connect.connectors.postgres.types.codec import ColumnType
 
 _TABLES: Final = """
     SELECT c.oid, nspname, relname, relkind = 'p', relispartition

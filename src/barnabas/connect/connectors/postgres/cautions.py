@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from barnabas.connect.connectors.capture.settings import matches
 from barnabas.connect.connectors.postgres.catalog import Catalog
 from barnabas.connect.connectors.postgres.connection import Connection
-from barnabas.connect.connectors.postgres.settings import PostgresSettings, matches
+from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.runtime.logging import get_logger
 
 _GENERATED: Final = "SELECT attrelid, attname FROM pg_attribute WHERE attgenerated <> '' AND NOT attisdropped"

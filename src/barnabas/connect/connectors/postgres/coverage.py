@@ -12,8 +12,8 @@ from collections.abc import Collection
 from typing import Final, NamedTuple
 
 from barnabas.connect.api import PRIVATE
+from barnabas.connect.connectors.capture.history import ColumnHistory
 from barnabas.connect.connectors.postgres.connection import Connection
-from barnabas.connect.connectors.postgres.events.history import ColumnHistory
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.runtime.logging import get_logger
 

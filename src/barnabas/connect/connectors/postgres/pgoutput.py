@@ -14,10 +14,11 @@ one COPY may share an LSN. Across transactions only the LSNs of the commits are 
 from __future__ import annotations
 
 import struct
-from enum import Enum
 from typing import Final, Literal, TypeAlias
 
 from msgspec import Struct
+
+from barnabas.connect.connectors.capture.definitions import Toast as Toast
 
 _YEAR_2000: Final = 946_684_800_000_000
 """PostgreSQL's epoch, in microseconds since 1970."""
@@ -34,11 +35,6 @@ _OPERATIONS: Final[dict[int, Operation]] = {ord("I"): "INSERT", ord("U"): "UPDAT
 
 class ProtocolError(Exception):
     """The server sent something that this protocol does not have."""
-
-
-class Toast(Enum):
-    UNCHANGED = "unchanged"
-    """A large value that an update did not touch. The log does not hold it."""
 
 
 Row: TypeAlias = list[str | Toast | None]

@@ -7,9 +7,10 @@ from typing import Final
 from psycopg import sql
 
 from barnabas.connect.api import ConnectError
+from barnabas.connect.connectors.capture.settings import matches
 from barnabas.connect.connectors.postgres.catalog import Catalog, Listed
 from barnabas.connect.connectors.postgres.connection import Connection, listed
-from barnabas.connect.connectors.postgres.settings import PostgresSettings, matches
+from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.runtime.logging import get_logger
 
 _PUBLICATION: Final = "SELECT puballtables FROM pg_publication WHERE pubname = %s"

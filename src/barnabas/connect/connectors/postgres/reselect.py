@@ -10,10 +10,10 @@ from typing import Final
 
 from psycopg import errors, sql
 
+from barnabas.connect.connectors.capture.definitions import Definition
 from barnabas.connect.connectors.postgres.catalog import Catalog, Listed
 from barnabas.connect.connectors.postgres.connection import Connection, listed
 from barnabas.connect.connectors.postgres.events.changes import Unreadable
-from barnabas.connect.connectors.postgres.events.definitions import Definition
 from barnabas.connect.connectors.postgres.pgoutput import Row
 
 

@@ -21,15 +21,15 @@ from msgspec import Struct
 from psycopg import errors, sql
 
 from barnabas.connect.changes.literals import copied_row
+from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.capture.settings import matches
+from barnabas.connect.connectors.capture.tables import Table
 from barnabas.connect.connectors.postgres.catalog import Catalog, Listed
 from barnabas.connect.connectors.postgres.connection import Connection, listed
-from barnabas.connect.connectors.postgres.events.definitions import Definition
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes, located
-from barnabas.connect.connectors.postgres.events.tables import Table
 from barnabas.connect.connectors.postgres.pgoutput import Change, parse_lsn
 from barnabas.connect.connectors.postgres.position import Progress
 from barnabas.connect.connectors.postgres.publication import wanted_tables
-from barnabas.connect.connectors.postgres.settings import matches
 from barnabas.connect.connectors.postgres.slot import Exported
 from barnabas.connect.data import SourceRecord
 from barnabas.runtime.logging import get_logger

@@ -13,11 +13,11 @@ from msgspec.structs import replace
 from psycopg import sql
 
 from barnabas.connect.api import ConnectError, FatalError, Json, Offsets, RetriableError, SettingError, Source
+from barnabas.connect.connectors.capture.history import Truncations
 from barnabas.connect.connectors.postgres.cautions import warn_of_gaps, warn_of_settings
 from barnabas.connect.connectors.postgres.connection import Connection, Stopping
 from barnabas.connect.connectors.postgres.coverage import Coverage
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
-from barnabas.connect.connectors.postgres.events.history import Truncations
 from barnabas.connect.connectors.postgres.position import Position, Progress
 from barnabas.connect.connectors.postgres.publication import has_publication, publish
 from barnabas.connect.connectors.postgres.settings import PostgresSettings

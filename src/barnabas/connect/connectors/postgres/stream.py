@@ -11,12 +11,12 @@ from typing import Final, cast
 from psycopg import errors, sql
 
 from barnabas.connect.api import FatalError
+from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.capture.tables import Table
 from barnabas.connect.connectors.postgres.catalog import Catalog
 from barnabas.connect.connectors.postgres.connection import Connection
 from barnabas.connect.connectors.postgres.events.changes import Changes
-from barnabas.connect.connectors.postgres.events.definitions import Definition
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
-from barnabas.connect.connectors.postgres.events.tables import Table
 from barnabas.connect.connectors.postgres.pgoutput import (
     Begin,
     Change,

@@ -11,16 +11,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from functools import partial
 from itertools import groupby
 from operator import attrgetter
 from typing import Final, Protocol
 
-from msgspec.structs import replace
-
 from barnabas.connect.api import FatalError
-from barnabas.connect.connectors.postgres.events.definitions import Definition
+from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.capture.tables import Table, Values
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes, located, sequence_opening
-from barnabas.connect.connectors.postgres.events.tables import Table, Values
 from barnabas.connect.connectors.postgres.pgoutput import (
     Begin,
     Change,
@@ -34,7 +33,7 @@ from barnabas.connect.connectors.postgres.pgoutput import (
     Truncate,
 )
 from barnabas.connect.connectors.postgres.position import LastChange, Position
-from barnabas.connect.data import Header, SourceRecord
+from barnabas.connect.data import SourceRecord
 from barnabas.runtime.logging import get_logger
 
 _KIND: Final = attrgetter("table", "operation")
@@ -144,39 +143,12 @@ class Changes:
         return records
 
     def _events(self, table: Table, change: Change, source: Values) -> list[SourceRecord]:
-        event, old, new = self._envelopes.event, change.old, change.new
+        old, new = change.old, change.new
         if old is None:
             assert new is not None
-            return [self._written(table, _CODES[change.operation], new, source)]
-        old_key, before = table.key(old) if table.old_rows_have_key else None, table.old_value(old)
-        of_old_key = table.notes(old, old_key, None)
-        if new is None:
-            return self._with_tombstone(table, event(table, "d", old_key, before, None, source, of_old_key))
-        new = _completed(new, old)
-        key = table.key(new)
-        is_same = repr(old_key) == repr(key) and of_old_key == table.notes(new, key, None)  # NaN is not equal to itself
-        if old_key is None or is_same:
-            after = table.value(new)
-            notes = table.notes(new, key, after)
-            is_skipped = self._settings.skip_messages_without_change and before == after
-            if is_skipped and notes == table.notes(old, old_key, before):
-                return []
-            return [event(table, "u", key, before, after, source, notes)]
-        whole = self._with_large_values(table, change.table, new)
-        after = table.value(whole or new)
-        notes = table.notes(whole or new, key, after)
-        if whole is None and notes is not None:
-            notes = replace(notes, superseded=True)
-        new_key = Header("__debezium.newkey", key, table.key_schema)
-        delete = event(table, "d", old_key, before, None, source, of_old_key, new_key)
-        create = event(
-            table, "c", key, None, after, source, notes, Header("__debezium.oldkey", old_key, new_key.schema)
-        )
-        return [*self._with_tombstone(table, delete), create]
-
-    def _written(self, table: Table, code: str, row: Row, source: Values) -> SourceRecord:
-        key, after = table.key_and_value(row)
-        return self._envelopes.event(table, code, key, None, after, source, table.notes(row, key, after))
+            return [self._envelopes.written(table, _CODES[change.operation], new, source)]
+        whole = partial(self._with_large_values, table, change.table)
+        return self._envelopes.replaced(table, old, new and _completed(new, old), source, whole)
 
     def _with_large_values(self, table: Table, oid: int, row: Row) -> Row | None:
         """Under a new key, a copy has no earlier values to keep. None if the row has left that key by now."""
@@ -206,12 +178,7 @@ class Changes:
                 f"{table.definition} has a deferrable key, and a row that may share one cannot be read: {error}. "
                 "With reselect.enabled=false the connector goes on, and a copy may lack that row"
             ) from None
-        return [] if row is None else [self._written(table, "c", row, records[0].value["source"])]
-
-    def _with_tombstone(self, table: Table, delete: SourceRecord) -> list[SourceRecord]:
-        if self._settings.tombstones_on_delete and table.old_rows_have_key:
-            return [delete, self._envelopes.tombstone(delete)]
-        return [delete]
+        return [] if row is None else [self._envelopes.written(table, "c", row, records[0].value["source"])]
 
     def _truncates(self, truncate: Truncate) -> list[SourceRecord]:
         if "t" in self._settings.skipped_operations:

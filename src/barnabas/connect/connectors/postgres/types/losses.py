@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from barnabas.connect.changes.literals import array_items
+from barnabas.connect.connectors.capture.codec import ColumnType
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
-from barnabas.connect.connectors.postgres.types.codec import ColumnType
 
 
 def loss_test(kind: ColumnType, settings: PostgresSettings) -> Callable[[str], bool] | None:

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import struct
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any, Final
 
 from barnabas.connect.changes.literals import array_items, hstore_pairs
+from barnabas.connect.connectors.capture import decimals, times
+from barnabas.connect.connectors.capture.codec import Codec, ColumnType, binary_codec, enum_codec, named
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
-from barnabas.connect.connectors.postgres.types import decimals, times
-from barnabas.connect.connectors.postgres.types.codec import Codec, ColumnType, UnknownLabel, named
 from barnabas.connect.data import Schema
 
 _TEXTS: Final = (
@@ -38,11 +37,6 @@ _POINT: Final = named(
         "srid": Schema("int32", optional=True),
     },
 )
-_BYTES_AS_TEXT: Final[Mapping[str, Callable[[bytes], str]]] = {
-    "base64": lambda data: base64.b64encode(data).decode(),
-    "base64-url-safe": lambda data: base64.urlsafe_b64encode(data).decode(),
-    "hex": bytes.hex,
-}
 
 
 def _point(text: str) -> dict[str, Any]:
@@ -104,17 +98,11 @@ def _known(kind: ColumnType, settings: PostgresSettings) -> Codec | None:
         case "hstore":
             return _hstore(settings.hstore_handling_mode)
         case "enum":
-            return _enum(kind.labels)
+            return enum_codec(kind.labels)
         case "array" if kind.item is not None:
             item = codec_for(kind.item, settings)
             return item and _array(item)
     return _FIXED.get(kind.name)
-
-
-def binary_codec(settings: PostgresSettings, to_bytes: Callable[[Any], bytes]) -> Codec:
-    if as_text := _BYTES_AS_TEXT.get(settings.binary_handling_mode):
-        return Codec(Schema("string"), lambda text: as_text(to_bytes(text)), "")
-    return Codec(Schema("bytes"), to_bytes, b"")
 
 
 def _bits(length: int) -> Codec:
@@ -134,17 +122,6 @@ def _hstore(mode: str) -> Codec:
     if mode == "map":
         return Codec(Schema.map(Schema("string"), Schema("string", optional=True)), hstore_pairs, {})
     return Codec(named("string", "data.Json"), as_json, "{}")
-
-
-def _enum(labels: tuple[str, ...]) -> Codec:
-    known = frozenset(labels)
-
-    def parse(text: str) -> str:
-        if text not in known:
-            raise UnknownLabel(text)
-        return text
-
-    return Codec(named("string", "data.Enum", parameters={"allowed": ",".join(labels)}), parse, "")
 
 
 def _array(item: Codec) -> Codec:

@@ -9,7 +9,7 @@ import uuid
 from decimal import ROUND_HALF_UP, Context, Decimal
 from typing import Any, Final
 
-from barnabas.connect.connectors.postgres.types.codec import Codec, ColumnType
+from barnabas.connect.connectors.capture.codec import Codec, ColumnType
 from barnabas.connect.data import Schema
 
 _LITERAL: Final = re.compile(r"'((?:[^']|'')*)'::[^']+|([0-9.]+)|(t)rue|(f)alse")

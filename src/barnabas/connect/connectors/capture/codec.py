@@ -2,16 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
+import base64
+from collections.abc import Callable, Mapping
+from typing import Any, Final
 
 from msgspec import Struct
 
+from barnabas.connect.connectors.capture.settings import CaptureSettings
 from barnabas.connect.data import Schema, Type
+
+_BYTES_AS_TEXT: Final[Mapping[str, Callable[[bytes], str]]] = {
+    "base64": lambda data: base64.b64encode(data).decode(),
+    "base64-url-safe": lambda data: base64.urlsafe_b64encode(data).decode(),
+    "hex": bytes.hex,
+}
 
 
 class ColumnType(Struct, frozen=True):
-    """A type as the catalog describes it. A domain stands as the type that it is built on."""
+    """A type as the catalog describes it. A domain stands as the type that it is built on.
+
+    Sinks know types by PostgreSQL's names, so another database gives the nearest of those, and its own in `native`.
+    """
 
     name: str
     """As in `pg_type`, such as `int4`. An enum is `enum` and an array is `array`. Composite types have no name."""
@@ -20,6 +31,7 @@ class ColumnType(Struct, frozen=True):
     item: ColumnType | None = None
     labels: tuple[str, ...] = ()
     is_extension: bool = False
+    native: str = ""
 
     @property
     def label(self) -> str:
@@ -41,7 +53,7 @@ class ColumnType(Struct, frozen=True):
 
 class Codec(Struct, frozen=True):
     schema: Schema
-    parse: Callable[[str], Any]
+    parse: Callable[[Any], Any]
     """Raises ValueError if the schema cannot hold the value."""
     zero: Any
     """Fills a required field when the log does not hold its value, as in the old row of a delete."""
@@ -58,3 +70,20 @@ class UnknownLabel(ValueError):
 def named(base: Type, name: str, **options: Any) -> Schema:
     """One of Debezium's own types, such as `time.Date`."""
     return Schema(base, name=f"io.debezium.{name}", version=1, **options)
+
+
+def binary_codec(settings: CaptureSettings, to_bytes: Callable[[Any], bytes]) -> Codec:
+    if as_text := _BYTES_AS_TEXT.get(settings.binary_handling_mode):
+        return Codec(Schema("string"), lambda text: as_text(to_bytes(text)), "")
+    return Codec(Schema("bytes"), to_bytes, b"")
+
+
+def enum_codec(labels: tuple[str, ...]) -> Codec:
+    known = frozenset(labels)
+
+    def parse(text: str) -> str:
+        if text not in known:
+            raise UnknownLabel(text)
+        return text
+
+    return Codec(named("string", "data.Enum", parameters={"allowed": ",".join(labels)}), parse, "")

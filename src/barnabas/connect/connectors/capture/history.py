@@ -10,10 +10,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from barnabas.connect.api import PRIVATE, Json, Offsets
-from barnabas.connect.connectors.postgres.events.definitions import Column, Definition
+from barnabas.connect.connectors.capture.definitions import Column, Definition
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger("barnabas.connect.capture")
 
 
 class Truncations(Struct, frozen=True):

@@ -9,22 +9,22 @@ from msgspec.structs import replace
 
 from barnabas.connect.api import FatalError
 from barnabas.connect.changes.headers import COLUMNS, RowNotes, SourceColumn
-from barnabas.connect.connectors.postgres.events.definitions import Column, Definition
-from barnabas.connect.connectors.postgres.events.fields import Field
-from barnabas.connect.connectors.postgres.events.names import field_name, schema_name, topic_name
-from barnabas.connect.connectors.postgres.events.schemas import envelope_schema
-from barnabas.connect.connectors.postgres.pgoutput import Toast
-from barnabas.connect.connectors.postgres.settings import PostgresSettings, matches
-from barnabas.connect.connectors.postgres.types.mapping import codec_for
+from barnabas.connect.connectors.capture.definitions import Column, Definition, Toast
+from barnabas.connect.connectors.capture.dialect import Dialect
+from barnabas.connect.connectors.capture.fields import Field
+from barnabas.connect.connectors.capture.names import field_name, schema_name, topic_name
+from barnabas.connect.connectors.capture.schemas import envelope_schema
+from barnabas.connect.connectors.capture.settings import CaptureSettings, matches
 from barnabas.connect.data import Header, Schema
 from barnabas.runtime.logging import get_logger
 
-Texts: TypeAlias = Sequence[str | Toast | None]
+Texts: TypeAlias = Sequence[Any]
+"""A row. Each cell is None, `Toast.UNCHANGED`, or what its codec parses. `str` gives its text."""
 Values: TypeAlias = dict[str, Any]
 
 _UNCHANGED: Final = Toast.UNCHANGED
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger("barnabas.connect.capture")
 
 
 class Table:
@@ -34,12 +34,13 @@ class Table:
     envelope_schema: Schema
     columns_header: Header
 
-    def __init__(self, definition: Definition, settings: PostgresSettings) -> None:
+    def __init__(self, definition: Definition, settings: CaptureSettings, dialect: Dialect) -> None:
         self.definition: Final = definition
         self.topic: Final = topic_name(
             settings.topic_delimiter, settings.topic_prefix, definition.schema, definition.name
         )
         self._settings: Final = settings
+        self._dialect: Final = dialect
         names = [column.name for column in definition.columns]
         chosen = [name for each in settings.key_patterns() for name in names if matches([each], f"{definition}.{name}")]
         included = [name for name in names if settings.includes("column", f"{definition}.{name}")]
@@ -63,7 +64,7 @@ class Table:
             for field in fields:
                 text = row[field.index]
                 if values is not None and text is not _UNCHANGED and field.differs(text, values[field.name]):
-                    texts[field.name] = text
+                    texts[field.name] = None if text is None else str(text)
         if value is not None and self._formless:
             texts |= {name: text for name, at in self._formless.items() if isinstance(text := row[at], str)}
         if value is not None and _UNCHANGED in row:
@@ -90,7 +91,7 @@ class Table:
         try:
             for field in fields:
                 text, parse = row[field.index], field.parse
-                values[field.name] = parse(text) if type(text) is str else field.read(text)
+                values[field.name] = field.read(text) if text is None or text is _UNCHANGED else parse(text)
         except ValueError:
             for field in fields:
                 field.widen_for(row[field.index])
@@ -103,8 +104,8 @@ class Table:
         places = {column.name: index for index, column in enumerate(self.definition.columns)}
         for name in names:
             column = self.definition.columns[places[name]]
-            if codec_for(column.type, self._settings) is not None:
-                field = Field(table, column, places[name], self._settings, is_key=is_key)
+            if self._dialect.codec(column.type) is not None:
+                field = Field(table, column, places[name], self._settings, self._dialect, is_key=is_key)
                 if fields.setdefault(field.name, field) is not field:
                     raise FatalError(f"two columns of {table} become the field {field.name}; try avro_unicode")
             elif is_key:
@@ -149,5 +150,5 @@ class Table:
         key, value = ({field.name: field.schema for field in fields} for fields in (self._key, self._value))
         self.key_schema = Schema.struct(key, name=name("Key")) if key else None
         self.envelope_schema = envelope_schema(
-            name("Envelope"), Schema.struct(value, name=name("Value"), optional=True)
+            name("Envelope"), Schema.struct(value, name=name("Value"), optional=True), self._dialect.source_schema
         )

@@ -6,7 +6,7 @@ import re
 from decimal import ROUND_HALF_UP, Decimal
 from typing import Any, Final
 
-from barnabas.connect.connectors.postgres.types.codec import Codec, ColumnType, named
+from barnabas.connect.connectors.capture.codec import Codec, ColumnType, named
 from barnabas.connect.data import Schema
 from barnabas.connect.data.logical import decimal_to_bytes
 

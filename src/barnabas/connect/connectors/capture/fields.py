@@ -15,18 +15,15 @@ from msgspec.structs import replace
 from barnabas.connect.api import FatalError
 from barnabas.connect.changes.events import to_plain
 from barnabas.connect.changes.headers import Form, SourceColumn
-from barnabas.connect.connectors.postgres.events.definitions import Column
-from barnabas.connect.connectors.postgres.events.names import field_name
-from barnabas.connect.connectors.postgres.pgoutput import Toast
-from barnabas.connect.connectors.postgres.settings import PostgresSettings
-from barnabas.connect.connectors.postgres.types.codec import Codec, ColumnType, UnknownLabel
-from barnabas.connect.connectors.postgres.types.losses import loss_test
-from barnabas.connect.connectors.postgres.types.mapping import codec_for, is_binary
-from barnabas.connect.connectors.postgres.types.stand_ins import default_value, unavailable_value
+from barnabas.connect.connectors.capture.codec import Codec, ColumnType, UnknownLabel
+from barnabas.connect.connectors.capture.definitions import Column, Toast
+from barnabas.connect.connectors.capture.dialect import Dialect
+from barnabas.connect.connectors.capture.names import field_name
+from barnabas.connect.connectors.capture.settings import CaptureSettings
 from barnabas.connect.data import Schema
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger("barnabas.connect.capture")
 
 
 class Field:
@@ -36,23 +33,26 @@ class Field:
     filler: Any
     """Stands in an old row that lacks this column."""
 
-    def __init__(self, table: str, column: Column, index: int, settings: PostgresSettings, *, is_key: bool) -> None:
+    def __init__(
+        self, table: str, column: Column, index: int, settings: CaptureSettings, dialect: Dialect, *, is_key: bool
+    ) -> None:
         self.name: Final = field_name(column.name, settings.field_name_adjustment_mode)
         self.index: Final = index
         """The column's place in a row."""
         self.in_identity: Final = column.in_identity
         self._full_name: Final = f"{table}.{column.name}"
         self._settings: Final = settings
+        self._dialect: Final = dialect
         self._is_key: Final = is_key
         self._is_masked: Final = not is_key and settings.is_masked(self._full_name)
-        self._loses: Final = None if self._is_masked else loss_test(column.type, settings)
+        self._loses: Final = None if self._is_masked else dialect.loss_test(column.type)
         self._column = column
         self._drops_misfits = False
         self._compile()
 
     def read(self, text: str | Toast | None) -> Any:
         """Raises ValueError if the value does not fit."""
-        if isinstance(text, str):
+        if text is not None and text is not Toast.UNCHANGED:
             return self.parse(text)
         if text is None:
             if self._null is None and not self.schema.optional:
@@ -81,7 +81,7 @@ class Field:
         kind, mode = self._column.type, self._settings.binary_handling_mode
         if self._is_masked and self.schema.type == "string":
             return SourceColumn("text", Form("string"), earlier=self._earlier())
-        has_bytes = is_binary(kind, self._settings)
+        has_bytes = self._dialect.is_binary(kind)
         encoding = mode if mode != "bytes" and has_bytes else ""
         is_text = has_bytes and (kind.item or kind).name != "bytea"
         return SourceColumn(
@@ -121,10 +121,10 @@ class Field:
 
     def _compile(self) -> None:
         column = self._column
-        codec = codec_for(column.type, self._settings)
+        codec = self._dialect.codec(column.type)
         assert codec is not None, "a table makes no field for a column of an unknown type"
-        default = default_value(column.default, column.type, codec)
-        self._unavailable = unavailable_value(self._settings.placeholder, column.type, codec.schema)
+        default = self._dialect.default(column, codec)
+        self._unavailable = self._dialect.unavailable(column.type, codec.schema)
         self._null: str | None = None
         if not self._is_key:
             codec = self._masked(codec)

@@ -2,9 +2,16 @@
 
 from __future__ import annotations
 
+from enum import Enum
+
 from msgspec import Struct
 
-from barnabas.connect.connectors.postgres.types.codec import ColumnType
+from barnabas.connect.connectors.capture.codec import ColumnType
+
+
+class Toast(Enum):
+    UNCHANGED = "unchanged"
+    """A large value that an update did not touch. The log does not hold it."""
 
 
 class Column(Struct, frozen=True):

@@ -8,7 +8,7 @@ from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any, Final
 
-from barnabas.connect.connectors.postgres.types.codec import Codec, named
+from barnabas.connect.connectors.capture.codec import Codec, named
 from barnabas.connect.data import Schema
 from barnabas.schemas.times import time_from_iso
 

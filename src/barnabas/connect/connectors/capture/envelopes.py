@@ -1,0 +1,177 @@
+"""Puts rows and other news into Debezium's records."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final, Generic, TypeVar
+
+from msgspec.structs import replace
+
+from barnabas.connect.changes.headers import EPOCH, ROW, Epoch, RowNotes
+from barnabas.connect.connectors.capture import schemas
+from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.capture.dialect import Dialect
+from barnabas.connect.connectors.capture.history import ColumnHistory, Truncations
+from barnabas.connect.connectors.capture.names import topic_name
+from barnabas.connect.connectors.capture.settings import CaptureSettings
+from barnabas.connect.connectors.capture.tables import Table, Texts, Values
+from barnabas.connect.data import Header, Schema, SourceRecord
+
+DEBEZIUM_VERSION: Final = "3.7.1.Final"
+"""The release whose events these are. Consumers read it to tell formats apart."""
+
+
+S_co = TypeVar("S_co", bound=CaptureSettings, covariant=True)
+
+
+class Envelopes(Generic[S_co]):
+    """Times are microseconds since 1970. Records may share parts, because nobody changes a record."""
+
+    def __init__(self, settings: S_co, dialect: Dialect, run_id: str) -> None:
+        self.settings: Final = settings
+        self.dialect: Final = dialect
+        context = {"connectorLogicalName": settings.topic_prefix, "taskId": "0", "connectorName": self.dialect.name}
+        headers = (
+            Header(f"__debezium.context.{name}", value, Schema("string"))
+            for name, value in (context | {"runId": run_id}).items()
+        )
+        self._headers: Final = tuple(headers) if settings.extended_headers_enabled else ()
+        self.history: Final = ColumnHistory(settings.topic_prefix)
+        self.truncations: Truncations | None = None
+        """None if no event tells of truncations."""
+        self._shared: Final[dict[str, tuple[Header, Truncations | None, tuple[Header, ...]]]] = {}
+        self.set_clock(0)
+
+    def table(self, definition: Definition, shared_value: Callable[[str], str | None] = lambda _: None) -> Table:
+        def is_hidden(column: str) -> bool:
+            return self.settings.is_masked(column) or not self.settings.includes("column", column)
+
+        return Table(self.history.recalled(definition, is_hidden, shared_value), self.settings, self.dialect)
+
+    def set_clock(self, now: int) -> None:
+        """The following records say that they were made at this time."""
+        self.now, self._millis = now, now // 1000
+        self._blank: Values = dict.fromkeys(("before", "after", "source", "transaction", "op"))
+        self._blank |= {"ts_ms": self._millis, "ts_us": now, "ts_ns": now * 1000}
+
+    def common_source(self, time: int, database: str) -> Values:
+        """The fields of `source` that every database has."""
+        return {
+            "version": DEBEZIUM_VERSION,
+            "connector": self.dialect.name,
+            "name": self.settings.topic_prefix,
+            "ts_ms": time // 1000,
+            "snapshot": "false",
+            "db": database,
+            "sequence": None,
+            "ts_us": time,
+            "ts_ns": time * 1000,
+        }
+
+    def read(self, table: Table, row: Texts, source: Values) -> SourceRecord:
+        """A row of the snapshot."""
+        key, after = table.key_and_value(row)
+        return self.event(table, "r", key, None, after, source, table.notes(row, key, after))
+
+    def event(
+        self,
+        table: Table,
+        operation: str,
+        key: Values | None,
+        before: Values | None,
+        after: Values | None,
+        source: Values,
+        notes: RowNotes | None = None,
+        header: Header | None = None,
+    ) -> SourceRecord:
+        value = self._blank.copy()
+        value["before"], value["after"] = before, after
+        value["source"], value["op"] = source, operation
+        headers = self._headers and self._headers_of(table)
+        if notes is not None and headers:
+            headers = (*headers, ROW.header(notes))
+        if header is not None:
+            headers = (header, *headers)
+        return SourceRecord(table.topic, value, key, table.envelope_schema, table.key_schema if key else None, headers)
+
+    def _headers_of(self, table: Table) -> tuple[Header, ...]:
+        """The worker converts a tuple only once while it stays the same."""
+        shared, truncations = self._shared.get(table.topic), self.truncations
+        if shared is None or shared[0] is not table.columns_header or shared[1] is not truncations:
+            headers = [*self._headers, table.columns_header]
+            if truncations is not None:
+                last = truncations.last.get(str(table.definition), (0, 0))
+                name = f"{self.settings.topic_prefix}.{table.definition}"
+                headers.append(EPOCH.header(Epoch(name, truncations.era, last)))
+            shared = self._shared[table.topic] = table.columns_header, truncations, tuple(headers)
+        return shared[2]
+
+    def written(self, table: Table, code: str, row: Texts, source: Values) -> SourceRecord:
+        key, after = table.key_and_value(row)
+        return self.event(table, code, key, None, after, source, table.notes(row, key, after))
+
+    def replaced(
+        self,
+        table: Table,
+        old: Texts,
+        new: Texts | None,
+        source: Values,
+        complete: Callable[[Any], Texts | None] = lambda row: row,
+    ) -> list[SourceRecord]:
+        """The events of an update or a delete. `complete` adds the values that a row with a new key lacks."""
+        event = self.event
+        old_key, before = table.key(old) if table.old_rows_have_key else None, table.old_value(old)
+        of_old_key = table.notes(old, old_key, None)
+        if new is None:
+            return self._with_tombstone(table, event(table, "d", old_key, before, None, source, of_old_key))
+        key = table.key(new)
+        is_same = repr(old_key) == repr(key) and of_old_key == table.notes(new, key, None)  # NaN is not equal to itself
+        if old_key is None or is_same:
+            after = table.value(new)
+            notes = table.notes(new, key, after)
+            is_skipped = self.settings.skip_messages_without_change and before == after
+            if is_skipped and notes == table.notes(old, old_key, before):
+                return []
+            return [event(table, "u", key, before, after, source, notes)]
+        whole = complete(new)
+        after = table.value(whole or new)
+        notes = table.notes(whole or new, key, after)
+        if whole is None and notes is not None:
+            notes = replace(notes, superseded=True)
+        new_key = Header("__debezium.newkey", key, table.key_schema)
+        delete = event(table, "d", old_key, before, None, source, of_old_key, new_key)
+        create = event(
+            table, "c", key, None, after, source, notes, Header("__debezium.oldkey", old_key, new_key.schema)
+        )
+        return [*self._with_tombstone(table, delete), create]
+
+    def _with_tombstone(self, table: Table, delete: SourceRecord) -> list[SourceRecord]:
+        if self.settings.tombstones_on_delete and table.old_rows_have_key:
+            return [delete, self.tombstone(delete)]
+        return [delete]
+
+    def tombstone(self, delete: SourceRecord) -> SourceRecord:
+        return SourceRecord(delete.topic, None, delete.key, None, delete.key_schema, delete.headers)
+
+    def boundary(self, transaction_id: str, time: int, counts: Mapping[str, int] | None) -> SourceRecord:
+        """A transaction's BEGIN. With the number of its events for each table, it is the END."""
+        tables: Sequence[Values] | None = None
+        if counts is not None:
+            tables = [{"data_collection": table, "event_count": count} for table, count in counts.items()]
+        value = {
+            "status": "BEGIN" if counts is None else "END",
+            "id": transaction_id,
+            "event_count": None if counts is None else sum(counts.values()),
+            "data_collections": tables,
+            "ts_ms": time // 1000,
+        }
+        topic = self._topic(self.settings.topic_prefix, self.settings.topic_transaction)
+        return SourceRecord(topic, value, {"id": transaction_id}, schemas.BOUNDARY, schemas.BOUNDARY_KEY)
+
+    def heartbeat(self) -> SourceRecord:
+        topic = self._topic(self.settings.topic_heartbeat_prefix, self.settings.topic_prefix)
+        key = {"serverName": self.settings.topic_prefix}
+        return SourceRecord(topic, {"ts_ms": self._millis}, key, schemas.HEARTBEAT, schemas.HEARTBEAT_KEY, partition=0)
+
+    def _topic(self, *parts: str) -> str:
+        return topic_name(self.settings.topic_delimiter, *parts)
