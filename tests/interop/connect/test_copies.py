@@ -13,10 +13,10 @@ CAPTURED = ["date", "timestamptz", "numeric(9,2)", "bit(16)", "interval", "boole
 POLLED = ["date", "datetime(0)", "decimal(9,2)", "bigint unsigned", "text", "blob"]
 SAMPLE = [
     ("capture", "json", "postgres iceberg s3-parquet", "dated defaults widen"),
-    ("capture", "plain", "mariadb-declared postgres-narrow", "partitions truncate"),
+    ("capture", "plain", "mariadb-declared postgres-narrow iceberg-mirror", "partitions truncate"),
     ("capture", "avro", "postgres-declared s3-avro", "defaults large beyond"),
     ("capture", "json-schema", "sqlite file-jsonl", "add drop"),
-    ("capture", "protobuf", "postgres mariadb", "new-keys typed-key"),
+    ("capture", "protobuf", "postgres mariadb iceberg-mirror", "new-keys typed-key"),
     ("poll-mariadb", "avro", "postgres s3-json", "add"),
     ("poll-mariadb", "plain", "postgres-declared iceberg", "only-time"),
 ]

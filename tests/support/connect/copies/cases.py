@@ -13,7 +13,9 @@ from tests.support.connect.copies.column_types import TYPES, Type
 SOURCES = ("capture", "poll-postgres", "poll-mariadb")
 CONVERTERS = ("json", "plain", "avro", "json-schema", "protobuf")
 TABLES = (*(name + how for name in ("postgres", "mariadb") for how in ("", "-declared", "-narrow")), "sqlite")
-SINKS = (*TABLES, "iceberg", "s3-parquet", "s3-avro", "s3-json", "file-jsonl", "file-csv", "search")
+MIRRORS = (*TABLES, "iceberg-mirror")
+"""They take whole change events."""
+SINKS = (*MIRRORS, "iceberg", "s3-parquet", "s3-avro", "s3-json", "file-jsonl", "file-csv", "search")
 ZONES = {"UTC": "+00:00", "Asia/Kathmandu": "+05:45", "America/New_York": "-05:00", "Europe/Oslo": "+01:00"}
 CHANCES = {
     "defaults": 0.5,
@@ -148,7 +150,7 @@ def _fits(sink, source, converter, features):
         return False
     if sink == "file-csv" and features & {"add", "add-default"}:
         return False
-    if converter != "plain" or sink in TABLES:
+    if converter != "plain" or sink in MIRRORS:
         return True
     return sink not in ("s3-parquet", "s3-avro") and (source != "capture" or "flat" in features)
 

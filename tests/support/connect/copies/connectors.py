@@ -9,7 +9,7 @@ from decimal import Decimal
 import pyarrow.parquet
 from pyiceberg.catalog.sql import SqlCatalog
 
-from tests.support.connect.copies.cases import TABLES
+from tests.support.connect.copies.cases import MIRRORS, TABLES
 from tests.support.connect.copies.meanings import Micros
 from tests.support.connect.copies.readers import arrow_rows, avro_rows, sqlite_rows
 
@@ -94,7 +94,7 @@ def prepare_sink(case, kind, name, sessions, servers):
         config["round.fields"] = "changed"  # it is not compared, and its microseconds would stop every row
     if "kill" in case.features:
         config |= {"consumer.override.session.timeout.ms": 6000, "consumer.override.heartbeat.interval.ms": 1000}
-    if case.source == "capture" and kind not in TABLES and "flat" not in case.features:
+    if case.source == "capture" and kind not in MIRRORS and "flat" not in case.features:
         config |= _unwrap("drop" if sink.appends else "delete-to-tombstone")
     elif sink.appends:
         config |= _transform("io.confluent.connect.transforms.TombstoneHandler", {"behavior": "ignore"})
@@ -153,7 +153,7 @@ def _s3(case, format, folder):
     return Sink(config, read, appends=True, archive=True)
 
 
-def _iceberg(case, _, folder):
+def _iceberg(case, variant, folder):
     config = {
         "connector.class": "IcebergSink",
         "iceberg.tables": "lake.t",
@@ -163,6 +163,7 @@ def _iceberg(case, _, folder):
         "iceberg.control.commit.interval-ms": 1000,
         "iceberg.tables.auto-create-enabled": True,
         "iceberg.tables.evolve-schema-enabled": True,
+        "iceberg.tables.upsert-mode-enabled": variant == "mirror",
     }
     for column in case.having("dated"):
         config["iceberg.tables.default-partition-by"] = f"day({column.name})"
@@ -171,7 +172,7 @@ def _iceberg(case, _, folder):
         with SqlCatalog("iceberg", uri=f"sqlite:///{folder}/catalog.db", warehouse=f"file://{folder}") as catalog:
             return arrow_rows(catalog.load_table("lake.t").scan().to_arrow()) if catalog.table_exists("lake.t") else []
 
-    return Sink(config, read, appends=True)
+    return Sink(config, read, appends=not variant)
 
 
 def _file(_, format, folder):

@@ -139,7 +139,7 @@ def test_the_worker_is_shown_the_files_of_a_catalog(lake):
         ("iceberg.tables.auto-create-props.write.format.default", "orc"),
         ("iceberg.control.topics", "control"),
         ("iceberg.tables.route-field", "kind"),
-        ("iceberg.tables.upsert-mode-enabled", "true"),
+        ("iceberg.tables.default-id-columns", "id"),
         ("iceberg.table.shop.orders.id-columns", "id"),
     ],
 )

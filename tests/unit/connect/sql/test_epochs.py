@@ -3,8 +3,8 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
+from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.changes.headers import Epoch
-from barnabas.connect.connectors.sql.epochs import Epochs
 
 
 @given(st.lists(st.booleans(), min_size=1, max_size=8), st.data())

@@ -1,1 +1,1 @@
-"""The Iceberg sink: it appends records to tables through pyiceberg, each record exactly once."""
+"""The Iceberg sink: it appends records to tables, or applies them as changes, each record exactly once."""

@@ -9,13 +9,17 @@ from decimal import Decimal
 from functools import lru_cache, partial
 from typing import Any, Final
 
+import pyarrow
 from pyiceberg import types
+from pyiceberg.io.pyarrow import schema_to_pyarrow
 from pyiceberg.schema import Schema as TableSchema
 from pyiceberg.schema import sanitize_column_names
 from pyiceberg.table.name_mapping import MappedField
 from pyiceberg.table.update.schema import UpdateSchema
 
-from barnabas.connect.data import DECIMAL, DataError, Schema
+from barnabas.connect.changes.headers import COLUMNS
+from barnabas.connect.connectors.exact import known_schema
+from barnabas.connect.data import DECIMAL, DataError, Schema, SinkRecord
 from barnabas.connect.data.checks import may_be_null
 from barnabas.connect.data.logical import PRECISION, logical_type
 
@@ -53,6 +57,16 @@ _BY_CLASS: Final[dict[type, Schema]] = {
     time: Schema.time(),
     datetime: Schema.timestamp(),
 }
+
+
+def row_schema(record: SinkRecord) -> Schema:
+    known = known_schema(record)
+    if known is None or known.type != "struct":
+        return guessed_schema(record.value, None)
+    columns = (COLUMNS.read(record) or {}).items()
+    if local := tuple(name for name, it in columns if it.zone.endswith("UTC") or it.type.rstrip("[]") == "timestamp"):
+        known = without_zones(known, local)
+    return guessed_schema(record.value, known) if record.value_schema is None else known
 
 
 def guessed_schema(value: dict[str, Any], known: Schema | None) -> Schema:
@@ -149,6 +163,22 @@ def _digits(schema: Schema, scale: int) -> int:
     """How many a column with this scale needs for a decimal."""
     stated = schema.parameters.get(PRECISION, "")
     return min(max(int(stated) - schema.scale + scale, scale, 1), _MOST_DIGITS) if stated.isdecimal() else _MOST_DIGITS
+
+
+def arrow_schema(fields: Sequence[types.NestedField]) -> pyarrow.Schema:
+    return pyarrow.schema(map(_plain, schema_to_pyarrow(TableSchema(*fields), include_field_ids=False)))
+
+
+def _plain(field: pyarrow.Field) -> pyarrow.Field:
+    """Arrow cannot make its type for UUIDs from Python's values, and pyiceberg takes 16 bytes as well."""
+    type = field.type
+    if isinstance(type, pyarrow.BaseExtensionType):
+        return field.with_type(type.storage_type)
+    if isinstance(type, pyarrow.StructType):
+        return field.with_type(pyarrow.struct(map(_plain, type)))
+    if isinstance(type, pyarrow.MapType):
+        return field.with_type(pyarrow.map_(_plain(type.key_field), _plain(type.item_field)))
+    return field.with_type(pyarrow.large_list(_plain(type.value_field))) if type.num_fields else field
 
 
 def check_names(fields: Sequence[types.NestedField]) -> None:

@@ -5,16 +5,15 @@ snapshot's summary, and as properties of the table, because snapshots expire. A 
 offset.
 
 A task commits only if the stored offsets are still those from which it began. The catalog accepts a commit only if the
-table has no newer snapshot. If it has one, pyiceberg refreshes the table and tries again, and the refresh repeats the
+table has no newer snapshot. If it has one, the task refreshes the table and tries again, and the refresh repeats the
 check. So of two tasks that hold the same records, such as a zombie and its successor, only the first can commit them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
-import pyarrow
 from pyiceberg.table import Table
 
 from barnabas.connect.api import ConnectError, FatalError, Place
@@ -37,6 +36,10 @@ def key_of(connector: str, place: Place) -> str:
     return f"barnabas.connect.offset:{connector}:{place[0]}:{place[1]}"
 
 
+def keys_in(properties: Mapping[str, str], connector: str) -> list[str]:
+    return [key for key in properties if key.rsplit(":", 2)[0] == f"barnabas.connect.offset:{connector}"]
+
+
 def id_key(key: str) -> str:
     """The property with the id of the topic that an offset belongs to."""
     return key.replace(".offset:", ".topic-id:", 1)
@@ -49,25 +52,20 @@ def stored(table: Table, key: str) -> Position:
         raise FatalError(f"the property {key} of {'.'.join(table.name())} is damaged") from None
 
 
-def append(
+def write_once(
     table: Table,
-    rows: pyarrow.Table,
+    write: Callable[[Table], None],
     began: Mapping[str, Position],
     reached: Mapping[str, Position],
     units: Mapping[str, str],
-    topic_ids: Mapping[str, str],
 ) -> None:
-    """Append the records between two sets of positions, by key. After any error, the call may be made again.
+    """Write the records between two sets of positions, by key. After any error, the call may be made again.
 
     `units` are properties on which the rows rely. The first commit sets them, under the same check as the offsets.
     """
     watched = _WatchedTable(table, began, units)
     try:
-        watched.refresh()
-        offsets = {key: str(position) for key, position in reached.items()}
-        with watched.transaction() as transaction:
-            transaction.append(rows, snapshot_properties=offsets)
-            transaction.set_properties({**offsets, **units, **topic_ids})
+        write(watched.refresh())
     except _OffsetsMoved:
         # They may have moved because an earlier try has worked, and only its answer was lost.
         if any(stored(watched, key) != position for key, position in reached.items()):

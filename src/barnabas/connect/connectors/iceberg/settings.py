@@ -55,7 +55,7 @@ class IcebergSettings(Settings):
     partition_by: str = _tables(".default-partition-by", "A created table's partitions: day(at),bucket(id,8).", "")
     table_properties: dict[str, str] = _tables(".auto-create-props", "The properties of a created table.", {})
     by_table: dict[str, str] = setting(
-        "TABLE.route-regex and TABLE.partition-by.", name="iceberg.table", default={}, group="Tables"
+        "TABLE.route-regex, TABLE.id-columns and TABLE.partition-by.", name="iceberg.table", default={}, group="Tables"
     )
     commit_interval_ms: int = setting(
         "How long records wait for their commit.", name="iceberg.control.commit.interval-ms", default=300_000, minimum=0
@@ -74,7 +74,14 @@ class IcebergSettings(Settings):
         minimum=1,
         importance="low",
     )
-    upserts: Literal["false"] = _tables(".upsert-mode-enabled", "The sink only appends.", "false")
+    upserts: bool = _tables(".upsert-mode-enabled", "Whether a record replaces or deletes the row of its key.", False)
+    id_columns: list[str] = _tables(".default-id-columns", "For upserts: the columns that identify a row.", [])
+    cdc_field: str = _tables(".cdc-field", "The field with a row's operation: I, U or D. It turns upserts on.", "")
+    unavailable_value_placeholder: str = setting(
+        "For upserts: a column keeps its value if a record has this one.",
+        default="__debezium_unavailable_value",
+        importance="low",
+    )
     round_fields: list[str] = round_fields_setting()
     buffer_memory: int = setting("A task commits sooner if it holds this many bytes.", default=64 << 20, minimum=1)
 
@@ -166,6 +173,14 @@ class IcebergSettings(Settings):
     def partitions_of(self, table: str) -> str:
         return self.by_table.get(f"{table}.partition-by", self.partition_by)
 
+    @property
+    def mirrors(self) -> bool:
+        return self.upserts or bool(self.cdc_field)
+
+    def id_columns_of(self, table: str) -> list[str]:
+        own = self.by_table.get(f"{table}.id-columns")
+        return [name.strip() for name in own.split(",")] if own else self.id_columns
+
     def check(self) -> None:
         if (self.type is None) == (self.catalog_impl is None):
             raise SettingError(f"{_CATALOG}type", f"set either {_CATALOG}type or {_CATALOG}catalog-impl")
@@ -174,6 +189,10 @@ class IcebergSettings(Settings):
         self.properties()
         self._check_routes()
         self._check_new_tables()
+        named = [f"iceberg.table.{key}" for key in self.by_table if key.endswith(".id-columns")]
+        if (named or self.id_columns) and not self.mirrors:
+            name = named[0] if named else "iceberg.tables.default-id-columns"
+            raise SettingError(name, "it needs iceberg.tables.upsert-mode-enabled=true")
 
     def _check_routes(self) -> None:
         if bool(self.tables) == self.dynamic:
@@ -187,7 +206,7 @@ class IcebergSettings(Settings):
             table, _, option = key.rpartition(".")
             is_listed = table in self.tables
             if not (option == "route-regex" and is_listed) and not (
-                option == "partition-by" and (is_listed or self.dynamic)
+                option in ("partition-by", "id-columns") and (is_listed or self.dynamic)
             ):
                 raise SettingError(
                     f"iceberg.table.{key}", "there is no such setting, or iceberg.tables lacks the table"

@@ -8,7 +8,6 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from math import inf
 from pathlib import Path
-from typing import Any
 
 from pyiceberg.catalog import Catalog
 from pyiceberg.exceptions import NoSuchTableError
@@ -16,23 +15,25 @@ from pyiceberg.schema import Schema as TableSchema
 from pyiceberg.table import Table
 
 from barnabas.connect.api import ConnectError, Place, Sink
-from barnabas.connect.changes.headers import COLUMNS
+from barnabas.connect.changes.events import is_change_event
 from barnabas.connect.connectors.arrow_rows import Rejected
 from barnabas.connect.connectors.cautions import once_a_field
-from barnabas.connect.connectors.exact import known_schema
 from barnabas.connect.connectors.iceberg.catalogs import asking_the_catalog, open_catalog
-from barnabas.connect.connectors.iceberg.columns import Types, check_names, guessed_schema, without_zones
+from barnabas.connect.connectors.iceberg.columns import Types, check_names, row_schema
+from barnabas.connect.connectors.iceberg.mirror import defaults
+from barnabas.connect.connectors.iceberg.mirror.edits import Edits, field_at
+from barnabas.connect.connectors.iceberg.mirror.target import Mirror, id_columns
 from barnabas.connect.connectors.iceberg.offsets import Position, key_of
 from barnabas.connect.connectors.iceberg.partitions import partition_spec
 from barnabas.connect.connectors.iceberg.patches import patch_pyiceberg
 from barnabas.connect.connectors.iceberg.settings import TABLE_NAME, IcebergSettings
 from barnabas.connect.connectors.iceberg.target import Target
-from barnabas.connect.data import DataError, Schema, SinkRecord
+from barnabas.connect.data import DataError, SinkRecord
 from barnabas.connect.data.text import scalar_text
 
 
 class IcebergSink(Sink[IcebergSettings]):
-    """Appends topics to Apache Iceberg tables, exactly once."""
+    """Appends topics to Apache Iceberg tables, or applies them as changes, exactly once."""
 
     _catalog: Catalog | None = None
 
@@ -63,6 +64,8 @@ class IcebergSink(Sink[IcebergSettings]):
         self._warn = once_a_field(self.settings.name)
         self._routes = self.settings.routes()
         self._targets: dict[str, Target] = {}
+        self._needs_tombstones: dict[str, bool] = {}
+        """By topic: whether it has no other way to delete a row."""
         self._commit_at: float = inf
         """Never, while no rows wait."""
         with asking_the_catalog():
@@ -70,6 +73,8 @@ class IcebergSink(Sink[IcebergSettings]):
 
     def stop(self) -> None:
         if self._catalog is not None:
+            for target in self._targets.values():
+                target.close()
             self._catalog.close()
 
     def close(self, partitions: Sequence[Place]) -> None:
@@ -93,27 +98,42 @@ class IcebergSink(Sink[IcebergSettings]):
         self.tick()
 
     def _route(self, records: Sequence[SinkRecord], rejected: Rejected) -> dict[str, list[SinkRecord]]:
-        """The records for each table. Tombstones go nowhere."""
+        """The records for each table."""
         routed = defaultdict(list)
         for record in records:
             try:
-                for name in self._tables_for(record.value):
+                for name in self._tables_for(record):
                     routed[name].append(record)
             except DataError as error:
                 rejected.append((record, error.with_traceback(None)))
         return routed
 
-    def _tables_for(self, value: Any) -> Sequence[str]:
-        if value is None:
+    def _tables_for_tombstone(self, topic: str) -> Sequence[str]:
+        settings = self.settings
+        if not settings.mirrors:
             self._warn("tombstones are skipped: the sink only appends, so deleted rows stay", "value")
-            return ()
+        elif not settings.route_field:
+            return settings.tables
+        elif self._needs_tombstones.get(topic):
+            raise DataError(
+                f"a tombstone has no field {settings.route_field}, which chooses its table: "
+                "send whole change events, or use iceberg.tables.cdc-field"
+            )
+        elif topic not in self._needs_tombstones:
+            self._warn("tombstones cannot be routed, so only delete events remove rows", settings.route_field)
+        return ()
+
+    def _tables_for(self, record: SinkRecord) -> Sequence[str]:
+        if (value := record.value) is None:
+            return self._tables_for_tombstone(record.original_topic)
         if not isinstance(value, dict):
             raise DataError(f"a row needs fields, but this is a {type(value).__name__}")
         if not self.settings.route_field:
             return self.settings.tables
-        for step in self.settings.route_field.split("."):
-            value = value.get(step) if isinstance(value, dict) else None
-        if value is None:
+        if self.settings.mirrors and not self.settings.cdc_field:
+            is_bare = "__deleted" not in value and not is_change_event(record.value_schema, value)
+            self._needs_tombstones[record.original_topic] = is_bare
+        if (value := field_at(value, self.settings.route_field)) is None:
             raise DataError(f"the record has no field {self.settings.route_field}, which chooses its table")
         text = scalar_text(value)
         if not self.settings.dynamic:
@@ -129,24 +149,26 @@ class IcebergSink(Sink[IcebergSettings]):
         """Make the table ready, and return the records that it is to get."""
         while name not in self._targets and records:
             try:
-                self._targets[name] = Target(
-                    self._table(name, records[0]), self.settings.name, self.settings.round_fields
-                )
+                if (table := self._table(name, records[0])) is None:
+                    records.pop(0)
+                elif self.settings.mirrors:
+                    self._targets[name] = Mirror(table, self.settings, self.settings.id_columns_of(name))
+                else:
+                    self._targets[name] = Target(table, self.settings)
             except DataError as error:
                 rejected.append((records.pop(0), error.with_traceback(None)))
         records = records and self._targets[name].unwritten(place, self.context.topic_id(place[0]).hex(), records)
         ready = []
         for record in records:
             try:
-                if self.settings.evolves:
-                    self._targets[name].evolve(_schema_of(record), is_guess=record.value_schema is None)
-                self._targets[name].expect(record)
+                self._targets[name].prepare(record)
                 ready.append(record)
             except DataError as error:
                 rejected.append((record, error.with_traceback(None)))
         return ready
 
-    def _table(self, name: str, first: SinkRecord) -> Table:
+    def _table(self, name: str, first: SinkRecord) -> Table | None:
+        """None if it is missing, and this record needs none."""
         catalog, settings = self._catalog, self.settings
         assert catalog is not None
         with suppress(NoSuchTableError):
@@ -154,7 +176,17 @@ class IcebergSink(Sink[IcebergSettings]):
         if not settings.creates:
             missing = DataError if settings.dynamic else ConnectError
             raise missing(f"the table {name} does not exist, and iceberg.tables.auto-create-enabled is off")
-        fields = Types(all_optional=settings.all_optional).fields(_schema_of(first))
+        edit = Edits(settings).of(first) if settings.mirrors else None
+        if edit and edit.action in ("delete", "skip"):
+            return None
+        fields = Types(all_optional=settings.all_optional or settings.mirrors).fields(
+            row_schema(edit.row if edit else first)
+        )
+        properties = dict(settings.table_properties)
+        if edit:  # a catalog numbers the outer columns first
+            properties |= defaults.as_properties(first, enumerate(fields, 1), settings.round_fields, self._warn)
+            if edit.action == "write":
+                id_columns(settings.id_columns_of(name), first, (it.name for it in fields))
         check_names(fields)
         schema = TableSchema(*fields)
         try:
@@ -162,7 +194,6 @@ class IcebergSink(Sink[IcebergSettings]):
         except ValueError as error:
             raise ConnectError(f"the table {name} cannot be created with its partitions: {error}") from None
         catalog.create_namespace_if_not_exists(name.rpartition(".")[0])
-        properties = dict(settings.table_properties)
         return catalog.create_table_if_not_exists(name, schema, partition_spec=spec, properties=properties)
 
     def tick(self) -> None:
@@ -188,13 +219,3 @@ class IcebergSink(Sink[IcebergSettings]):
             for target in self._targets.values():
                 target.commit()
             self._commit_at = inf
-
-
-def _schema_of(record: SinkRecord) -> Schema:
-    known = known_schema(record)
-    if known is None or known.type != "struct":
-        return guessed_schema(record.value, None)
-    columns = (COLUMNS.read(record) or {}).items()
-    if local := tuple(name for name, it in columns if it.zone.endswith("UTC") or it.type.rstrip("[]") == "timestamp"):
-        known = without_zones(known, local)
-    return guessed_schema(record.value, known) if record.value_schema is None else known

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import lru_cache, partial
 from typing import Any, Final
 
 import pyarrow
-from pyiceberg.io.pyarrow import schema_to_pyarrow
 from pyiceberg.table import Table
+from pyiceberg.types import NestedField
 
 from barnabas.connect.api import ConnectError, FatalError, Place
 from barnabas.connect.connectors.arrow_rows import ArrowRows, Rejected
@@ -25,10 +25,18 @@ from barnabas.connect.connectors.exact import (
     with_true_row,
 )
 from barnabas.connect.connectors.iceberg import offsets
-from barnabas.connect.connectors.iceberg.columns import Change, aliases_in, changes, check_names
+from barnabas.connect.connectors.iceberg.columns import (
+    Change,
+    aliases_in,
+    arrow_schema,
+    changes,
+    check_names,
+    row_schema,
+)
 from barnabas.connect.connectors.iceberg.offsets import UNKNOWN, Position
 from barnabas.connect.connectors.iceberg.partitions import PartitionColumns, check_transforms
 from barnabas.connect.connectors.iceberg.rows import RowMaker, texts_of
+from barnabas.connect.connectors.iceberg.settings import IcebergSettings
 from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.data.text import parse_number
 from barnabas.runtime.logging import get_logger
@@ -60,11 +68,12 @@ class _Stretch:
 
 
 class Target:
-    def __init__(self, table: Table, connector: str, rounded: Sequence[str]) -> None:
-        self._rounded: Final = rounded
-        self._warn: Final = once_a_field(connector, table=".".join(table.name()))
+    def __init__(self, table: Table, settings: IcebergSettings) -> None:
+        self._rounded: Final = settings.round_fields
+        self._evolves: Final = settings.evolves
+        self._warn: Final = once_a_field(settings.name, table=".".join(table.name()))
         self._table: Final = table
-        self._connector: Final = connector
+        self._connector: Final = settings.name
         self._stretches: Final[dict[Place, _Stretch]] = {}
         self._fitting: Final[set[Schema]] = set()
         self._units: Final[dict[str, str]] = {}
@@ -75,9 +84,7 @@ class Target:
         """Only while no rows wait, so that all rows of a commit have the same columns."""
         self._units.clear()
         self._columns = self._table.schema().as_struct()
-        self._arrow_schema = pyarrow.schema(
-            map(_plain, schema_to_pyarrow(self._table.schema(), include_field_ids=False))
-        )
+        self._arrow_schema = arrow_schema(self._columns.fields)
         self._aliases = aliases_in(list(self._table.name_mapping() or ()))
         maker = partial(RowMaker, self._columns, self._aliases, self, self._rounded, self._warn)
         self._row_maker = lru_cache(_ROW_MAKERS)(maker)
@@ -121,22 +128,27 @@ class Target:
     def drop(self, place: Place) -> None:
         self._stretches.pop(place, None)
 
-    def evolve(self, schema: Schema, *, is_guess: bool) -> None:
-        """Give the table the columns that this schema needs. Raises DataError if it cannot have them."""
+    def close(self) -> None:
+        """The task stops."""
+
+    def prepare(self, record: SinkRecord) -> None:
+        """Do all for the record that may read or change the table. Raises DataError."""
+        if self._evolves:
+            self._evolve(record)
+        self._row_maker(known_schema(record), texts_of(record))
+
+    def _evolve(self, record: SinkRecord) -> None:
+        schema, is_guess = row_schema(record), record.value_schema is None
         if schema in self._fitting:
             return
         if self._changes(schema, is_guess):
             self.commit()
             self._table.refresh()
             self._read_columns()  # another task may have been first
-            self._apply(self._changes(schema, is_guess))
+            self._apply(self._changes(schema, is_guess), record)
         if len(self._fitting) == _KNOWN_SCHEMAS:
             self._fitting.clear()
         self._fitting.add(schema)
-
-    def expect(self, record: SinkRecord) -> None:
-        """Find the forms in which the record's values will be written. That may read the table."""
-        self._row_maker(known_schema(record), texts_of(record))
 
     def base64_scale(self, column: int, path: str, own: int) -> int | None:
         """A text column that has decimals in base64 keeps that form, and its first scale."""
@@ -169,16 +181,24 @@ class Target:
         return UNIT_BY_NAME[name]
 
     def _changes(self, schema: Schema, is_guess: bool) -> list[Change]:
-        return list(changes(self._columns, schema, self._aliases, is_guess=is_guess))
+        ids = self._table.schema().identifier_field_names()  # Iceberg lets none of them be optional
+        fields = {name: it.replace(optional=False) if name in ids else it for name, it in schema.fields.items()}
+        return list(changes(self._columns, schema.replace(fields=fields), self._aliases, is_guess=is_guess))
 
-    def _apply(self, needed: list[Change]) -> None:
+    def _properties_for(self, record: SinkRecord, new: Sequence[NestedField]) -> dict[str, str]:
+        """Those that the table gets together with these columns."""
+        return {}
+
+    def _apply(self, needed: list[Change], record: SinkRecord) -> None:
         try:
             transaction = self._table.transaction()
             update = transaction.update_schema()
             for change in needed:
                 change(update)
             update.commit()
-            check_names(transaction.table_metadata.schema().fields)
+            check_names(fields := transaction.table_metadata.schema().fields)
+            if properties := self._properties_for(record, fields[len(self._columns.fields) :]):
+                transaction.set_properties(properties)
             transaction.commit_transaction()
         except ValueError as error:
             raise DataError(f"the table cannot get the record's columns: {error}") from None
@@ -190,9 +210,7 @@ class Target:
         rejected = []
         for record in records:
             try:
-                value = with_true_row(record, self._rounded, self._warn, takes_text=True).value
-                row = self._row_maker(known_schema(record), texts_of(record)).make(value)
-                rows.append((record, self._partitioning.fitted(row)))
+                rows += [(record, row) for row in self._rows(record)]
             except DataError as error:
                 rejected.append((record, error.with_traceback(None)))
         if rows:
@@ -202,13 +220,27 @@ class Target:
             stretch.reached = Position(records[-1].offset + 1, stretch.newest_ms)
         return rejected
 
+    def _rows(self, record: SinkRecord) -> list[dict[str, Any]]:
+        value = with_true_row(record, self._rounded, self._warn, takes_text=True).value
+        return [self._partitioning.fitted(self._row_maker(known_schema(record), texts_of(record)).make(value))]
+
+    def _write(self, table: Table, rows: pyarrow.Table, reached: Mapping[str, str], more: Mapping[str, str]) -> None:
+        with table.transaction() as transaction:
+            transaction.append(rows, snapshot_properties=dict(reached))
+            transaction.set_properties({**reached, **more})
+
+    def _tidy(self) -> None:
+        """A commit is done."""
+
     def commit(self) -> None:
         waiting = {stretch: stretch.rows.table() for stretch in self._stretches.values() if stretch.rows}
         if any(waiting.values()):
             began = {stretch.key: stretch.began for stretch in waiting}
             reached = {stretch.key: stretch.reached for stretch in waiting}
             ids = {offsets.id_key(stretch.key): stretch.topic_id for stretch in waiting if stretch.topic_id}
-            offsets.append(self._table, pyarrow.concat_tables(waiting.values()), began, reached, self._units, ids)
+            rows, texts = pyarrow.concat_tables(waiting.values()), {key: str(at) for key, at in reached.items()}
+            write = partial(self._write, rows=rows, reached=texts, more=self._units | ids)
+            offsets.write_once(self._table, write, began, reached, self._units)
             for stretch in waiting:
                 stretch.began = stretch.reached
         for stretch in waiting:
@@ -216,15 +248,4 @@ class Target:
         if waiting:
             self._table.refresh()
             self._read_columns()
-
-
-def _plain(field: pyarrow.Field) -> pyarrow.Field:
-    """Arrow cannot make its type for UUIDs from Python's values, and pyiceberg takes 16 bytes as well."""
-    type = field.type
-    if isinstance(type, pyarrow.BaseExtensionType):
-        return field.with_type(type.storage_type)
-    if isinstance(type, pyarrow.StructType):
-        return field.with_type(pyarrow.struct(map(_plain, type)))
-    if isinstance(type, pyarrow.MapType):
-        return field.with_type(pyarrow.map_(_plain(type.key_field), _plain(type.item_field)))
-    return field.with_type(pyarrow.large_list(_plain(type.value_field))) if type.num_fields else field
+            self._tidy()

@@ -13,9 +13,9 @@ from sqlalchemy import exc
 from sqlalchemy.dialects import mysql
 
 from barnabas.connect.api import FatalError, RetriableError
+from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database
-from barnabas.connect.connectors.sql.epochs import Epochs
 from barnabas.connect.connectors.sql.layout import ask, quoted, read_layout
 from barnabas.connect.data import DataError, SinkRecord
 

@@ -10,11 +10,11 @@ import sqlalchemy as sql
 from sqlalchemy import exc
 
 from barnabas.connect.api import ConnectError, RetriableError, Sink
+from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.changes.headers import EPOCH, Epoch
 from barnabas.connect.connectors.sql.bookkeeping import OffsetsTable, TruncationsTable
 from barnabas.connect.connectors.sql.changes import Changes, TableName
 from barnabas.connect.connectors.sql.database import Database, blames_row, reason
-from barnabas.connect.connectors.sql.epochs import Epochs
 from barnabas.connect.connectors.sql.layout import unique_in_mariadb
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Shape, Statements, Warnings

@@ -1,0 +1,68 @@
+"""What is left of a commit's changes when each key keeps only its last. Pure."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from barnabas.connect.api import FatalError
+from barnabas.connect.changes.epochs import Epochs
+from barnabas.connect.changes.headers import Epoch
+from barnabas.connect.connectors.iceberg.mirror.edits import Action
+
+STORED: Final = -1
+"""In place of a waiting row's number: the row that the table has."""
+_OBSTACLES: Final = {
+    "shared": "it has the rows of several source tables",
+    "too late": "it had rows before its first event, and now has newer ones too",
+}
+
+
+class Mark(NamedTuple):
+    """What a waiting row stands for. Many rows have the same mark."""
+
+    action: Action
+    epoch: Epoch | None
+    missing: tuple[int, ...] = ()
+    """The ids of the columns that keep their values."""
+    known: tuple[str, ...] | None = None
+    """The columns that the source had or had dropped by then, if it says."""
+
+
+class Outcome:
+    def __init__(self, table: str, epochs: Epochs | None, *, has_rows: bool) -> None:
+        self._table: Final = table
+        self._has_rows: Final = has_rows
+        self.epochs = epochs
+        self.empties = False
+        self.last: Final[dict[bytes, int | None]] = {}
+        """By key, the number of its last row. None if it was deleted."""
+        self.borrowed: Final[dict[bytes, dict[int, int | None]]] = {}
+        """By key and column, the row that has a value which the last row lacks. None if no row has."""
+
+    def apply(self, number: int, key: bytes, mark: Mark) -> None:
+        if not self._follow_truncations(mark):
+            return
+        earlier = self.borrowed.pop(key, {})
+        if mark.missing:
+            previous = self.last.get(key, None if self.empties else STORED)
+            self.borrowed[key] = {column: earlier.get(column, previous) for column in mark.missing}
+        self.last[key] = number if mark.action == "write" else None
+
+    def _follow_truncations(self, mark: Mark) -> bool:
+        """Returns whether the row still counts."""
+        is_truncate = mark.action == "truncate"
+        verdict = "empty" if is_truncate else "write"
+        if mark.epoch is not None:
+            has_rows = self._has_rows or bool(self.last)
+            epochs = self.epochs or Epochs.first(mark.epoch, is_truncate=is_truncate, has_rows=has_rows)
+            self.epochs, verdict = epochs.after(mark.epoch, is_truncate=is_truncate)
+        if verdict in _OBSTACLES:
+            raise FatalError(
+                f"{self._table} cannot be truncated, because {_OBSTACLES[verdict]}: "
+                "delete the older rows yourself, and filter the truncate event out"
+            )
+        if verdict == "empty":
+            self.empties = True
+            self.last.clear()
+            self.borrowed.clear()
+        return verdict != "skip" and not is_truncate

@@ -1,0 +1,234 @@
+"""A table that takes records as changes to the rows of their keys."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from typing import Any, Final
+
+import pyarrow
+from pyiceberg.exceptions import CommitFailedException
+from pyiceberg.schema import Schema as TableSchema
+from pyiceberg.table import Table
+from pyiceberg.types import NestedField, StructType
+
+from barnabas.connect.api import FatalError, Place
+from barnabas.connect.changes.headers import COLUMNS, EPOCH
+from barnabas.connect.connectors.arrow_rows import Rejected
+from barnabas.connect.connectors.exact import known_schema, with_true_row
+from barnabas.connect.connectors.iceberg import offsets
+from barnabas.connect.connectors.iceberg.columns import arrow_schema, other_names
+from barnabas.connect.connectors.iceberg.mirror import defaults
+from barnabas.connect.connectors.iceberg.mirror.edits import Edit, Edits, with_value
+from barnabas.connect.connectors.iceberg.mirror.files import optional
+from barnabas.connect.connectors.iceberg.mirror.outcome import Mark
+from barnabas.connect.connectors.iceberg.mirror.store import Store, Waiting
+from barnabas.connect.connectors.iceberg.rows import RowMaker, texts_of
+from barnabas.connect.connectors.iceberg.settings import IcebergSettings
+from barnabas.connect.connectors.iceberg.target import Target
+from barnabas.connect.data import DataError, Schema, SinkRecord
+
+_MARK: Final = ""
+"""The column with the number of a waiting row's mark. No table has one of this name."""
+_KEY: Final = "barnabas.connect.id-columns"
+_UNORDERED: Final = "barnabas.connect.truncated-without-headers"
+_TRIES: Final = 5
+_BYTES_FOR_A_KEY: Final = 200
+"""What a commit needs for each row, beside its values."""
+_DROPPED: Final = "the source has dropped or renamed a column; it stays in the table, and is null in changed rows"
+_NO_DEFAULT: Final = (
+    "the sink did not add this column, so older rows do not get the default that they have in the source"
+)
+_OTHER_KEY: Final = "a record's key is not its id column, so its changes may be out of order, and tombstones may miss"
+
+
+def id_columns(named: Sequence[str], record: SinkRecord, columns: Iterable[str]) -> Sequence[str]:
+    """Raises DataError."""
+    names = named or (list(record.key) if isinstance(record.key, dict) else [])
+    if not names:
+        raise DataError("the record has no key with fields: name some in iceberg.tables.default-id-columns")
+    if lacking := set(names).difference(columns):
+        raise DataError(f"the id column {min(lacking)} is not among the table's columns")
+    return names
+
+
+class Mirror(Target):
+    def __init__(self, table: Table, settings: IcebergSettings, named: Sequence[str]) -> None:
+        """`named` are the id columns that the settings give."""
+        super().__init__(table, settings)
+        self._named: Final = named or sorted(table.schema().identifier_field_names())
+        self._edits: Final = Edits(settings)
+        self._store: Final = Store(self._warn)
+        self._prepared: Final[dict[int, Edit]] = {}
+        self._last_said: object = None
+
+    def _read_columns(self) -> None:
+        super()._read_columns()
+        fields = self._columns.fields
+        self._arrow_schema = arrow_schema(optional(fields)).append(pyarrow.field(_MARK, pyarrow.int32()))
+        self._ids = {
+            name: it.field_id for it in fields for name in (it.name, *other_names(it, self._columns, self._aliases))
+        }
+        self._names = {it.field_id: it.name for it in fields}
+        self._marks: dict[Mark, int] = {}
+        self._part_maker = lru_cache(100)(self._new_part_maker)
+
+    def close(self) -> None:
+        self._store.close()
+
+    @property
+    def size(self) -> int:
+        return super().size + _BYTES_FOR_A_KEY * sum(it.rows.count for it in self._stretches.values() if it.rows)
+
+    def prepare(self, record: SinkRecord) -> None:
+        edit = self._edits.of(record)
+        if edit.action == "write":
+            super().prepare(edit.row)
+            self._note_columns(record)
+        if edit.action in ("write", "delete"):
+            self._check_key(edit)
+        if edit.action == "delete":
+            self._key_in(self._deleted(edit))  # it may read the table, which `add` must not
+        self._prepared[record.offset] = edit
+
+    def _note_columns(self, record: SinkRecord) -> None:
+        if (said := COLUMNS.read(record)) is not self._last_said:
+            self._last_said = said
+            for name, column in (said or {}).items():
+                if name not in self._ids:
+                    continue
+                if column.role == "dropped":
+                    self._warn(_DROPPED, name)
+                elif column.earlier and f"{defaults.PROPERTY}{self._ids[name]}" not in self._table.properties:
+                    self._warn(_NO_DEFAULT, name)
+
+    def _properties_for(self, record: SinkRecord, new: Sequence[NestedField]) -> dict[str, str]:
+        return defaults.as_properties(record, ((it.field_id, it) for it in new), self._rounded, self._warn)
+
+    def _check_key(self, edit: Edit) -> None:
+        """The old row of an event may have made-up values outside its key, so no other columns can identify it."""
+        store, key = self._store, edit.row.key
+        if not store.key:
+            if not self._named and (stored := self._table.properties.get(_KEY)):
+                store.key = tuple(map(int, stored.split(",")))
+            else:
+                store.key = tuple(sorted({self._ids[name] for name in id_columns(self._named, edit.row, self._ids)}))
+        if not all(id in self._names for id in store.key):
+            raise FatalError(f"{'.'.join(self._table.name())} has lost an id column: name others in id-columns")
+        if isinstance(key, dict) and (edit.is_event or not self._named) and not self._is_key(key):
+            raise DataError(
+                f"the record's key has the fields {', '.join(map(str, key))}, but the id columns are "
+                f"{self._key_names()}: change id-columns, or the source's message.key.columns"
+            )
+
+    def _is_key(self, key: Any) -> bool:
+        return isinstance(key, dict) and set(map(self._ids.get, key)) == set(self._store.key)
+
+    def _key_names(self) -> str:
+        return ", ".join(self._names[id] for id in self._store.key)
+
+    def add(self, place: Place, records: Sequence[SinkRecord]) -> Rejected:
+        rejected = super().add(place, records)
+        self._prepared.clear()
+        return rejected
+
+    def _rows(self, record: SinkRecord) -> list[dict[str, Any]]:
+        edit, epoch = self._prepared[record.offset], EPOCH.read(record)
+        if edit.action == "skip":
+            return []
+        if edit.action != "write":
+            key = self._key_in(self._deleted(edit)) if edit.action == "delete" else {}
+            return [self._marked(key, Mark(edit.action, epoch))]
+        missing = tuple(self._ids[name] for name in edit.missing if name in self._ids)
+        columns = tuple(id for id in self._names if id not in missing) if missing else None
+        row = self._partitioning.fitted(self._made(edit.row, columns))
+        key, said = self._key_of(row), COLUMNS.read(record)
+        rows = [self._marked(row, Mark("write", epoch, missing, (*said, *edit.row.value) if said else None))]
+        if self._is_key(record.key):
+            is_alike = all(edit.row.value.get(name) == value for name, value in record.key.items())
+            if not is_alike and repr(self._key_in(self._own_key(record))) != repr(key):
+                raise DataError(f"the record's key and its row differ in {self._key_names()}, so a delete would miss")
+        elif record.key is not None and [str(record.key)] != [str(edit.row.value.get(name)) for name in key]:
+            self._warn(_OTHER_KEY, self._key_names())
+        if edit.before and not self._is_key(record.key):
+            old = self._key_in(with_value(record, edit.row.value_schema, edit.before))
+            if old != key:
+                rows.insert(0, self._marked(old, Mark("delete", epoch)))
+        return rows
+
+    def _marked(self, row: dict[str, Any], mark: Mark) -> dict[str, Any]:
+        row[_MARK] = self._marks.setdefault(mark, len(self._marks))
+        return row
+
+    def _deleted(self, edit: Edit) -> SinkRecord:
+        """A record whose value has the id columns."""
+        return self._own_key(edit.row) if edit.row.value is None or self._is_key(edit.row.key) else edit.row
+
+    def _own_key(self, record: SinkRecord) -> SinkRecord:
+        if isinstance(record.key, dict):
+            return with_value(record, record.key_schema, record.key)
+        name = self._names[self._store.key[0]]
+        return with_value(record, record.key_schema and Schema.struct({name: record.key_schema}), {name: record.key})
+
+    def _key_in(self, record: SinkRecord) -> dict[str, Any]:
+        own = {name: value for name, value in record.value.items() if self._ids.get(name) in self._store.key}
+        return self._key_of(self._made(with_value(record, record.value_schema, own), tuple(self._store.key)))
+
+    def _key_of(self, row: dict[str, Any]) -> dict[str, Any]:
+        key = {self._names[id]: row.get(self._names[id]) for id in self._store.key}
+        for name, value in key.items():
+            if value is None:
+                raise DataError(f"the record has no value for the id column {name}")
+        return key
+
+    def _made(self, record: SinkRecord, columns: tuple[int, ...] | None) -> dict[str, Any]:
+        forms = known_schema(record), texts_of(record)
+        maker = self._row_maker(*forms) if columns is None else self._part_maker(columns, *forms)
+        true = with_true_row(record, self._rounded, self._warn, takes_text=True, merges=True)
+        row: dict[str, Any] = maker.make(true.value)
+        return row
+
+    def _new_part_maker(
+        self, ids: tuple[int, ...], schema: Schema | None, texts: tuple[tuple[str, str], ...]
+    ) -> RowMaker:
+        columns = StructType(*(it for it in self._columns.fields if it.field_id in ids))
+        aliases = {
+            **self._aliases,
+            **{it.field_id: other_names(it, self._columns, self._aliases) for it in columns.fields},
+        }
+        return RowMaker(columns, aliases, self, self._rounded, self._warn, schema, texts)
+
+    def _write(self, table: Table, rows: pyarrow.Table, reached: Mapping[str, str], more: Mapping[str, str]) -> None:
+        known = list(self._marks)
+        marks = [known[number] for number in rows[_MARK].to_pylist()]
+        [batch] = rows.drop_columns([_MARK]).combine_chunks().to_batches()
+        waiting = Waiting(batch, TableSchema(*self._columns.fields), marks)
+        if self._store.key:
+            more = {**more, _KEY: ",".join(map(str, self._store.key))}
+        if Mark("truncate", None) in marks:
+            more = {**more, _UNORDERED: "true"}
+        for tries_left in reversed(range(_TRIES)):
+            try:
+                while self._store.fill_defaults(table):
+                    table.refresh()
+                self._check_order({**table.properties, **reached, **more})
+                self._store.apply(table, waiting, reached, more)
+            except CommitFailedException:
+                if not tries_left:
+                    raise
+                table.refresh()
+            else:
+                return
+
+    def _check_order(self, properties: Mapping[str, str]) -> None:
+        if _UNORDERED in properties and len(offsets.keys_in(properties, self._connector)) > 1:
+            raise FatalError(
+                f"a truncate event without the headers of Barnabas's sources needs {'.'.join(self._table.name())} "
+                "to be filled from one partition: filter such events out, delete the older rows yourself, "
+                f"and remove the table's property {_UNORDERED}"
+            )
+
+    def _tidy(self) -> None:
+        with suppress(CommitFailedException):  # the next commit tries again
+            self._store.compact(self._table)
