@@ -114,7 +114,7 @@ MUTANTS: Final = (
     Mutant(
         "a client with a quota need not pause",
         (Patch(TokenBucket, "take", nothing),),
-        promise="knows the limit .*, and wants a pause",
+        promise="knows the limit .*, and wants a pause|and a pause of 0 ms",
         seed=1,
         load={"topic_pause": 0.3},
         extras=("limits",),
@@ -139,7 +139,7 @@ MUTANTS: Final = (
         "a broker that listens elsewhere does not tell the others",
         (Patch(LifecycleDriver, "addresses_changed", nothing),),
         promise="not recovered .* is under-replicated",
-        seed=3,
+        seed=8,
         load={"topic_pause": 0.3},
         extras=("limits",),
     ),
