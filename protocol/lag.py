@@ -46,11 +46,15 @@ class Span(NamedTuple):
 
 
 class Unread(NamedTuple):
-    """The records of a span, and the offset of the oldest. `in_doubt`: they may all be markers."""
+    """The records of a span, and the offset of the oldest.
+
+    `in_doubt`: they may all be markers. `is_exact`: no offset was taken for a record unseen.
+    """
 
     records: int
     oldest: int
     in_doubt: bool = False
+    is_exact: bool = False
 
 
 Counts: TypeAlias = Mapping[Span, Unread]
@@ -63,10 +67,10 @@ def span_of(place: tuple[str, int], committed: int | None, start: int, end: int)
 
 def unread_in(span: Span, counts: Counts, unfinished: int | None = None) -> Unread:
     """The lag in a partition. `unfinished` is the brokers' figure for a share group, which finishes out of order."""
-    unread = counts.get(span) or Unread(span.length, span.first)
+    unread = counts.get(span) or Unread(span.length, span.first, is_exact=not span.length)
     if unfinished is None or unfinished >= unread.records:
         return unread
-    return Unread(unfinished, unread.oldest, unread.in_doubt and unfinished > 0)
+    return Unread(unfinished, unread.oldest, unread.in_doubt and unfinished > 0, unread.is_exact or not unfinished)
 
 
 def is_short(span: Span) -> bool:
@@ -143,4 +147,4 @@ def _counted(span: Span, data: FetchResponse.PartitionData) -> Unread | None:
         first, reached = max(batch.base_offset, reached), max(min(batch.next_offset, span.end), reached)
         if first < reached and batch.records_count and not (batch.is_control or is_aborted):
             records, oldest = records + min(batch.records_count, reached - first), min(oldest, first)
-    return Unread(records + span.end - reached, min(oldest, reached))
+    return Unread(records + span.end - reached, min(oldest, reached), is_exact=reached == span.end)

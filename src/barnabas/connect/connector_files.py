@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -15,6 +16,8 @@ class ConnectorFile:
     config: dict[str, str] = field(repr=False)
     """With `name`, if the file has one."""
     initial_state: str | None = None
+    warnings: Sequence[str] = ()
+    """They name the settings that have no effect."""
 
 
 def read_connector_file(path: Path) -> ConnectorFile:
@@ -22,7 +25,7 @@ def read_connector_file(path: Path) -> ConnectorFile:
     try:
         text = read_text(path, otherwise="latin-1")
         is_json = text.lstrip().startswith(("{", "[")) or path.suffix == ".json"
-        return _from_json(json.loads(text)) if is_json else _from_properties(text)
+        return _from_json(text) if is_json else _from_properties(text)
     except OSError as error:
         raise ValueError(f"{path}: {error.strerror}") from None
     except UnreadableText as error:
@@ -41,14 +44,28 @@ def config_of_json(found: object) -> dict[str, str | None]:
     return {name: value if isinstance(value, str | None) else json.dumps(value) for name, value in found.items()}
 
 
-def _from_json(found: object) -> ConnectorFile:
-    match found:
+def _from_json(text: str) -> ConnectorFile:
+    warnings: list[str] = []
+
+    def as_dict(pairs: list[tuple[str, object]]) -> dict[str, object]:
+        warnings.extend(_overridden(pairs))
+        return dict(pairs)
+
+    match found := json.loads(text, object_pairs_hook=as_dict):
         case {"config": dict(inner), **others}:
             outer = config_of_json({name: others.get(name) for name in ("name", "initial_state")})
             config = config_of_json(inner)
             config["name"] = outer["name"] or config.get("name")
-            return ConnectorFile(_without_nulls(config), outer["initial_state"])
-    return ConnectorFile(_without_nulls(config_of_json(found)))
+            outside = (name for name in others if name not in (*outer, "tasks", "type"))
+            warnings += [f'{name} has no effect outside "config"' for name in outside]
+            return ConnectorFile(_without_nulls(config), outer["initial_state"], warnings)
+    return ConnectorFile(_without_nulls(config_of_json(found)), warnings=warnings)
+
+
+def _overridden(pairs: Sequence[tuple[str, object]]) -> list[str]:
+    last = dict(pairs)
+    names = dict.fromkeys(name for name, value in pairs if value != last[name])
+    return [f"{name} is given twice, and the last value counts" for name in names]
 
 
 def _without_nulls(config: dict[str, str | None]) -> dict[str, str]:
@@ -59,4 +76,5 @@ def _from_properties(text: str) -> ConnectorFile:
     properties, malformed = parse_properties(text)
     if malformed:
         raise ValueError(f"line {malformed[0].line}: {malformed[0].reason}")
-    return ConnectorFile({entry.name: entry.value for entry in properties})
+    pairs = [(entry.name, entry.value) for entry in properties]
+    return ConnectorFile(dict(pairs), warnings=_overridden(pairs))

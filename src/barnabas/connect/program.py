@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -52,4 +53,6 @@ def _connector(path: Path) -> ConnectorFile:
         raise SettingsError([str(error)]) from None
     if "name" not in connector.config:
         raise SettingsError([f"{path}: the connector has no name"])
+    for warning in connector.warnings:
+        print(f"warning: {path}: {warning}", file=sys.stderr)
     return connector

@@ -17,6 +17,7 @@ from barnabas.client.metadata import Node
 from barnabas.client.network.connection import ConnectionLost
 from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
 from barnabas.operations.offset_resets import is_wanted
+from barnabas.operations.wording import counted
 from barnabas.protocol.lag import FETCH_VERSION, Counts, Span, Unread, count_records, is_short, span_of, unread_in
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 
@@ -84,6 +85,13 @@ class Lags:
     @property
     def total(self) -> Total:
         return total_of([*(each.unread for each in self.partitions if each.unread), *(None for _ in self.errors)])
+
+    @property
+    def caution(self) -> str:
+        """A sentence, unless each record was counted."""
+        rough = sum(not each.unread.is_exact for each in self.partitions if each.unread)
+        text = f"In {counted(rough, 'partition')} the lag is an upper limit: it may include markers or removed records."
+        return text if rough else ""
 
 
 async def fetch_lags(admin: Admin, groups: Iterable[str], wanted: Mapping[str, Collection[int]]) -> Lags:

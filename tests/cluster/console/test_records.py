@@ -151,6 +151,14 @@ def test_the_last_step_tells_what_all_steps_met(console, orders, monkeypatch):
     assert "No searched record has the field m." in console.get(orders, field="m = 1").text
 
 
+def test_a_download_tells_of_records_on_which_its_condition_failed(console, orders):
+    page = console.get(orders, where="n = 1 OR n = 'x'")
+    lines = list(map(json.loads, download(console, page, "all", "jsonl").text.splitlines()))
+    rows = list(csv.DictReader(io.StringIO(download(console, page, "all", "csv").text)))
+    for found, last in (lines, rows):
+        assert (found["key"], last["problem"]) == ("k1", "The condition had a problem with 119 records.")
+
+
 def test_times_out_of_order_and_columns_reach_the_download(console, kafka):
     topic = new_topic(kafka.bootstrap)
     value = r'{"a": {"b": [1.10, "\ud800"]}, "\ud800": 1, "url": "x\/y"}'

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from barnabas.connect.connector_files import read_connector_file
 from barnabas.console.connectors.drafts import Draft
 from barnabas.console.connectors.form import Inputs, unused_notes
 from barnabas.console.connectors.pasted import read_pasted
@@ -66,3 +67,10 @@ def test_an_untouched_form_changes_nothing():
     inputs = Inputs(Draft(config, {}, []))
     sent = [(field.name, "" if field.kind == "password" else field.default) for field in inputs.fields([])]
     assert inputs.read(Form(sent)) == (config, None)
+
+
+def test_a_file_names_its_settings_without_effect(tmp_path):
+    (path := tmp_path / "c.json").write_text('{"name": "c", "tasks": [], "topics": "a", "config": {"x": 1, "x": 2}}')
+    found = read_connector_file(path)
+    assert found.config == {"name": "c", "x": "2"}
+    assert [each.split()[0] for each in found.warnings] == ["x", "topics"]

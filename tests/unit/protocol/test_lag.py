@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.lag import Span, Unread, count_records, span_of, unread_in
 from barnabas.protocol.messages.fetch import FetchResponse
@@ -33,7 +35,8 @@ def test_a_span_lies_within_the_log():
 
 
 async def test_gaps_do_not_count_and_what_was_not_fetched_does():
-    right = {(1, 12): Unread(4, 1), (3, 12): Unread(2, 10), (3, 10): Unread(0, 10), (3, 30): Unread(20, 10)}
+    exact = partial(Unread, is_exact=True)
+    right = {(1, 12): exact(4, 1), (3, 12): exact(2, 10), (3, 10): exact(0, 10), (3, 30): Unread(20, 10)}
     leader = Leader(batch(0, 3) + batch(10, 2) + batch(12, 5)[:70])
     counts = await count_records([Span("t", 0, *each) for each in right], leader.fetch, {})
     assert {span[2:]: unread for span, unread in counts.items()} == right

@@ -42,6 +42,8 @@ def create(
         given = ConnectorFile({}) if file is None else read_connector_file(file)
     except ValueError as error:
         raise UsageError(str(error)) from None
+    for warning in given.warnings:
+        say(f"warning: {file}: {warning}", err=True)
     settings = given.config | parse_pairs(config, "--set") | ({"name": name} if name else {})
     if "connector.class" not in settings or "name" not in settings:
         raise UsageError("a connector needs a name and a connector.class: give --file, or NAME and --set")

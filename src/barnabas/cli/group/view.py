@@ -70,11 +70,14 @@ def show_lags(lags: Lags, *, as_json: bool) -> None:
     if as_json:
         partitions = [_lag_json(lag) for lag in lags.partitions]
         sums = {"total": total.records, "is_partial": total.is_partial, "in_doubt": total.in_doubt}
+        sums["is_exact"] = not (lags.caution or total.is_partial)
         show_json({**sums, "partitions": partitions, "errors": [error_json(error) for error in lags.errors]})
     elif lags.partitions or not lags.errors:
         columns = ("group", "topic", "partition", "committed", "end", "lag", "member")
         show_table(columns, (_lag_row(lag) for lag in lags.partitions))
         say(f"total lag: {total}")
+        if lags.caution:
+            say(lags.caution, err=True)
     show_failures(lags.errors)
 
 

@@ -44,6 +44,8 @@ async def _lag_of(visit: Visit, sink: str, config: dict[str, Any]) -> tuple[Grou
         return None, "the cluster has not answered"
     if (row := picture.groups.get(group_of(sink, config))) is None:
         return None, "it has no group that you may see"
+    if config.get("topics.regex") and not row.members:
+        return None, "its topics are known only while it runs"
     named = {topic.strip() for topic in (config.get("topics") or "").split(",")}
     if uncounted := named - {"", *(each.topic for each in row.readings)}:
         return None, f"no offsets are known for {min(uncounted)}"

@@ -145,6 +145,7 @@ async def offsets(visit: Visit, group: str) -> Response:
         has_offsets=bool(partitions),
         uncommitted=sum(each.offset is None and bool(each.lag) for each in partitions),
         errors=[] if isinstance(found, Problem) else found.errors,
+        caution="" if isinstance(found, Problem) else found.caution,
         history=chart(sweep_of(visit).history.of_group(group), "Lag", unit="records"),
     )
 

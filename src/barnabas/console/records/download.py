@@ -31,6 +31,7 @@ from barnabas.operations.records.json_text import laid_out, strict_line
 from barnabas.operations.records.lines import long_line, record_fields, record_line
 from barnabas.operations.records.pages import read_all, read_page
 from barnabas.operations.records.slices import Entry
+from barnabas.operations.wording import counted
 from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.permissions import on_topic
@@ -155,7 +156,23 @@ class _Download(Response):
             async for entries in found:
                 while entries:
                     del entries[: await write_first(entries)]
+        await write(_doubts(view, as_csv=bool(self._head)))
         await send({"type": "http.response.body", "body": b""})
+
+
+def _doubts(view: View, *, as_csv: bool) -> bytes:
+    """A last line, if the file may lack records on which its condition failed."""
+    if view.search is None or "where" not in view.choices:
+        return b""
+    findings, undecoded = view.search.findings, view.search.undecoded
+    unread = f"{counted(undecoded, 'value')} could not be decoded." if undecoded else ""
+    if not (text := " ".join(filter(None, (findings.failures, unread, findings.missing(view.search.fields))))):
+        return b""
+    if not as_csv:
+        return json.dumps({"problem": text}).encode() + b"\n"
+    line = io.StringIO()
+    csv.writer(line).writerow([*[""] * 6, as_text_cell(text), *("" for _ in view.columns or ())])
+    return line.getvalue().encode()
 
 
 def _packed(pieces: Iterable[bytes]) -> Iterator[bytes]:

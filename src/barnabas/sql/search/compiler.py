@@ -85,7 +85,7 @@ class RecordCompiler(Compiler):
                 errors.append(error)
             else:
                 self._out.lines += lines
-                self._doubt_order(node, operands)
+                self._doubt_text(node, operands)
                 return code
         has_lambda = any(isinstance(each, tree.Lambda) for each in tree.children(node))
         if NULL in operands.values() and (has_lambda or isinstance(errors[0], UnknownResult)):
@@ -156,10 +156,18 @@ class RecordCompiler(Compiler):
         )
         return tree.map_children(node, read) if has_times else node
 
-    def _doubt_order(self, node: Expression, operands: Mapping[Expression, SqlType]) -> None:
+    def _doubt_text(self, node: Expression, operands: Mapping[Expression, SqlType]) -> None:
+        if not isinstance(node, _TESTS) or set(operands.values()) != {STRING}:
+            return
         orders = isinstance(node, tree.Comparison) and node.operator in ("<", "<=", ">", ">=")
-        if (orders or isinstance(node, tree.Between)) and set(operands.values()) == {STRING}:
-            self._out.attempt(self._out.apply(BOOLEAN, _check_text, *map(self.code, operands)), node)
+        check = _check_text if orders or isinstance(node, tree.Between) else _check_forms
+        self._out.attempt(self._out.apply(BOOLEAN, check, *map(self.code, operands)), node)
+
+
+def _check_forms(*texts: str) -> None:
+    """Equal times are equal texts only if they are written in the same way."""
+    if all(map(_NOT_TEXT["TIMESTAMP"].match, texts)) and len({re.sub(r"\d", "0", each) for each in texts}) > 1:
+        _check_text(*texts)
 
 
 def _check_text(*texts: str) -> None:

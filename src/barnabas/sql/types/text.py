@@ -23,7 +23,7 @@ _DATE = r"(\d{4}|[+-]\d{4,9})(?:-(\d\d)(?:-(\d\d))?)?"
 _TIME = r"(\d\d)(?::(\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?)?"
 _DATE_ALONE = re.compile(_DATE, re.ASCII)
 _TIME_ALONE = re.compile(_TIME, re.ASCII)
-_TIMESTAMP = re.compile(rf"{_DATE}(?:[T ](?:{_TIME})?(Z|[+-][\d:]{{2,8}})?)?", re.ASCII)
+_TIMESTAMP = re.compile(rf"{_DATE}(?:[T ](?:{_TIME})?(?: UTC| ?(Z|[+-][\d:]{{2,8}}))?)?", re.ASCII)
 
 
 def format_date(days: int) -> str:

@@ -245,3 +245,8 @@ def test_every_timestamp_and_double_survives_as_text(millis, number):
     assert text.parse_timestamp(text.format_timestamp(millis)) == millis
     assert text.parse_time(text.format_time(millis)) == millis % 86_400_000
     assert text.parse_double(double_text(number)) == number
+
+
+@pytest.mark.parametrize("shown", ["1970-01-01 01:00:00.005 +01:00", "1970-01-01 00:00:00.005 UTC"])
+def test_a_time_from_a_page_of_the_console_is_read(shown):
+    assert text.parse_timestamp(shown) == 5

@@ -46,6 +46,7 @@ def search(text, value=ORDER):
         "CAST(at AS TIMESTAMP) = '2026-01-31T13:00' AND UNIX_TIMESTAMP(CAST('1969-01-01' AS TIMESTAMP)) < 0",
         "ARRAY_LENGTH(FILTER(items, i => i->cost > 7)) = 1",
         "mixed IS NOT NULL AND mixed[-1] = 'a' AND items[n]->n = 5.5",
+        "at <> '2026-01-31T12:00:01Z' AND ROWTIME = '2026-01-31 13:00:00.000 +01:00'",
         "SUBSTRING(city, n) = 'slo'",
         "n = 2 OR 1 / (n - 2) = 0",
     ],
@@ -69,6 +70,8 @@ def test_a_condition_holds(text):
         ("price > least", "compared as text"),
         ("price + least > 1", "cannot compare"),
         ("at < '2026-01-31 18:00'", "AS TIMESTAMP"),
+        ("at = '2026-01-31 13:00'", "AS TIMESTAMP"),
+        ("at IN ('2026-01-31 13:00')", "AS TIMESTAMP"),
     ],
 )
 def test_a_doubtful_answer_is_told(text, told):
