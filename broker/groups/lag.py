@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from barnabas.runtime.monitoring.metrics import Metrics
 
 REFRESH_SECONDS: Final = 10.0
+_NOT_MEASURED: Final = 1
 _WATCHED_SECONDS: Final = 120.0
 """The page counts as watched for this long after a request."""
 
@@ -127,7 +128,7 @@ class GroupLags:
         self._cache = cache
         self._peers = peers
         self._counts: Counts = {}
-        self.partial = 0
+        self.partial = _NOT_MEASURED
         self._clock = clock
         self._most_shown = most_shown
         self._shown: _Lags = {}
@@ -151,7 +152,7 @@ class GroupLags:
             await trio.sleep(REFRESH_SECONDS)
             if self._clock() - self._asked_at > _WATCHED_SECONDS:
                 self._shown, self.left_out, self._asked = {}, 0, trio.Event()
-                self._counts, self.partial = {}, 0
+                self._counts, self.partial = {}, _NOT_MEASURED
 
     async def _measure(self, positions: Sequence[Position]) -> tuple[_Lags, int]:
         image = self._cache.image
@@ -191,6 +192,6 @@ def add_lag_metrics(metrics: Metrics, of_consumers: GroupLags, of_share_groups: 
     )
     metrics.gauge(
         "barnabas_group_lags_partial",
-        "Pairs of a group and a topic whose lag is too small or missing, because a partition does not answer",
+        "Pairs of a group and a topic whose lag is too small or missing; above 0 also in a first scrape",
         lambda: of_consumers.partial + of_share_groups.partial,
     )

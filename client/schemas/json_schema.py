@@ -15,9 +15,10 @@ from barnabas.client.schemas.typed.misfit import BAD_VALUE, check_arrival
 from barnabas.client.schemas.typed.shapes import Shapes
 from barnabas.client.schemas.typed.tree import tree_of
 from barnabas.schemas.json.documents import read_schema
+from barnabas.schemas.json.numbers import read_exactly, write_exactly
 from barnabas.schemas.json.validator import validator_of
 
-_to_text: Final = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
+_ENCODER: Final = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 
 
 def schema_of(hint: Any) -> Schema:
@@ -42,7 +43,7 @@ class JsonFormat:
         try:
             plain = value if shapes is None else shapes.out(value)
             self._check(plain)
-            text = _to_text(plain)
+            text = write_exactly(plain, _ENCODER)
         except BAD_VALUE as error:
             raise ValueError(str(error)) from error
         if shapes is not None:  # this costs little beside the validator
@@ -54,7 +55,13 @@ class JsonFormat:
         self._check(plain)
         return plain if self._shapes is None else self._shapes.back(plain)
 
-    encode_json, decode_json = encode, decode
+    encode_json = encode
+
+    def decode_json(self, data: bytes) -> Any:
+        if self._shapes is not None:
+            return self.decode(data)
+        self._check(plain := read_exactly(data))
+        return plain
 
     def _check(self, value: Any) -> None:
         try:

@@ -22,8 +22,8 @@ _ISO: Final = re.compile(r"P(?:(?P<d>\d+)D)?(?:T(?:(?P<h>\d+)H)?(?:(?P<m>\d+)M)?
 _SECONDS: Final[Mapping[str, int]] = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _ZONE: Final = re.compile(r" ?(?:UTC|Z|([+-]\d\d:\d\d))$")
-_MISREAD: Final = re.compile(r"\d{9,}|\d{4}-\d\d-\d\d[+-].*")
-"""Python takes any character for the one between a date and a time, even a digit or an offset's sign."""
+_MISREAD: Final = re.compile(r"\d{9,}|\d{4}-?\d\d-?\d\d(?:[+-]|\D\d\d(?::?\d\d)?[.,]).*")
+"""Python takes even a digit or a sign for the T before a time, and reads any fraction as one of a second."""
 _AMOUNT: Final = re.compile(r"(?P<number>\d+(?:\.\d+)?)\s*(?P<unit>[a-zA-Z]*)")
 _UNITS: Final[Mapping[str, int]] = {
     "": 1,

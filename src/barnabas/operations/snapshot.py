@@ -149,9 +149,9 @@ async def take(admin: Admin, *, cluster: ClusterDescription | None = None, witho
 
 async def _with_lags(admin: Admin, found: Snapshot) -> Snapshot:
     groups, failures = [*found.committed, *found.share_groups], list(found.failures)
-    behind = {place for group in groups for place, span in found.spans(group).items() if span.length}
-    starts = await offsets_of(admin, behind, "earliest", failures) if behind else {}
-    ends = {place: end for place, end in found.ends.items() if place in starts or place not in behind}
+    written = {place for place, end in found.ends.items() if end}
+    starts = await offsets_of(admin, written, "earliest", failures) if written else {}
+    ends = {place: end for place, end in found.ends.items() if place in starts or not end}
     found = replace(found, starts=starts, ends=ends, failures=tuple(failures))
     spans = (span for group in groups for span in found.spans(group).values())
     found = replace(found, counts=await fetch_counts(admin, spans))

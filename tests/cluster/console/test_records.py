@@ -157,6 +157,7 @@ def test_a_download_tells_of_records_on_which_its_condition_failed(console, orde
     rows = list(csv.DictReader(io.StringIO(download(console, page, "all", "csv").text)))
     for found, last in (lines, rows):
         assert (found["key"], last["problem"]) == ("k1", "The condition had a problem with 119 records.")
+    assert rows[0]["value->n"] == "1"
 
 
 def test_times_out_of_order_and_columns_reach_the_download(console, kafka):

@@ -53,6 +53,8 @@ def test_what_is_no_time_is_refused() -> None:
     [
         ("2026-03-29 02:30", "does not exist in Europe/Oslo"),
         ("2026-10-25 02:30", "occurs twice in Europe/Oslo"),
+        ("20260131+01:00", "is not a time"),
+        ("2026-01-31 13.30", "is not a time"),
         ("1701011200000", "is not a time"),
         ("2026-01-31+01:00", "is not a time"),
     ],

@@ -82,7 +82,7 @@ class RecordFilter:
         findings, undecoded = self._search.findings, self._search.undecoded
         missing, hint = findings.missing(self._search.fields), "" if self._has_schema else " Try --schema."
         warnings = (
-            missing and f"{missing} {ADVICE}",
+            missing and f"{'' if is_last else 'So far: '}{missing} {ADVICE}",
             findings.failures and f"{findings.failures} {findings.first_failure}",
             f"{counted(undecoded, 'value')} could not be decoded, and had no fields.{hint}" if undecoded else "",
         )

@@ -21,7 +21,8 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from barnabas.cli.failures import CommandError, UsageError
-from barnabas.operations.records.lines import record_fields, record_line
+from barnabas.operations.records.lines import ENCODER, record_fields, record_line
+from barnabas.schemas.json.numbers import write_exactly
 
 Header = tuple[str, bytes | None]
 
@@ -100,7 +101,7 @@ class TextForm:
     def _text(self, part: Any) -> bytes:
         if part is None:
             return self.null or b""
-        return part if isinstance(part, bytes) else json.dumps(part, ensure_ascii=False).encode()
+        return part if isinstance(part, bytes) else write_exactly(part, ENCODER).encode()
 
     def _header(self, header: Header) -> bytes:
         name, value = header
@@ -141,6 +142,10 @@ def parse_json(line: bytes, *, has_schema: bool = False) -> LineRecord:
         raise BadLine(f"not JSON: {error}") from None
     if not isinstance(found, dict):
         raise BadLine("not a JSON object")
+    if "key_schema_id" in found:
+        raise BadLine("its key was decoded with a schema; download the exact bytes")
+    if found.pop("value_schema_id", None) is not None and not has_schema:
+        raise BadLine("its value was decoded with a schema; give --schema")
     if unknown := sorted(found.keys() - _KNOWN):
         raise BadLine(f"unknown field {unknown[0]!r}; known are {', '.join(sorted(_KNOWN))}")
     for name in "key", "value":

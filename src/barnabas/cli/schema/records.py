@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 
 from barnabas.cli.connection.access import Access
@@ -14,6 +13,7 @@ from barnabas.client.schemas.serializers import SchemaSerializer
 from barnabas.client.serializer import TopicSerializer
 from barnabas.protocol.types import Buffer
 from barnabas.schemas.avro.bare import Form
+from barnabas.schemas.json.numbers import read_exactly
 
 LATEST = "latest"
 
@@ -31,7 +31,7 @@ class JsonSerializer(TopicSerializer[Buffer | None]):
 
     def encode(self, value: Buffer | None, topic: str, *, is_key: bool) -> bytes | None:
         try:
-            found = None if value is None else json.loads(bytes(value))
+            found = None if value is None else read_exactly(bytes(value))
         except (ValueError, RecursionError) as error:
             raise SerializationError(f"the value is not JSON: {error}") from None
         return self._below.encode(found, topic, is_key=is_key)

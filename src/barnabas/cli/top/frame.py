@@ -153,7 +153,7 @@ def _topics(now: Snapshot, views: Mapping[Place, PartitionView], rates: Mapping[
                 len(places),
                 sum(_is_under_replicated(view) for view in places.values()),
                 sum(view.leader == NO_LEADER for view in places.values()),
-                sum(now.ends.get(place, 0) for place in places),
+                sum(max(now.ends.get(place, 0) - now.starts.get(place, 0), 0) for place in places),
                 None if rates is None else _sum(rates, places),
             )
         )

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import math
 import re
-import struct
 from base64 import b64encode
 from datetime import date, datetime, time
 from decimal import Decimal
@@ -14,23 +12,9 @@ from barnabas.connect.data.errors import DataError
 from barnabas.connect.data.logical import timestamp_from_millis, to_millis
 from barnabas.connect.data.schema import Schema
 from barnabas.java.numbers import double_text
+from barnabas.schemas.floats import nearest_float32 as nearest_float32
 
-_FLOAT32: Final = struct.Struct(">f")
 _NUMBER: Final = re.compile(r"[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d{1,9})?", re.ASCII)
-
-
-def nearest_float32(value: float) -> float:
-    """The float with the fewest digits that is the same float32 as `value`: 0.1, not 0.10000000149011612."""
-    try:
-        packed = _FLOAT32.pack(value)
-    except OverflowError:
-        return math.copysign(math.inf, value)
-    exact: float = _FLOAT32.unpack(packed)[0]
-    for digits in range(6, 10):
-        short = float(f"{exact:.{digits}g}")
-        if abs(short) < 3.4028236e38 and _FLOAT32.pack(short) == packed:
-            return short
-    return exact
 
 
 def parse_number(text: str) -> Decimal | None:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from barnabas.client.admin import Admin
 from barnabas.client.admin.one_by_one import for_each
 from barnabas.client.errors import ClientError
+from barnabas.connect.client import WorkerError
 from barnabas.console.connectors.pages import group_of, state_of
 from barnabas.console.connectors.worker import worker_of
 from barnabas.console.flow.layout import Program
@@ -79,9 +80,11 @@ async def _connectors(visit: Visit, _: Admin) -> list[Program]:
     worker, programs = await worker_of(visit, AclOperation.DESCRIBE), []
     found = {name: each for name, each in (await worker.connectors()).items() if {"status", "info"} <= each.keys()}
     for name, used in (await for_each(sorted(found), worker.topics)).items():
-        if isinstance(used, ClientError):
+        is_untracked = isinstance(used, WorkerError) and used.status in (403, 404)  # topic.tracking.enable=false
+        if isinstance(used, ClientError) and not is_untracked:
             raise used
-        programs.append(_connector(name, found[name]["info"]["config"], found[name]["status"], sorted(used)))
+        topics = [] if isinstance(used, ClientError) else sorted(used)
+        programs.append(_connector(name, found[name]["info"]["config"], found[name]["status"], topics))
     return programs
 
 

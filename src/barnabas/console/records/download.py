@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import aclosing
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from decimal import Decimal
 from functools import partial
 from typing import Final
 
@@ -27,7 +28,7 @@ from barnabas.console.records.turns import DOWNLOADS, PAGES
 from barnabas.console.records.view import View, open_view, read_position, within
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.records.contents import Content, plain
-from barnabas.operations.records.json_text import laid_out, strict_line
+from barnabas.operations.records.json_text import Number, laid_out, strict_line
 from barnabas.operations.records.lines import long_line, record_fields, record_line
 from barnabas.operations.records.pages import read_all, read_page
 from barnabas.operations.records.slices import Entry
@@ -206,7 +207,8 @@ def _decoded_line(view: View, entry: Entry) -> Iterable[bytes]:
         return _exact_line(view, entry)
     contents = {"key": view.decoder.key(entry), "value": view.decoder.value(entry)}
     decoded = {name: strict_line(content.text) for name, content in contents.items() if content.kind == "json"}
-    start = _line_of(view, entry, {"problem": _MASKED} if entry.masked else {})[:-2]
+    ids = {f"{name}_schema_id": id for name in decoded if (id := contents[name].schema_id) is not None}
+    start = _line_of(view, entry, {"problem": _MASKED} if entry.masked else ids)[:-2]
     start += "".join(f', "{name}": {text}' for name, text in decoded.items()).encode()
     raw = {name: data for name, data in (("key", entry.key), ("value", entry.value)) if name not in decoded}
     return long_line(start, raw, entry.headers)
@@ -237,12 +239,22 @@ def _csv_line(view: View, entry: Entry) -> Iterable[bytes]:
         _text(content),
         json.dumps(headers, ensure_ascii=False) if headers else "",
         problem or "",
-        *(cell_text(fields[name].value, sys.maxsize) if name in fields else "" for name in view.columns or ()),
     ]
     line = io.StringIO()
-    cells = [entry.partition, entry.offset, _time(entry.timestamp), *map(as_text_cell, texts)]
+    columns = (_cell(fields[name].value) if name in fields else "" for name in view.columns or ())
+    cells = [entry.partition, entry.offset, _time(entry.timestamp), *map(as_text_cell, texts), *columns]
     csv.writer(line, quoting=csv.QUOTE_NONNUMERIC).writerow(cells)
     return [line.getvalue().encode()]
+
+
+def _cell(value: object) -> str | Decimal:
+    is_number = isinstance(value, Number) and fits_a_spreadsheet(value)
+    return Decimal(str(value)) if is_number else as_text_cell(cell_text(value, sys.maxsize))
+
+
+def fits_a_spreadsheet(number: str) -> bool:
+    """It keeps 15 digits."""
+    return bool(re.fullmatch(r"-?[\d.]{1,80}", number)) and len(number.replace(".", "").strip("-0")) <= 15
 
 
 def as_text_cell(text: str) -> str:

@@ -7,14 +7,13 @@ from collections.abc import Iterable
 from typing import Final
 
 from barnabas.console.frame import Problem
-from barnabas.console.records.download import as_text_cell
+from barnabas.console.records.download import as_text_cell, fits_a_spreadsheet
 from barnabas.console.sql.zones import zoned_row
 from barnabas.service.web.events import SendEvent
 from barnabas.sql.client import Row, Rows, value_text
 
 FORMATS: Final = ("csv", "jsonl")
 _MOST_CHARACTERS: Final = 200_000_000
-_SPREADSHEET_DIGITS: Final = 15
 _WHOLE: Final = ("", "Query Completed", "Limit Reached")
 
 
@@ -59,6 +58,6 @@ def _csv_cell(value: object, type: str) -> str:
     if type in ("TIMESTAMP", "DATE", "TIME"):
         is_bare = text[:1].isdigit()
     else:
-        fits = type == "DOUBLE" or sum(map(str.isdigit, text.lstrip("-0."))) <= _SPREADSHEET_DIGITS
+        fits = type in ("DOUBLE", "BOOLEAN") or fits_a_spreadsheet(text)
         is_bare = not isinstance(value, str | list | dict) and fits
     return text if is_bare else '"' + as_text_cell(text).replace('"', '""') + '"'

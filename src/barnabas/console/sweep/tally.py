@@ -55,6 +55,7 @@ class Tally:
         self._earlier: Mapping[str, TopicFacts] = {}
         self._rates: dict[str, Sequence[float | None]] = {}
         self._broker_rates: dict[int, float] | None = None
+        self._last: dict[str, tuple[int, object]] = {}
         self._recent: dict[str, Series] = {}
         self._timelines: dict[Place, Timeline] = {}
 
@@ -187,6 +188,10 @@ class Tally:
         # A sum that lacks a partition would seem to shrink, and then to grow.
         lag = None if any(reading.lag is None for reading in begun) else _sum(reading.lag for reading in begun)
         if record and lag is not None and not group.stale:
+            before, stood = self._last.get(group.name, (0, None))
+            if lag < before and stood == group.positions:  # records were deleted, not read
+                self.forget_trends([group.name])
+            self._last[group.name] = lag, group.positions
             _series(self._recent, group.name, _TREND_STEP, _TREND_SECONDS).add(survey.taken, lag)
         recent = self._recent.get(group.name)
         written = sum(rate or 0.0 for name in positions for rate in self._rates.get(name, ()))
@@ -251,6 +256,7 @@ class Tally:
             if group.lag is not None:
                 _series(history.group_lags, name, _ROW_STEP).add(now, group.lag)
             yield
+        self._last = {name: each for name, each in self._last.items() if name in groups}
         for kept, present in ((history.topic_rates, topics), (history.group_lags, groups), (self._recent, groups)):
             for name in kept.keys() - present.keys():
                 del kept[name]

@@ -51,4 +51,5 @@ def no_answer(reason: str) -> Finding:
 def reason_line(text: str) -> str:
     """The line that says most: the last of Python's traceback, and else the first."""
     lines = text.strip().splitlines() or [""]
-    return "".join(filter(str.isprintable, lines[-1 if lines[0].startswith("Traceback") else 0]))[:300]
+    line = "".join(filter(str.isprintable, lines[-1 if lines[0].startswith("Traceback") else 0]))
+    return line if len(line) <= 500 else f"{line[:500]}..."

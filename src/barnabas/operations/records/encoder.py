@@ -5,7 +5,6 @@ Without JSON, it writes a sample.
 
 from __future__ import annotations
 
-import json
 import pickle
 import resource
 import sys
@@ -16,6 +15,7 @@ from barnabas.client.schemas.formats import format_of
 from barnabas.operations.records.bare import Bare
 from barnabas.operations.records.json_text import json_of
 from barnabas.operations.records.samples.sample import sample_of
+from barnabas.schemas.json.numbers import read_exactly
 
 REFUSED: Final = 3
 _LONGEST_SAMPLE: Final = 100_000
@@ -31,7 +31,7 @@ def main() -> int:
             ).encode()
         else:
             format: Any = Bare.of(written) or format_of(written)
-            data = format.encode_as(message, json.loads(text)) if message else format.encode_json(json.loads(text))
+            data = format.encode_as(message, read_exactly(text)) if message else format.encode_json(read_exactly(text))
     except Exception as error:  # noqa: BLE001 - the libraries raise many kinds for bad data, and the parent tells it
         sys.stdout.buffer.write(str(error)[:1000].encode(errors="backslashreplace"))
         return REFUSED

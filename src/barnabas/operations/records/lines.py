@@ -8,6 +8,9 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Final
 
+from barnabas.schemas.json.numbers import write_exactly
+
+ENCODER: Final = json.JSONEncoder(ensure_ascii=False)
 _PIECE_BYTES: Final = 3 * 16 * 1024
 """Base64 needs no padding after this many."""
 
@@ -24,7 +27,8 @@ def record_fields(key: Any, value: Any, headers: Iterable[tuple[str, bytes | Non
 def record_line(topic: str, partition: int, offset: int, timestamp: int, fields: Mapping[str, Any]) -> bytes:
     """The line of a record with these `record_fields`, with its newline."""
     place = {"topic": topic, "partition": partition, "offset": offset, "timestamp": timestamp}
-    return json.dumps({**place, **fields}, ensure_ascii=False).encode() + b"\n"
+    line, is_decoded = {**place, **fields}, not isinstance(fields.get("value"), str | None)
+    return (write_exactly(line, ENCODER) if is_decoded else ENCODER.encode(line)).encode() + b"\n"
 
 
 def long_line(

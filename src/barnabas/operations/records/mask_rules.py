@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from fnmatch import fnmatchcase
 from functools import lru_cache
 from typing import Final, NamedTuple
+from urllib.parse import unquote
 
 from barnabas.operations.records.json_text import tokens
 
@@ -22,9 +23,14 @@ Paths = frozenset[tuple[str, ...]]
 _RULE: Final = re.compile(rf"({TOPIC_GLOB.pattern}):(?:({'|'.join(PARTS)}):)?([\w@*?. -]+)")
 _IGNORED: Final = re.compile(r"[-_\s\[\]]")
 _NAME_IN_TEXT: Final = re.compile(
-    r"""(?<=["'])[^"'\\:=>]++(?=\\*+["']\s*+:)|(?<![\w.@-])[\w.@-]++(?=["'\\\s]*+[:=>])"""
+    r"""(?<=["'])[^"'\\:=>]++(?=\\*+["']\s*+:)|(?<![\w.@-])[\w.@-]++(?=["'`\\\s]*+[:=>])"""
 )
 _ESCAPE: Final = re.compile(r"(?<!\\)\\++u([0-9a-fA-F]{4})")
+_INDEX: Final = re.compile(r"""\[["']?([\w@.-]*+)["']?\]""")
+_QUOTE_IN_HTML: Final = re.compile(r"&(?:quot|apos|#3[49]|#x2[27]);")
+_WRITES_ROWS: Final = re.compile(r"\b(?:INSERT|REPLACE|MERGE)\s++(?:\w++\s++){0,2}INTO\b|\bVALUES\s*+\(", re.IGNORECASE)
+"""Such a statement need not name its columns. Debezium's `include.query` puts it into each event."""
+_URLS_IN_URLS: Final = 3
 _STATE_ENDINGS: Final = (
     "-changelog",
     "-repartition",
@@ -85,7 +91,7 @@ def _steps(name: str) -> tuple[str, ...]:
 
 
 def _below(paths: Paths, name: str) -> Paths:
-    for step in _steps(name):
+    for step in _steps(_INDEX.sub(r".\1", name)):
         paths = frozenset(_rest(path, step) for path in paths)
     return paths
 
@@ -105,7 +111,13 @@ def below(paths: Paths, name: str) -> Paths:
 
 def is_named_in(paths: Paths, text: str) -> bool:
     """Whether a text seems to hold a masked field, as in `card=4111` or in JSON that was put into a string."""
-    for found in _NAME_IN_TEXT.finditer(_ESCAPE.sub(lambda escape: chr(int(escape[1], 16)), text)):
+    text = _ESCAPE.sub(lambda escape: chr(int(escape[1], 16)), text)
+    for _ in range(_URLS_IN_URLS if "%" in text else 0):
+        text = unquote(text)
+    text = _INDEX.sub(r".\1", _QUOTE_IN_HTML.sub('"', text))
+    if _WRITES_ROWS.search(text):
+        return True
+    for found in _NAME_IN_TEXT.finditer(text):
         paths = below(paths, found[0])
     return () in paths
 

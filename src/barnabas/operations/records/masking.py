@@ -29,9 +29,11 @@ from barnabas.operations.records.writer_schemas import WriterSchemas
 
 _SLICE_BYTES: Final = 8 * 1024 * 1024
 _LONGEST_PLAIN: Final = 64 * 1024
-_OTHER_SOURCES: Final = ("__streams.errors.topic", "kafka_dlt-original-topic", "kafka_original-topic")
-"""The dead letters of Kafka Streams and of Spring."""
-_ERROR_TEXT: Final = re.compile(r"(?:exception|errors?)[._-]?(?:message|stack)", re.IGNORECASE)
+_NAMES_A_SOURCE: Final = re.compile(r"(?:errors|original|dead-letter)[._-]?topic$", re.IGNORECASE)
+"""As in the dead letters of Kafka Streams, Spring and Quarkus."""
+_ERROR_TEXT: Final = re.compile(
+    r"(?:exception|errors?)[._-]?(?:message|stack)|(?:exception|dead-letter-(?:reason|cause))$", re.IGNORECASE
+)
 _PROCESSING_LOG: Final = re.compile(rb'\{"level":"[A-Z]+","logger":"processing\.')
 _WITH_FIELDS: Final = re.compile(r"[\s\[]*+\{")
 _WHOLE: Final = Masked("masked")
@@ -61,7 +63,9 @@ class Masking:
 
     def _masked(self, entry: Entry) -> Entry:
         sources = sources_of(entry.headers)
-        sources += [data.decode(errors="replace") for name, data in entry.headers if data and name in _OTHER_SOURCES]
+        sources += [
+            data.decode(errors="replace") for name, data in entry.headers if data and _NAMES_A_SOURCE.search(name)
+        ]
         if entry.problem is not None or _quotes_records(entry) or any(map(is_state_topic, sources)):
             problem = entry.problem or "This record is hidden, because it may quote a masked field."
             headers, is_hidden = without_contents(entry.headers), entry.is_hidden or entry.problem is None

@@ -16,9 +16,11 @@ from uuid import UUID
 from barnabas.schemas.avro.defaults import is_integer
 from barnabas.schemas.avro.tables import to_object
 from barnabas.schemas.avro.types import AvroType
+from barnabas.schemas.floats import nearest_float32
 from barnabas.schemas.times import time_from_iso
 
 Named: TypeAlias = Mapping[str, Any]
+_NOT_FINITE: Final = ("NaN", "Infinity", "-Infinity")
 
 
 def to_json(value: Any) -> Any:
@@ -40,6 +42,8 @@ def to_json(value: Any) -> Any:
 def json_conversion(type: AvroType) -> Callable[[Any], Any] | None:
     """For a reader. A date that Python cannot hold, such as Java's `Long.MAX_VALUE` for "never", stays a number."""
     convert, is_bytes = to_object(type), type.kind in ("bytes", "fixed")
+    if type.kind == "float":
+        return nearest_float32
     if convert is None:
         return to_json if is_bytes else None
 
@@ -78,6 +82,8 @@ def from_json(value: Any, schema: Any, named: Named) -> Any:
             return value.encode("latin-1")
         case "string" if logical == "uuid":
             UUID(value)  # readers would fail on anything else
+        case "float" | "double" if not isinstance(value, int):
+            return float(value)
         case "int" | "long" if isinstance(value, str):
             return next(read for name, read in _TEXTS.items() if logical.startswith(name))(value)
     return value
@@ -93,6 +99,8 @@ def _of_union(value: Any, types: list[Any], named: Named) -> Any:
     if value is None and "null" in types:
         return None
     candidates = [(value, each) for each in types if _fits(value, each, named)]
+    if value in _NOT_FINITE:
+        candidates.sort(key=lambda each: name_of(each[1]) in ("float", "double"))
     if isinstance(value, dict) and len(value) == 1:
         [(name, content)] = value.items()
         for each in types:
@@ -130,7 +138,7 @@ def _fits(value: Any, schema: Any, named: Named) -> bool:
             is_text = isinstance(value, str) and logical.startswith(tuple(_TEXTS))
             return is_text or is_integer(value, kind)
         case "float" | "double":
-            return isinstance(value, int | float) and not isinstance(value, bool)
+            return value in _NOT_FINITE or (isinstance(value, int | float) and not isinstance(value, bool))
         case "bytes" | "fixed" if logical == "decimal":
             return isinstance(value, str | int | float) and not isinstance(value, bool)
         case "fixed":

@@ -76,5 +76,5 @@ def _multiple_of(validator: Any, step: float, value: Any, schema: Any) -> Errors
     """As decimals, because in binary 19.99 is not a multiple of 0.01."""
     if validator.is_type(value, "number"):
         is_finite = all(isinstance(each, int) or isfinite(each) for each in (value, step))
-        if not is_finite or Fraction(str(value)) % Fraction(str(step)):
+        if not is_finite or Fraction(str(value or 0)) % Fraction(str(step)):
             yield ValidationError(f"{value!r} is not a multiple of {step}")

@@ -23,7 +23,7 @@ from barnabas.sql.expressions.compiler import Compiler, located
 from barnabas.sql.expressions.emitter import Code, Emitter, Variable
 from barnabas.sql.language import expressions as tree
 from barnabas.sql.language.expressions import Expression
-from barnabas.sql.search.values import spelling
+from barnabas.sql.search.values import have_one_form, spelling
 from barnabas.sql.types import (
     BIGINT,
     BOOLEAN,
@@ -166,13 +166,13 @@ class RecordCompiler(Compiler):
 
 def _check_forms(*texts: str) -> None:
     """Equal times are equal texts only if they are written in the same way."""
-    if all(map(_NOT_TEXT["TIMESTAMP"].match, texts)) and len({re.sub(r"\d", "0", each) for each in texts}) > 1:
+    if all(map(_NOT_TEXT["TIMESTAMP"].match, texts)) and len(set(texts)) > 1:
         _check_text(*texts)
 
 
 def _check_text(*texts: str) -> None:
     for type, pattern in _NOT_TEXT.items():
-        if all(map(pattern.match, texts)):
+        if all(map(pattern.match, texts)) and not have_one_form(texts):
             raise EvaluationError(f"{texts[0][:40]!r} was compared as text; use CAST(... AS {type})")
 
 

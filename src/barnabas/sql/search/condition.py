@@ -21,7 +21,7 @@ from barnabas.sql.language.parser import parse_expression
 from barnabas.sql.language.printing import to_sql
 from barnabas.sql.search.compiler import RecordCompiler
 from barnabas.sql.search.names import NUMBERS, PSEUDOCOLUMNS
-from barnabas.sql.search.values import MISSING, root_of, typed, value_at
+from barnabas.sql.search.values import MISSING, root_of, typed, value_at, with_moments
 from barnabas.sql.types import BIGINT, BOOLEAN, NULL, SqlType
 
 _Path = tuple[str, tuple[str | int, ...]]
@@ -80,6 +80,7 @@ class _Test:
         self._paths: Final[dict[str, _Path]] = {}
         self._node: Final = tree.rewrite(node, self._as_column)
         self._needs_types: Final = not (isinstance(node, tree.IsNull) and _path(node.operand))
+        self._texts: Final = _compared_texts(self._node)
         inner = [f"->{name}" for each in tree.walk(self._node) if (name := _inner_field(each))]
         self.fields: Final = [*(name for name, (_, steps) in self._paths.items() if steps), *inner]
         self._compile(tuple(BIGINT if name in NUMBERS else NULL for name in self._paths))
@@ -123,6 +124,8 @@ class _Test:
                 if (value := value_at(roots[root], steps)) is not MISSING:
                     seen.add(name)
                 found.append(typed(value if self._needs_types or value in (None, MISSING) else True))
+            if self._texts is not None:
+                found = with_moments(found, self._texts)
             evaluate, inner = self._compiled(tuple(type for type, _ in found))
             seen |= inner
             return evaluate([value for _, value in found])
@@ -140,6 +143,14 @@ def _path(node: Expression) -> _Path | None:
             return None if (path := _path(base)) is None else (path[0], (*path[1], step))
         case _:
             return None
+
+
+def _compared_texts(node: Expression) -> list[str] | None:
+    """The literals of a comparison that has only columns and texts."""
+    operands = tree.children(node) if isinstance(node, tree.Comparison | tree.Between | tree.In) else [node]
+    if not all(isinstance(each, tree.ColumnReference | tree.StringLiteral) for each in operands):
+        return None
+    return [each.value for each in operands if isinstance(each, tree.StringLiteral)]
 
 
 def _inner_field(node: Expression) -> str | None:

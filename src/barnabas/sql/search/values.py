@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Sequence
 from decimal import Decimal, InvalidOperation
 from typing import Any, Final
@@ -9,12 +10,26 @@ from typing import Any, Final
 from barnabas.operations.records.json_text import Number, parse_json
 from barnabas.operations.records.where import Decoded, Part
 from barnabas.sql.errors import SqlError
-from barnabas.sql.types import BIGINT, BOOLEAN, BYTES, DOUBLE, NULL, STRING, ArrayType, Field, SqlType, StructType
+from barnabas.sql.types import (
+    BIGINT,
+    BOOLEAN,
+    BYTES,
+    DOUBLE,
+    NULL,
+    STRING,
+    TIMESTAMP,
+    ArrayType,
+    Field,
+    SqlType,
+    StructType,
+)
 from barnabas.sql.types.casts import caster
 from barnabas.sql.types.coercion import common_type
 from barnabas.sql.types.decimals import type_of_decimal
+from barnabas.sql.types.text import parse_timestamp
 
 MISSING: Final = object()
+_TIME: Final = re.compile(r"(\d{4}-\d\d-\d\d(?:[T ]\d[\d:.]*)?)( UTC| ?Z| ?[+-][\d:]+)?")
 _TYPES: Final = {str: STRING, bool: BOOLEAN, bytes: BYTES, int: BIGINT}
 
 
@@ -80,6 +95,21 @@ def typed(value: Any) -> tuple[SqlType, Any]:
     if isinstance(value, list):
         return _array(list(map(typed, value)))
     return _TYPES[type(value)], value
+
+
+def with_moments(found: list[tuple[SqlType, Any]], literals: Sequence[str]) -> list[tuple[SqlType, Any]]:
+    """Schemas' timestamps are decoded as text with an offset. Beside a time in another form, they are times."""
+    if not all(type == STRING and (time := _TIME.fullmatch(value)) and time[2] for type, value in found):
+        return found
+    if not all(map(_TIME.fullmatch, literals)) or have_one_form([*literals, *(value for _, value in found)]):
+        return found
+    return [(TIMESTAMP, parse_timestamp(value)) for _, value in found]
+
+
+def have_one_form(texts: Sequence[str]) -> bool:
+    """Whether these times can be compared as text."""
+    forms = {time and (re.sub(r"\d", "0", time[1]), time[2]) for time in map(_TIME.fullmatch, texts)}
+    return len(forms) == 1 and None not in forms
 
 
 def _number(text: str) -> tuple[SqlType, Any]:

@@ -33,6 +33,9 @@ def masked(field, text):
         ("a.b", '{"a.b": 1, "A_B": 2}', '{"a.b": #, "A_B": #}'),
         ("*card", '{"O_CARD": 1, "[shop.card]": 2}', '{"O_CARD": #, "[shop.card]": #}'),
         ("card", r'{"a": "{\"c\\u0061rd\": 1}", "b": "x?card=1", "c": "card"}', '{"a": #, "b": #, "c": "card"}'),
+        ("a.b", '["a[b]=1", "?a%5B0%5D%5Bb%5D=1", "n=%3Fa.b%253D1", "a[c]=1"]', '[#, #, #, "a[c]=1"]'),
+        ("b", '{"a[b]": 1, "c": "{&quot;b&quot;: 1}"}', '{"a[b]": #, "c": #}'),
+        ("card", '["insert into t values (1)", "UPDATE t SET `card` = 1", "insert it"]', '[#, #, "insert it"]'),
         ("card", '{"@type": "x/Y", "value": "CgE0"}', '{"@type": "x/Y", "value": #}'),
     ],
 )
@@ -79,6 +82,23 @@ async def test_the_parts_of_a_record(rule, stored, shown):
     [entry] = (await screened(rule, *stored)).entries
     assert (entry.key, entry.value, entry.headers[0][1]) == shown
     assert bool(entry.masked) == (stored != shown)
+
+
+@pytest.mark.parametrize(
+    ("source", "error"),
+    [
+        ("__streams.errors.topic", "__streams.errors.exception"),
+        ("x-original-topic", "x-exception-message"),
+        ("dead-letter-topic", "dead-letter-reason"),
+    ],
+)
+async def test_the_dead_letters_of_other_frameworks_keep_their_masks(source, error):
+    entry = Entry(0, 0, 1, 0, None, b'{"card": 4111}', [(source, b"t"), (error, b"4111")], Batch(False, False, -1, 0))
+    [shown] = (
+        await masking.Masking(Masks(["t:card"]), "dead", WriterSchemas(None), Limits())(Slice([entry], 1))
+    ).entries
+    assert b"4111" not in shown.value
+    assert shown.headers[1] == (error, M)
 
 
 async def test_a_slice_that_grows_too_much_ends_early(monkeypatch):

@@ -23,7 +23,7 @@ from barnabas.sql.search.names import before_and, equals_text, field_text
 NOON = 1_769_860_800_000  # 2026-01-31 in UTC
 ORDER = """{"id": 9007199254740993, "price": "10.50", "least": "9", "city": "Oslo", "n": 2, "mixed": [1, "a"],
     "tiny": 0.100000000000000000000000000000001, "items": [{"n": 1, "x": null}, {"n": 5.5, "cost": "7.5"}],
-    "at": "2026-01-31T12:00:00Z"}"""
+    "at": "2026-01-31T12:00:00Z", "local": "2026-01-31T12:00:00"}"""
 
 
 def record(value, time=NOON):
@@ -47,6 +47,7 @@ def search(text, value=ORDER):
         "ARRAY_LENGTH(FILTER(items, i => i->cost > 7)) = 1",
         "mixed IS NOT NULL AND mixed[-1] = 'a' AND items[n]->n = 5.5",
         "at <> '2026-01-31T12:00:01Z' AND ROWTIME = '2026-01-31 13:00:00.000 +01:00'",
+        "at = '2026-01-31 13:00' AND at < '2026-01-31 18:00:00.000 +05:45' AND at > '2026-01-31T11:00:00Z'",
         "SUBSTRING(city, n) = 'slo'",
         "n = 2 OR 1 / (n - 2) = 0",
     ],
@@ -69,9 +70,9 @@ def test_a_condition_holds(text):
         ("city", "IS NOT NULL"),
         ("price > least", "compared as text"),
         ("price + least > 1", "cannot compare"),
-        ("at < '2026-01-31 18:00'", "AS TIMESTAMP"),
-        ("at = '2026-01-31 13:00'", "AS TIMESTAMP"),
-        ("at IN ('2026-01-31 13:00')", "AS TIMESTAMP"),
+        ("local < '2026-01-31 18:00'", "AS TIMESTAMP"),
+        ("local = '2026-01-31 13:00'", "AS TIMESTAMP"),
+        ("local IN ('2026-01-31 13:00')", "AS TIMESTAMP"),
     ],
 )
 def test_a_doubtful_answer_is_told(text, told):
