@@ -41,6 +41,7 @@ class SeaweedFS:
         self._ports = {name: base_port + 2 * number for number, name in enumerate(_PORTS)}
         self._prefixes = itertools.count(1)
         self._process = None
+        self._catalog_port = base_port + 2 * len(_PORTS)
         self.port = self._ports["s3"]
         self.endpoint = f"http://{HOST}:{self.port}"
 
@@ -50,6 +51,17 @@ class SeaweedFS:
         options |= {"access.key.id": KEY_ID, "secret.access.key": SECRET}
         return BucketLocation(f"s3://{BUCKET}/test-{next(self._prefixes)}", options | (changes or {}))
 
+    def new_catalog(self):
+        """The address of its Iceberg REST catalog, which needs a bucket of tables with this name."""
+        shell = [
+            program(),
+            "shell",
+            *(f"-{it}={HOST}:{self._ports[it]}.{self._ports[it] + 1}" for it in ("master", "filer")),
+        ]
+        command = b"s3tables.bucket -create -name warehouse -account admin\n"
+        subprocess.run(shell, input=command, cwd=self._directory, env={"HOME": str(self._directory)}, check=True)
+        return f"http://{HOST}:{self._catalog_port}"
+
     def start(self):
         """Start the server with the data that it had, and wait until it takes a write.
 
@@ -58,7 +70,7 @@ class SeaweedFS:
         flags = ["-dir=.", f"-ip={HOST}", f"-ip.bind={HOST}", "-master.telemetry=false", "-master.peers=none", "-s3"]
         for name, port in self._ports.items():
             flags += [f"-{name}.port={port}", f"-{name}.port.grpc={port + 1}"]
-        flags += ["-s3.port.iceberg=0", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock"]
+        flags += [f"-s3.port.iceberg={self._catalog_port}", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock"]
         flags += ["-master.volumeSizeLimitMB=256", "-volume.max=64", "-volume.preStopSeconds=0"]
         variables = {"HOME": str(self._directory), "AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET}
         with (self._directory / "log").open("ab") as log:
@@ -113,7 +125,7 @@ def settings_of(location):
 
 @contextlib.contextmanager
 def running_seaweedfs():
-    with tempfile.TemporaryDirectory(prefix="seaweedfs-") as directory, claimed(2 * len(_PORTS), 0) as base_port:
+    with tempfile.TemporaryDirectory(prefix="seaweedfs-") as directory, claimed(2 * len(_PORTS) + 1, 0) as base_port:
         server = SeaweedFS(Path(directory), base_port)
         try:
             server.start()

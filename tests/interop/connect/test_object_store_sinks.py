@@ -12,6 +12,7 @@ from barnabas.connect.driver import SinkDriver
 from barnabas.storage.bucket.bucket import all_objects
 from barnabas.storage.bucket.opening import open_bucket
 from tests.support.connect import iceberg_sinks
+from tests.support.connect.iceberg_mirrors import MIRROR, UNTOUCHED, Topic, commit, rows_of
 from tests.support.connect.s3_sinks import CONFIG, config_for, numbered, partitioner
 from tests.support.connect.workers import WorkerProcess
 from tests.support.seaweedfs import KEY_ID, SECRET
@@ -28,9 +29,9 @@ def files_in(location):
     return {each.name: bucket.get(each.name).data for each in all_objects(bucket, "orders")}
 
 
-def lake_in(seaweedfs, folder):
+def lake_in(seaweedfs, folder, **catalog):
     keys = {"s3.access-key-id": KEY_ID, "s3.secret-access-key": SECRET}
-    properties = {"s3.endpoint": seaweedfs.endpoint, "s3.region": "us-east-1", **keys}
+    properties = {"s3.endpoint": seaweedfs.endpoint, "s3.region": "us-east-1", **keys, **catalog}
     return iceberg_sinks.Lake(folder, seaweedfs.new_location().url, properties)
 
 
@@ -85,6 +86,22 @@ def test_an_iceberg_catalog_may_lie_in_postgres(postgres, tmp_path):
                 driver.put(numbered(0, 2))
                 driver.flush()
         assert lake.numbers() == [0, 1]
+
+
+def test_a_mirror_follows_its_source_through_a_real_rest_catalog(seaweedfs, tmp_path):
+    topic, catalog = Topic(), {"type": "rest", "uri": seaweedfs.new_catalog(), "warehouse": "s3://warehouse"}
+    config = MIRROR | {"iceberg.tables.default-partition-by": "odd"}
+    config["iceberg.tables.auto-create-props.history.expire.max-snapshot-age-ms"] = "0"
+    first = [topic.write(id, odd=0, text=f"t{id}") for id in range(20)]
+    with lake_in(seaweedfs, tmp_path, **catalog) as lake, lake.driver(config) as driver, lake.driver(config) as zombie:
+        zombie.put(first)
+        commit(driver, *first)
+        for id in range(1, 20, 2):
+            commit(driver, topic.delete(id - 1), topic.write(id, odd=1, text=UNTOUCHED, added=True))
+        with pytest.raises(ConnectError, match="another task"):
+            zombie.flush()
+        assert rows_of(lake) == [(id, 1, f"t{id}", True) for id in range(1, 20, 2)]
+        assert len(lake.catalog.load_table(iceberg_sinks.TABLE).snapshots()) < 10
 
 
 def test_each_record_arrives_once_although_the_worker_is_killed(seaweedfs, tmp_path):

@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 from pyiceberg import exceptions
-from pyiceberg.catalog.rest import CreateTableRequest
+from pyiceberg.catalog.rest import CreateTableRequest, RestCatalog
 from pyiceberg.catalog.sql import SqlCatalog
 from pyiceberg.table import CommitTableRequest
 
@@ -27,7 +27,7 @@ class Lake:
         own |= properties or {}
         self.folder = folder
         self.now = 0.0
-        self.catalog = SqlCatalog("iceberg", **own)
+        self.catalog = (RestCatalog if own.get("type") == "rest" else SqlCatalog)("iceberg", **own)
         self.config = {f"iceberg.catalog.{name}": value for name, value in {"type": "jdbc", **own}.items()} | {
             "name": "lake",
             "iceberg.tables": TABLE,

@@ -1,11 +1,12 @@
 """Each record is in the table once, whatever happens around any write: a crash, a lost answer, or another task."""
 
 import itertools
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import pytest
 
 from barnabas.connect import ConnectError, FatalError, SinkRecord
+from tests.support.connect.iceberg_mirrors import MIRROR, UNTOUCHED, Topic, commit, rows_of
 from tests.support.connect.s3_sinks import PLACE, insist
 from tests.support.connect.s3_sinks import numbered as first_partition
 from tests.support.tiers import sample
@@ -185,3 +186,29 @@ def test_another_topic_with_old_timestamps_goes_on_only_if_nothing_is_skipped(la
             driver.put(first_partition(2, END))
             driver.flush()
     assert lake.numbers() == ALL
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fault", ["crash", "outage", "rival"])
+@pytest.mark.parametrize("number", sample(range(15), every=7, rest=pytest.mark.proof))
+def test_a_mirror_survives_a_fault_in_a_commit_or_its_compaction(lake, number, fault):
+    topic = Topic()
+    first = [topic.write(id, n=0, text="a") for id in range(64)]
+    second = [topic.delete(0), *(topic.write(id, n=1, text=UNTOUCHED) for id in range(1, 63))]
+    last = topic.write(63, n=1, text=UNTOUCHED, partition=1)
+
+    def happen():
+        if fault != "rival":
+            raise Crash if fault == "crash" else OSError
+        with lake.driver(MIRROR) as rival:
+            commit(rival, last)
+
+    with lake.driver(MIRROR) as driver:
+        commit(driver, *first)
+    with at_moment(number, happen) as happened, suppress(Crash), lake.driver(MIRROR) as driver:
+        driver.put(second)
+        insist(driver.flush)
+    with lake.driver(MIRROR) as driver:
+        commit(driver, *(second if fault == "crash" else ()), last)
+    assert happened
+    assert rows_of(lake) == [(id, 1, "a") for id in range(1, 64)]

@@ -210,3 +210,24 @@ def test_many_commits_of_two_tasks_leave_the_right_rows_in_few_files(lake, topic
     manifests = table.current_snapshot().manifests(table.io)
     assert len(manifests) <= 16
     assert sum(len(each.fetch_manifest_entry(table.io)) for each in manifests) <= 24 * (1 + seed % 2)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_tagged", [False, True])
+def test_old_snapshots_go_with_exactly_their_own_files(lake, topic, is_tagged):
+    expiry = {"max-snapshot-age-ms": "0", "min-snapshots-to-keep": "2"}
+    config = MIRROR | {f"iceberg.tables.auto-create-props.history.expire.{name}": it for name, it in expiry.items()}
+    with lake.driver(config) as driver:
+        commit(driver, topic.write(0, n=0))
+        table = lake.catalog.load_table(TABLE)
+        if is_tagged:
+            table.manage_snapshots().create_tag(table.current_snapshot().snapshot_id, "audit").commit()
+        for n in range(10):
+            commit(driver, topic.write(1, n=n))
+    assert rows_of(lake) == [(0, 0), (1, 9)]
+    snapshots = table.refresh().snapshots()
+    assert len(snapshots) == (12 if is_tagged else 2)
+    manifests = {each for it in snapshots for each in it.manifests(table.io)}
+    needed = {it.manifest_list for it in snapshots} | {it.manifest_path for it in manifests}
+    needed |= {each.data_file.file_path for it in manifests for each in it.fetch_manifest_entry(table.io)}
+    assert {f"file://{it}" for it in lake.folder.rglob("*") if it.suffix in (".avro", ".parquet")} == needed

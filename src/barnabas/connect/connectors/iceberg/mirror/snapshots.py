@@ -42,6 +42,7 @@ class _DeletesWriter(ManifestWriterV2):
 class Snapshots:
     def __init__(self) -> None:
         self._manifests: dict[ManifestFile, list[ManifestEntry]] = {}
+        self.last_id: int | None = None
         self.live: dict[str, DataFile] = {}
         """By path, the data files and the delete files."""
 
@@ -96,6 +97,7 @@ class Snapshots:
             update.AssertRefSnapshotId.model_validate({"ref": MAIN_BRANCH, "snapshot-id": parent}),
             update.AssertCurrentSchemaId.model_validate({"current-schema-id": metadata.current_schema_id}),
         )
+        self.last_id = id
         try:
             table._do_commit(updates, requirements)
         except CommitFailedException:

@@ -133,6 +133,9 @@ class Store:
             self._rewrite(table, Operation.OVERWRITE, files, index, groups)
         return bool(groups)
 
+    def wrote_last(self, table: Table) -> bool:
+        return table.metadata.current_snapshot_id == self._snapshots.last_id
+
     def compact(self, table: Table) -> None:
         if self.key:
             self._snapshots.follow(table)

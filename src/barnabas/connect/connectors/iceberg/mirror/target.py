@@ -21,6 +21,7 @@ from barnabas.connect.connectors.iceberg import offsets
 from barnabas.connect.connectors.iceberg.columns import arrow_schema, other_names
 from barnabas.connect.connectors.iceberg.mirror import defaults
 from barnabas.connect.connectors.iceberg.mirror.edits import Edit, Edits, with_value
+from barnabas.connect.connectors.iceberg.mirror.expiry import expire
 from barnabas.connect.connectors.iceberg.mirror.files import optional
 from barnabas.connect.connectors.iceberg.mirror.outcome import Mark
 from barnabas.connect.connectors.iceberg.mirror.store import Store, Waiting
@@ -231,4 +232,6 @@ class Mirror(Target):
 
     def _tidy(self) -> None:
         with suppress(CommitFailedException):  # the next commit tries again
-            self._store.compact(self._table)
+            if self._store.wrote_last(self._table):  # or two tasks would do the same work
+                self._store.compact(self._table)
+                expire(self._table, self._warn)
