@@ -41,10 +41,13 @@ PLUGINS: Mapping[str, tuple[Sequence[str], Sequence[str]]] = {
         ("-DexcludeTransitive=true",),
     ),
     "mirror": (("org.apache.kafka:connect-mirror-client:4.3.2",), ("-DexcludeTransitive=true",)),
-    "debezium": (
-        ("io.debezium:debezium-connector-postgres:3.7.1.Final",),
-        ("-DincludeScope=runtime", "-DexcludeGroupIds=org.apache.kafka,org.slf4j"),
-    ),
+    **{
+        plugin: (
+            (f"io.debezium:debezium-connector-{database}:3.7.1.Final",),
+            ("-DincludeScope=runtime", "-DexcludeGroupIds=org.apache.kafka,org.slf4j"),
+        )
+        for plugin, database in (("debezium", "postgres"), ("debezium-mysql", "mysql"), ("debezium-mariadb", "mariadb"))
+    },
 }
 """The artifacts of each plugin, and Maven's options."""
 _LOGGING = (
