@@ -77,6 +77,9 @@ fuzz: $(VENV)/installed-dev ## give damaged batches and messages to the compiled
 	$(BIN)/python -m tests.support.protocol.codec_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
 	$(BIN)/python -m tests.support.protocol.key_table_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
 
+mysql-server: ## install MySQL from conda-forge, for the proofs of change capture
+	test -e .barnabas/mysql/bin/mysqld || micromamba create -y -q -p .barnabas/mysql -c conda-forge mysql-server=9.6
+
 copies: $(VENV)/installed-dev ## copy drawn tables through Connect, and compare; SEEDS=n FIRST=n; OPTIONS=--help
 	$(BIN)/python -m tests.support.connect.copies --first $(or $(FIRST),$$(date +%s)) --seeds $(or $(SEEDS),200) $(OPTIONS)
 
@@ -89,7 +92,7 @@ proof-lint: lint docs ## lint, and the manual
 proof-tests: ## test and test-long, with ten times the inputs and longer kills
 	EXAMPLES=1000 SOAK=60 $(MAKE) test test-long
 
-proof-rest: azurite ## test-proofs, with Apache Kafka itself in place of its recordings
+proof-rest: azurite mysql-server ## test-proofs, with Apache Kafka itself in place of its recordings
 	SOAK=60 $(MAKE) test-proofs OPTIONS=--ask-kafka
 
 proof-pure-python: ## test and test-long without the compiled module

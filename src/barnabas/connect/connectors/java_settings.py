@@ -10,12 +10,7 @@ _TUNING: Final = "it only tunes the speed or the retries of Java's code"
 _NOT_READ: Final = "Java's connector does not read it either"
 _NO_CLASSES: Final = "Java classes cannot be loaded"
 
-POSTGRES: Final = (
-    *harmless(
-        "Debezium reads it only for other databases",
-        "schema.history.* database.history database.history.* database.server.id",
-    ),
-    *refused("database.dbname names the one database", "database.include.list database.exclude.list"),
+_DEBEZIUM: Final = (
     *harmless(
         _TUNING,
         """snapshot.max.threads snapshot.delay.ms streaming.delay.ms query.fetch.size slot.max.retries
@@ -35,18 +30,13 @@ POSTGRES: Final = (
     *refused(
         "a snapshot reads whole tables as of one moment",
         """snapshot.select.statement.overrides snapshot.select.statement.overrides.* snapshot.query.mode=select_all
-        snapshot.isolation.mode=serializable|repeatable_read snapshot.mode.* snapshot.locking.mode=shared
+        snapshot.isolation.mode=serializable|repeatable_read snapshot.mode.*
         snapshot.tables.order.by.row.count=disabled""",
     ),
     *refused(
         "events would lack what it adds",
         "column.propagate.source.type datatype.propagate.source.type xmin.fetch.interval.ms=0",
     ),
-    *refused("run ALTER TABLE or ALTER ROLE yourself", "replica.identity.autoset.values database.initial.statements"),
-    *refused(
-        "the connector alone steers its slot", "slot.stream.params flush.lsn.source=true lsn.flush.mode=connector"
-    ),
-    *refused("no event is skipped", "event.processing.failure.handling.mode=fail"),
     *refused("system tables are never read", "table.ignore.builtin=true"),
     *refused(
         "use the name that ends with include.list or exclude.list",
@@ -55,9 +45,52 @@ POSTGRES: Final = (
     *refused("use field.name.adjustment.mode", "sanitize.field.names=false"),
     *refused(
         _NO_CLASSES,
-        """converters post.processors database.sslfactory sourceinfo.struct.maker transaction.metadata.factory
-        topic.naming.strategy=io.debezium.schema.SchemaTopicNamingStrategy""",
+        """converters post.processors database.sslfactory sourceinfo.struct.maker transaction.metadata.factory""",
     ),
+)
+
+POSTGRES: Final = (
+    *harmless(
+        "Debezium reads it only for other databases",
+        "schema.history.* database.history database.history.* database.server.id",
+    ),
+    *refused("database.dbname names the one database", "database.include.list database.exclude.list"),
+    *refused("run ALTER TABLE or ALTER ROLE yourself", "replica.identity.autoset.values database.initial.statements"),
+    *refused(
+        "the connector alone steers its slot", "slot.stream.params flush.lsn.source=true lsn.flush.mode=connector"
+    ),
+    *refused("no event is skipped", "event.processing.failure.handling.mode=fail"),
+    *refused("a snapshot reads whole tables as of one moment", "snapshot.locking.mode=shared"),
+    *refused(_NO_CLASSES, "topic.naming.strategy=io.debezium.schema.SchemaTopicNamingStrategy"),
+    *_DEBEZIUM,
+)
+
+MYSQL: Final = (
+    *harmless(
+        "the binlog describes each table, so no history is kept",
+        "schema.history.* database.history database.history.* inconsistent.schema.handling.mode",
+    ),
+    *harmless(
+        _TUNING,
+        """connect.keep.alive connect.keep.alive.interval.ms binlog.buffer.size min.row.count.to.stream.results
+        database.server.id.offset use.nongraceful.disconnect""",
+    ),
+    *harmless(
+        "timestamps are read in UTC", "database.connectionTimeZone database.serverTimezone driver.connectionTimeZone"
+    ),
+    *harmless(
+        "one driver serves both servers",
+        "connector.adapter database.protocol database.jdbc.driver database.allowPublicKeyRetrieval",
+    ),
+    *harmless("a PEM file of authorities has no password", "database.ssl.truststore.password"),
+    *refused("use database.ssl.mode", "database.useSSL database.requireSSL database.sslMode database.sslmode driver.*"),
+    *refused("use database.include.list or database.exclude.list", "database.whitelist database.blacklist"),
+    *refused("the transactions of all servers are read", "gtid.source.*"),
+    *refused("years stay as they are", "enable.time.adjuster=false"),
+    *refused("events would lack what it adds", "include.schema.comments=false"),
+    *refused("the connector sets up its own sessions", "database.initial.statements"),
+    *refused(_NO_CLASSES, "topic.naming.strategy=io.debezium.schema.DefaultTopicNamingStrategy"),
+    *_DEBEZIUM,
 )
 
 _JDBC: Final = (

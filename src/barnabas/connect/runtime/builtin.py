@@ -29,6 +29,12 @@ SOURCES: Final[tuple[Entry, ...]] = (
         ".connectors.postgres.source:PostgresSource",
         "connect-postgres",
     ),
+    *(
+        Entry(
+            "source", f"io.debezium.connector.{name}Connector", f".connectors.mysql.source:{target}", "connect-mariadb"
+        )
+        for name, target in (("mysql.MySql", "MysqlSource"), ("mariadb.MariaDb", "MariadbSource"))
+    ),
     Entry("source", "org.apache.kafka.connect.file.FileStreamSourceConnector", ".connectors.file.source:FileSource"),
     Entry("source", "barnabas.connect.http.WebhookSourceConnector", ".connectors.http.webhook:Webhook"),
     Entry("source", "io.confluent.connect.jdbc.JdbcSourceConnector", ".connectors.sql.source:SqlSource", "connect-sql"),

@@ -6,21 +6,10 @@ from decimal import Decimal
 import pytest
 
 from barnabas.connect.api import FatalError
-from barnabas.connect.converters.json import JsonConverter
-from barnabas.connect.converters.plain import SimpleHeaderConverter
 from tests.support.connect.debezium.cases import CASES, LARGE, ORDERS
-from tests.support.connect.debezium.events import MARKS, assert_same, comparable, play, prepare, recorded
+from tests.support.connect.debezium.events import MARKS, assert_same, comparable, encoded, play, prepare, recorded
 from tests.support.connect.debezium.in_a_driver import Watcher, summary
 from tests.support.logs import capture_logs
-
-JSON = JsonConverter(JsonConverter.settings_class.parse({"replace.null.with.default": "true"}))  # as Java's
-HEADERS = SimpleHeaderConverter(SimpleHeaderConverter.settings_class.parse({}))
-
-
-def encoded(record):
-    headers = [(header.key, HEADERS.encode("", header.schema, header.value)) for header in record.headers]
-    key, value = JSON.encode("", record.key_schema, record.key), JSON.encode("", record.value_schema, record.value)
-    return record.topic, key, value, headers
 
 
 def rows(records):

@@ -4,12 +4,22 @@ import json
 from pathlib import Path
 
 from barnabas.connect.changes.headers import PREFIX
+from barnabas.connect.converters.json import JsonConverter
+from barnabas.connect.converters.plain import SimpleHeaderConverter
 
 CLASS = "io.debezium.connector.postgresql.PostgresConnector"
 MARKS = "zz"
 """A table that gets a row after each step. Its event says that the connector has read the step."""
 _RECORDED = Path(__file__).with_name("recorded")
 _CLOCKS = ("ts_ms", "ts_us", "ts_ns")
+JSON = JsonConverter(JsonConverter.settings_class.parse({"replace.null.with.default": "true"}))  # as Java's
+HEADERS = SimpleHeaderConverter(SimpleHeaderConverter.settings_class.parse({}))
+
+
+def encoded(record):
+    headers = [(header.key, HEADERS.encode("", header.schema, header.value)) for header in record.headers]
+    key, value = JSON.encode("", record.key_schema, record.key), JSON.encode("", record.value_schema, record.value)
+    return record.topic, key, value, headers
 
 
 def config_for(database, settings=None, *, prefix="shop"):
@@ -38,7 +48,7 @@ def play(case, database, wait_for_mark):
         wait_for_mark(number)
 
 
-def comparable(records, *, names):
+def comparable(records, *, names, steady=None):
     """`records` are a topic, and the JSON of a key, a value and headers. `names` of this run get the given stand-ins.
 
     Each schema is listed once. Positions in the log and transaction ids become their rank, and clocks a word.
@@ -75,7 +85,7 @@ def comparable(records, *, names):
     for topic, key, value, headers in sorted(records, key=lambda record: record[0]):
         (key_schema, key), (value_schema, value) = payload(key), payload(value)
         for part in filter(None, (key, value)):
-            _steady(part, rank, is_boundary=topic.endswith(".transaction"))
+            (steady or _steady)(part, rank, is_boundary=topic.endswith(".transaction"))
         headers = [each for each in headers if not each[0].startswith(PREFIX)]
         headers = [[name, "any" if name.endswith("runId") else parsed(data)] for name, data in headers]
         event = {"topic": parsed(topic.encode()), "key": key, "value": value, "headers": headers}
@@ -113,14 +123,14 @@ def assert_same(ours, theirs, path=""):
         assert repr(ours) == repr(theirs), f"{path}: {ours!r} != {theirs!r}"
 
 
-def recorded(name):
+def recorded(name, folder=_RECORDED):
     """What Debezium gave for a case."""
-    return json.loads((_RECORDED / f"{name}.json").read_text())
+    return json.loads((folder / f"{name}.json").read_text())
 
 
-def record(name, given):
+def record(name, given, folder=_RECORDED):
     """One event or schema a line, so that a diff can be read."""
     lines = {part: ",\n".join(json.dumps(each, ensure_ascii=False) for each in given[part]) for part in given}
     text = ",\n".join(f'"{part}": [\n{lines[part]}\n]' for part in given)
-    _RECORDED.mkdir(exist_ok=True)
-    (_RECORDED / f"{name}.json").write_text(f"{{{text}}}\n")
+    folder.mkdir(exist_ok=True)
+    (folder / f"{name}.json").write_text(f"{{{text}}}\n")

@@ -15,8 +15,10 @@ _QUICK = {"poll.interval.ms": "10", "status.update.interval.ms": "10"}
 class Watcher(SourceDriver):
     """Keeps the records of committed polls, as the topics would. Like a worker, it polls again after RetriableError."""
 
+    source_class, configured = PostgresSource, staticmethod(config_for)
+
     def __init__(self, database, settings=None, **options):
-        super().__init__(PostgresSource, config_for(database, _QUICK | (settings or {})), **options)
+        super().__init__(self.source_class, self.configured(database, _QUICK | (settings or {})), **options)
         self.database = database
         self.records = []
         self.retries = 0

@@ -1,10 +1,14 @@
 """Plays a case on a worker, Java's or ours, and brings its events into a form that is the same in every run."""
 
+import json
+import re
 import zlib
+from pathlib import Path
 
-from tests.support.connect.debezium.events import MARKS
+from tests.support.connect.debezium.events import MARKS, comparable
 from tests.support.connect.debezium.on_a_worker import RunningSource
 
+RECORDED = Path(__file__).with_name("recorded")
 CLASSES = {
     "mysql": "io.debezium.connector.mysql.MySqlConnector",
     "mariadb": "io.debezium.connector.mariadb.MariaDbConnector",
@@ -59,3 +63,34 @@ def records_of(case, url, bootstrap, database, flavor):
     play(case, database, lambda count: source.wait_until(lambda: len(source.records(MARKS)) >= count, "a step is read"))
     source.ask("DELETE", "")
     return source.records()
+
+
+def steady(records, database_name):
+    """Leaves out the known differences. docs/connect/mysql.md lists them."""
+
+    def counts(topic, key, value, headers):
+        payload = json.loads(value)["payload"] if value else {}
+        if "ddl" in payload:
+            return payload["source"]["snapshot"] == "false"
+        return not topic.endswith(MARKS)
+
+    kept = [each for each in records if counts(*each)]
+    later = [each for each in kept if each[0].endswith(".transaction")][2:]  # those of the marks
+    names = {f"{database_name}.shop": "shop", database_name: "db"}
+    return comparable([each for each in kept if each not in later], names=names, steady=_steady)
+
+
+def _steady(value, rank, *, is_boundary):
+    source, transaction = value.get("source") or {}, value if is_boundary else value.get("transaction")
+    for part in (value, source):
+        part.update({name: "any" for name in ("ts_ms", "ts_us", "ts_ns", "file", "thread") if part.get(name)})
+    for part, name in ((source, "gtid"), (transaction or {}, "id")):
+        if part.get(name):
+            part[name] = rank("gtid", re.split("[:-]", part[name])[-1])
+    if source:
+        source["pos"] = rank("pos", source["pos"])
+    for change in value.get("tableChanges", ()):
+        change["table"], value["ddl"] = None, value["ddl"].partition(" `")[0]
+    for name, text in (value.get("after") or {}).items():
+        if isinstance(text, str):  # Debezium's snapshot and stream spell these differently
+            value["after"][name] = text.replace(" ", "") if text[:1] == "{" else text.replace(".120000Z", ".12Z")

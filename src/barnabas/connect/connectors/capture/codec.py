@@ -72,6 +72,19 @@ def named(base: Type, name: str, **options: Any) -> Schema:
     return Schema(base, name=f"io.debezium.{name}", version=1, **options)
 
 
+POINT: Final = named(
+    "struct",
+    "data.geometry.Point",
+    doc="Geometry (POINT)",
+    fields={
+        "x": Schema("float64"),
+        "y": Schema("float64"),
+        "wkb": Schema("bytes", optional=True),
+        "srid": Schema("int32", optional=True),
+    },
+)
+
+
 def binary_codec(settings: CaptureSettings, to_bytes: Callable[[Any], bytes]) -> Codec:
     if as_text := _BYTES_AS_TEXT.get(settings.binary_handling_mode):
         return Codec(Schema("string"), lambda text: as_text(to_bytes(text)), "")

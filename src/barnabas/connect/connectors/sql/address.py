@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import socket
 import sqlite3
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -13,6 +12,7 @@ from urllib.parse import parse_qsl, unquote
 
 from barnabas.connect.api import ConnectError
 from barnabas.connect.connectors.libpq import NO_FILE, without_borrowing
+from barnabas.connect.connectors.mysql_login import TLS_MODES, log_in
 
 Dialect = Literal["postgresql", "mariadb", "sqlite"]
 
@@ -33,17 +33,6 @@ _TUNING: Final = (
 )
 _ANY: Final = ()
 _BOOLEAN: Final = ("true", "false")
-_MARIADB_MODES: Final = {
-    "disable": "off",
-    "disabled": "off",
-    "preferred": "if offered",
-    "trust": "encrypt",
-    "required": "encrypt",
-    "verify-ca": "authority",
-    "verify_ca": "authority",
-    "verify-full": "host",
-    "verify_identity": "host",
-}
 _OPTIONS: Final[Mapping[Dialect, Mapping[str, tuple[str, ...]]]] = {
     "postgresql": {
         **dict.fromkeys(("user", "password", "currentSchema", "ApplicationName", *_FILES[:3]), _ANY),
@@ -62,7 +51,7 @@ _OPTIONS: Final[Mapping[Dialect, Mapping[str, tuple[str, ...]]]] = {
         **dict.fromkeys(("useLegacyDatetimeCode", "tinyInt1isBit"), ("false",)),
         "zeroDateTimeBehavior": ("exception", "convert_to_null", "converttonull"),
         **dict.fromkeys(("autoReconnect", "tcpKeepAlive", "useCursorFetch", "nullCatalogMeansCurrent"), ("true",)),
-        "sslMode": tuple(_MARIADB_MODES),
+        "sslMode": tuple(TLS_MODES),
         "characterEncoding": ("utf8", "utf-8", "utf8mb4"),
         "useUnicode": ("true",),
         "allowPublicKeyRetrieval": ("true",),
@@ -199,36 +188,21 @@ class Address:
     def _connect_mariadb(self, user: str, password: str) -> Any:
         import ssl  # noqa: PLC0415 - slow to import
 
-        import pymysql  # noqa: PLC0415 - an extra
-        from pymysql.constants import CLIENT  # noqa: PLC0415
+        from pymysql.constants import CLIENT  # noqa: PLC0415 - an extra
 
-        mode = _MARIADB_MODES[self.options["sslMode"].lower()]
-        context, seconds = None, int(self.options.get("connectTimeout", 0)) / 1000 or _CONNECT_SECONDS
-        if mode not in ("off", "if offered"):
-            context = ssl.create_default_context(cafile=self.options.get("serverSslCert"))
-            context.check_hostname = mode == "host"
-            context.verify_mode = ssl.CERT_NONE if mode == "encrypt" else ssl.CERT_REQUIRED
-        connection: Any = pymysql.connect(
+        def limit_versions(context: ssl.SSLContext) -> None:
+            versions = [ssl.TLSVersion[each] for each in _tls_versions(self.options)]
+            context.minimum_version, context.maximum_version = versions[0], versions[-1]
+
+        return log_in(
+            TLS_MODES[self.options["sslMode"].lower()],
+            self.options.get("serverSslCert"),
+            limit_versions,
+            int(self.options.get("connectTimeout", 0)) / 1000 or _CONNECT_SECONDS,
             host=self.host,
             port=self.port,
             database=self.database,
             user=user,
             password=password.encode(),
-            charset="utf8mb4",
-            ssl=context,
-            ssl_disabled=mode == "off",
             client_flag=CLIENT.FOUND_ROWS,
-            connect_timeout=seconds,
-            read_timeout=seconds,
-            defer_connect=True,
         )
-        if mode != "off":  # TLS is optional only with a context that the driver has made itself
-            versions = [ssl.TLSVersion[each] for each in _tls_versions(self.options)]
-            connection.ctx.minimum_version, connection.ctx.maximum_version = versions[0], versions[-1]
-        connection.connect()
-        # PyMySQL has no public way to limit only the login, or to notice within hours that the server's host is gone.
-        connection._read_timeout = None
-        for name, value in ("TCP_KEEPIDLE", 30), ("TCP_KEEPINTVL", 10), ("TCP_KEEPCNT", 3):
-            if hasattr(socket, name):
-                connection._sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
-        return connection

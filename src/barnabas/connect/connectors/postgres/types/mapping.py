@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from barnabas.connect.changes.literals import array_items, hstore_pairs
 from barnabas.connect.connectors.capture import decimals, times
-from barnabas.connect.connectors.capture.codec import Codec, ColumnType, binary_codec, enum_codec, named
+from barnabas.connect.connectors.capture.codec import POINT, Codec, ColumnType, binary_codec, enum_codec, named
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.connect.data import Schema
 
@@ -26,17 +26,6 @@ _NAMED_TEXTS: Final = {
     "uuid": "Uuid",
     "xml": "Xml",
 }
-_POINT: Final = named(
-    "struct",
-    "data.geometry.Point",
-    doc="Geometry (POINT)",
-    fields={
-        "x": Schema("float64"),
-        "y": Schema("float64"),
-        "wkb": Schema("bytes", optional=True),
-        "srid": Schema("int32", optional=True),
-    },
-)
 
 
 def _point(text: str) -> dict[str, Any]:
@@ -52,7 +41,7 @@ _FIXED: Final[Mapping[str, Codec]] = {
     "oid": Codec(Schema("int64"), int, 0),
     "float4": Codec(Schema("float32"), float, 0.0),
     "float8": Codec(Schema("float64"), float, 0.0),
-    "point": Codec(_POINT, _point, _point("(0,0)")),
+    "point": Codec(POINT, _point, _point("(0,0)")),
     "timetz": times.zoned_time_codec(),
     **{name: Codec(Schema("string"), str, "") for name in _TEXTS},
     **{name: Codec(named("string", f"data.{meaning}"), str, "") for name, meaning in _NAMED_TEXTS.items()},

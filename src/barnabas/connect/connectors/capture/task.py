@@ -1,0 +1,90 @@
+"""What the tasks of all databases do alike: they keep a position, have it stored, and send heartbeats."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import Final, TypeVar
+
+from barnabas.connect.api import ConnectError, Json, Offsets, RetriableError, Source
+from barnabas.connect.connectors.capture.envelopes import Envelopes
+from barnabas.connect.connectors.capture.history import Truncations
+from barnabas.connect.connectors.capture.settings import CaptureSettings
+from barnabas.connect.data import SourceRecord
+
+S = TypeVar("S", bound=CaptureSettings)
+
+
+class Stopping(Exception):
+    """The task was asked to stop while it waited for the server."""
+
+
+class CaptureSource(Source[S]):
+    exactly_once = True
+    poll_interval = 0.0
+    """A poll waits on the server's socket."""
+
+    def __init__(self, settings: S, envelopes: Envelopes[S], parse_offset: Callable[[Json], object]) -> None:
+        super().__init__(settings)
+        self._partition: Final[Json] = {"server": settings.topic_prefix}
+        self._shared: Final = envelopes
+        self._parse_offset: Final = parse_offset
+        self._truncations: Truncations | None = None
+        """Those up to the position."""
+        self._offered: Json | None = None
+        """The last offset that the worker was asked to store."""
+        self._has_connected = False
+        self._next_offer = self._next_heartbeat = 0.0
+        self._begin_era()
+
+    def check_offsets(self, offsets: Offsets) -> None:
+        for partition, offset in offsets:
+            if offset is not None:
+                if partition != self._partition:
+                    raise ValueError(f"the only source partition is {self._partition}")
+                self._parse_offset(offset)
+                Truncations.from_offset(offset)
+
+    @property
+    def _streams(self) -> bool:
+        return self.settings.snapshot_mode != "initial_only"
+
+    def _recall(self, offsets: Offsets) -> Json | None:
+        """Returns the offset that has the position."""
+        self._shared.history.stored.update(offsets)
+        if (offset := offsets.get(self._partition)) is not None:
+            self._truncations = self._truncations and (Truncations.from_offset(offset) or self._truncations)
+        self._offered = offset
+        return offset
+
+    def _begin_era(self) -> None:
+        if "t" not in self.settings.skipped_operations:
+            self._truncations = self._shared.truncations = Truncations(time.time_ns() // 1_000_000)
+
+    def _offer(self, position: Json, *, is_urgent: bool) -> None:
+        """Have the worker store the position after a poll. It also moves while only other tables change."""
+        self._truncations = self._shared.truncations
+        for partition, names in self._shared.history.take_news():
+            self.context.advance(partition, names)
+        offset = {**position, **(self._truncations.to_offset() if self._truncations else {})}
+        has_new_phase = self._offered is None or self._offered.get("snapshot") != offset.get("snapshot")
+        if offset != self._offered and (is_urgent or has_new_phase or time.monotonic() >= self._next_offer):
+            self.context.advance(self._partition, offset)
+            self._offered = offset
+            self._next_offer = time.monotonic() + self.settings.status_update_interval_ms / 1000
+
+    def _heartbeats(self, run: Callable[[str], object]) -> list[SourceRecord]:
+        interval, query = self.settings.heartbeat_interval_ms / 1000, self.settings.heartbeat_action_query
+        if not interval or time.monotonic() < self._next_heartbeat:
+            return []
+        self._next_heartbeat = time.monotonic() + interval
+        if query:
+            run(query)
+        return [self._shared.heartbeat()]
+
+    def _failure(self, text: str, *, is_passing: bool) -> ConnectError:
+        """A server that has never let us in fails the task, so that a wrong password shows in its status."""
+        wait = self.settings.retriable_restart_connector_wait_ms
+        if is_passing and self._has_connected:
+            return RetriableError(text, after=None if wait is None else wait / 1000)
+        return ConnectError(text)

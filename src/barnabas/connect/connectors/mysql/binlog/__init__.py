@@ -1,0 +1,1 @@
+"""The binary log: its events, transactions and rows."""

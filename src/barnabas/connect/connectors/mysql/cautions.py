@@ -1,0 +1,43 @@
+"""Warns of what a copy of the topics would get wrong."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from barnabas.connect.connectors.capture.settings import matches
+from barnabas.connect.connectors.mysql.server import Server
+from barnabas.connect.connectors.mysql.statements import Name, cascades
+from barnabas.runtime.logging import get_logger
+
+_log: Final = get_logger("barnabas.connect.mysql")
+
+
+def warn_of_tables(server: Server) -> None:
+    query, tables = server.connection.query, server.catalog.tables()
+    if not tables:
+        _log.warning("the settings include no table that the user may read")
+    for table, engine in tables.items():
+        if engine.lower() not in ("innodb", "rocksdb"):
+            _log.warning(
+                "a table has no transactions, so a row that changes during a snapshot may come twice",
+                table=".".join(table),
+            )
+        # MariaDB's information_schema hides foreign keys from a user who may only read.
+        warn_of_cascades(server, table, server.catalog.ddl(table))
+    if patterns := server.connection.settings.hiding_patterns():
+        columns = [
+            ".".join(row)
+            for row in query("SELECT table_schema, table_name, column_name FROM information_schema.columns")
+        ]
+        for pattern in patterns:
+            if not any(matches([pattern], column) for column in columns):
+                _log.warning("a pattern hides no column; it must match all of database.table.column", pattern=pattern)
+
+
+def warn_of_cascades(server: Server, table: Name, ddl: str) -> None:
+    if cascades(ddl) and server.variables.get("innodb_native_foreign_keys") != "OFF":
+        _log.warning(
+            "the binlog lacks the rows that a foreign key's CASCADE or SET NULL changes; "
+            "give the copy the same foreign key, or change those rows first",
+            table=".".join(table),
+        )

@@ -1,0 +1,175 @@
+"""Finds out what a logged statement does to which tables. The server has accepted it, so its first words are enough."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Final, Literal, TypeAlias
+
+from msgspec import Struct
+
+Name: TypeAlias = tuple[str, str]
+"""A database and a table."""
+
+STRING: Final = r"'(?:[^'\\]++|\\.|'')*+'"
+_TOKEN: Final = re.compile(
+    rf"""/\*M?!\d*|\*/|/\*.*?\*/|(?:--\s|\#)[^\n]*|(b?{STRING}|`(?:[^`]|``)*+`|"(?:[^"\\]|\\.|"")*+"
+    |-?\d+(?:\.\d+)?(?![\w$])|[\w$\x80-\uffff]+|\S)""",
+    re.DOTALL | re.VERBOSE,
+)
+_ESCAPES: Final = {"0": "\0", "n": "\n", "r": "\r"}
+_WRITES: Final = ("INSERT", "REPLACE", "UPDATE", "DELETE", "LOAD", "SELECT", "DO", "CALL", "WITH")
+_MODIFIERS: Final = ("LOW_PRIORITY", "HIGH_PRIORITY", "DELAYED", "IGNORE", "INTO", "FROM")
+_CONDITION: Final = ("IF", "NOT", "EXISTS")
+_NO_COLUMNS: Final = (
+    "INDEX",
+    "KEY",
+    "UNIQUE",
+    "PRIMARY",
+    "FOREIGN",
+    "CONSTRAINT",
+    "CHECK",
+    "FULLTEXT",
+    "SPATIAL",
+    "PARTITION",
+)
+_MOVES_ROWS: Final = re.compile(
+    r"^ALTER (ONLINE )?IGNORE "
+    r"| (DROP|TRUNCATE|EXCHANGE|CONVERT|DISCARD|IMPORT) (PARTITION|TABLESPACE|TABLE)\b| PRIMARY KEY\b"
+)
+
+
+class Effect(Struct, frozen=True):
+    verb: Literal["CREATE", "ALTER", "DROP", "TRUNCATE", "WRITE"]
+    table: Name | None
+    """None if a write may reach any table. The table's name is empty if it is about a database."""
+    moves_rows: bool = False
+    """Whether rows come, go or get other keys without an event."""
+    former: Name | None = None
+    added: dict[str, str | None] = {}
+    """The new columns in lower case, and what fills them, in the form of `Stored.default`."""
+
+
+def unquoted(string: str) -> str:
+    return re.sub(r"\\(.)|''", lambda found: _ESCAPES.get(found[1], found[1] or "'"), string[1:-1])
+
+
+class _Words:
+    def __init__(self, tokens: list[str], database: str = "", *, folds_case: bool = False) -> None:
+        self._left: Final = tokens[::-1]
+        self._database, self._folds_case = database, folds_case
+
+    def __str__(self) -> str:
+        return " ".join("?" if each[-1] in "'`\"" else each.upper() for each in reversed(self._left))
+
+    def next(self) -> str:
+        return self._left.pop() if self._left else ""
+
+    def take(self, *words: str) -> str:
+        return self.next().upper() if self._left and self._left[-1].upper() in words else ""
+
+    def skip(self, *words: str) -> list[str]:
+        return list(iter(lambda: self.take(*words), ""))
+
+    def seek(self, *words: str) -> str:
+        while not (found := self.take(*words)) and self.next():
+            pass
+        return found
+
+    def identifier(self) -> str:
+        word = self.next()
+        word = word[1:-1].replace(2 * word[0], word[0]) if word.startswith(("`", '"')) else word
+        return word.lower() if self._folds_case else word
+
+    def table(self) -> Name:
+        first = self.identifier()
+        return (first, self.identifier()) if self.take(".") else (self._database, first)
+
+    def clauses(self) -> list[_Words]:
+        """Splits the rest at the commas outside brackets."""
+        parts: list[list[str]] = [[]]
+        depth = 0
+        while word := self.next():
+            depth += (word == "(") - (word == ")")
+            if word == "," and not depth:
+                parts.append([])
+            else:
+                parts[-1].append(word)
+        return [_Words(each, self._database, folds_case=self._folds_case) for each in parts]
+
+
+def effects(statement: str, database: str, *, folds_case: bool = False) -> list[Effect]:
+    """There are none for statements about users, views, routines and temporary tables."""
+    words = _Words([each for each in _TOKEN.findall(statement) if each], database, folds_case=folds_case)
+    if words.take("SET") and words.take("STATEMENT"):
+        words.seek("FOR")
+    words.skip("ANALYZE", "FORMAT", "=", "JSON")  # MariaDB runs what it analyses
+    outline, verb = str(words), words.next().upper()
+    if verb in _WRITES:
+        words.skip(*_MODIFIERS)
+        table = words.table()
+        is_single = verb in ("INSERT", "REPLACE") or (
+            verb in ("UPDATE", "DELETE") and words.next().upper() in ("SET", "WHERE", "ORDER", "LIMIT", "")
+        )
+        return [Effect("WRITE", table if is_single else None)]
+    if verb == "TRUNCATE":
+        words.take("TABLE")
+        return [Effect("TRUNCATE", words.table())]
+    return list(_definitions(verb, words, outline)) if verb in ("CREATE", "ALTER", "DROP", "RENAME") else []
+
+
+def _definitions(verb: str, words: _Words, outline: str) -> Iterator[Effect]:
+    replaces = "REPLACE" in words.skip("OR", "REPLACE", "ONLINE", "IGNORE", "UNIQUE", "FULLTEXT", "SPATIAL")
+    subject = words.next().upper()
+    words.skip(*_CONDITION)
+    match verb, subject:
+        case "CREATE", "DATABASE" | "SCHEMA":
+            yield Effect("CREATE", (words.identifier(), ""), replaces)
+        case "DROP", "DATABASE" | "SCHEMA":
+            yield Effect("DROP", (words.identifier(), ""), moves_rows=True)
+        case _, "INDEX":
+            words.seek("ON")
+            yield Effect("ALTER", words.table())
+        case "CREATE", "TABLE":
+            yield Effect("WRITE" if " SELECT " in outline else "CREATE", words.table(), replaces)
+        case "DROP", "TABLE" | "TABLES":
+            yield from (Effect("DROP", each.table(), moves_rows=True) for each in words.clauses())
+        case "RENAME", "TABLE" | "TABLES":
+            for each in words.clauses():
+                former, _ = each.table(), each.seek("TO")
+                yield Effect("ALTER", each.table(), moves_rows=True, former=former)
+        case "ALTER", "TABLE":
+            yield from _alteration(words, moves_rows=bool(_MOVES_ROWS.search(outline)))
+
+
+def _alteration(words: _Words, *, moves_rows: bool) -> Iterator[Effect]:
+    table, former, added = words.table(), None, dict[str, str | None]()
+    for clause in words.clauses():
+        verb = clause.next().upper()
+        if verb == "RENAME" and not clause.take("COLUMN", "INDEX", "KEY"):
+            clause.take("TO", "AS")
+            former, table = table, clause.table()
+        elif verb == "ADD" and not clause.take(*_NO_COLUMNS):
+            may_exist = "IF" in clause.skip("COLUMN", *_CONDITION)
+            for column in clause.clauses() if clause.take("(") else [clause]:
+                name, filling = column.identifier().lower(), _filling(column)
+                added[name] = filling and "()" if may_exist else filling
+        elif verb in ("EXCHANGE", "CONVERT") and clause.seek("TABLE"):
+            yield Effect("ALTER", clause.table(), moves_rows=True)
+    yield Effect("ALTER", table, moves_rows or former is not None, former, added)
+
+
+def _filling(column: _Words) -> str | None:
+    if not column.seek("DEFAULT", "AS") or column.take("NULL"):
+        return None
+    if truth := column.take("TRUE", "FALSE"):
+        return "'1" if truth == "TRUE" else "'0"
+    value, following = column.next(), column.next()
+    # The meaning of a backslash depends on the session.
+    if re.fullmatch(r"b?'[^\\]*'|-?\d+(\.\d+)?", value) and re.fullmatch(r"\w*|[);]", following):
+        return "'" + (unquoted(value) if value[0] == "'" else value)
+    return "()"
+
+
+def cascades(ddl: str) -> bool:
+    return bool(re.search(r"\bON\s+(DELETE|UPDATE)\s+(CASCADE|SET\s+NULL)", ddl, re.IGNORECASE))

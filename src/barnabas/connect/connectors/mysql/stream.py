@@ -1,0 +1,155 @@
+"""Follows the binlog, cuts its records into batches, and keeps the position."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Generator, Iterator
+from functools import lru_cache
+from itertools import takewhile
+from typing import Final
+
+from msgspec.structs import replace
+
+from barnabas.connect.connectors.mysql.binlog import events
+from barnabas.connect.connectors.mysql.binlog.events import Begin, Event
+from barnabas.connect.connectors.mysql.binlog.gtids import MariadbGtids, MysqlGtids
+from barnabas.connect.connectors.mysql.binlog.transactions import Boundary, Message, Transactions
+from barnabas.connect.connectors.mysql.changes import Changes, WillRead
+from barnabas.connect.connectors.mysql.connection import lost
+from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
+from barnabas.connect.connectors.mysql.errors import Unreadable
+from barnabas.connect.connectors.mysql.position import Position, file_number
+from barnabas.connect.connectors.mysql.server import BY_GTIDS, Server, follow, read_from
+from barnabas.connect.data import SourceRecord
+from barnabas.runtime.logging import get_logger
+
+_log: Final = get_logger("barnabas.connect.mysql")
+
+
+class Stream:
+    def __init__(
+        self, server: Server, envelopes: MysqlEnvelopes, start: Position, will_read: WillRead | None = None
+    ) -> None:
+        """Raises Gap."""
+        self._server: Final = server
+        self._envelopes: Final = envelopes
+        self._settings: Final = envelopes.settings
+        self._start: Final = start
+        self._changes: Final = Changes(server, envelopes, will_read)
+        self._wants: Final = lru_cache(16384)(self._settings.includes_table)
+        self._by_gtids: Final = server.needs_gtids(start)
+        self._settled: Final = server.end().place if self._by_gtids else (0, 0)
+        """Up to here, another server may have transactions that were read. Only GTIDs tell them from the others."""
+        self._file, self._pos, self._file_time = (
+            ("none.0", 0, 0) if self._by_gtids else (start.file, start.pos, start.file_time)
+        )
+        self._gtids = MariadbGtids(start.gtids) if server.connection.is_mariadb else MysqlGtids(start.gtids)
+        self._has_all_gtids = bool(start.gtids)
+        self._known = server.storable(server.end()) if server.has_gtids and not start.gtids else None
+        """A later position whose GTIDs are known, if those of the start are not."""
+        self._unfinished: Final = dict(start.unfinished)
+        self._open: tuple[str, Begin] | None = None
+        self._records: list[SourceRecord] = []
+
+    @property
+    def place(self) -> tuple[int, int]:
+        return file_number(self._file), self._pos
+
+    @property
+    def position(self) -> Position:
+        """The position after all records that were given."""
+        unfinished = self._unfinished | ({self._open[0]: self._changes.read} if self._open else {})
+        position = replace(
+            self._start, gtids=str(self._gtids) if self._has_all_gtids else "", unfinished=unfinished, server=BY_GTIDS
+        )
+        if self.place < self._settled:
+            return position
+        return replace(
+            position, file=self._file, pos=self._pos, file_time=self._file_time, server=self._server.identity
+        )
+
+    def batches(self, until: Position | None = None) -> Generator[list[SourceRecord], None, None]:
+        """A batch is empty if nothing has come for `poll.interval.ms`."""
+        if until is not None and self.place >= until.place:
+            return
+        transactions = Transactions(self._wants, self._prepared_before)
+        with self._server.another() as replication, contextlib.closing(transactions):
+            self._begin_batch()
+            for message in transactions.messages(follow(replication, self._start, by_gtids=self._by_gtids)):
+                if message is not None:
+                    yield from self._handle(message)
+                if until is not None and self.place >= until.place:
+                    yield self._records
+                    return
+                is_due = self._changes.size >= self._full_at or time.monotonic() >= self._deadline
+                if is_due or (replication.is_quiet and self._records):
+                    yield from self._flush()
+        raise lost("the server has ended the binlog")
+
+    def _begin_batch(self) -> None:
+        self._records = []
+        self._full_at = self._changes.size + self._settings.batch_bytes
+        self._deadline = time.monotonic() + min(self._settings.poll_interval_ms / 1000, 1)
+        self._envelopes.set_clock(time.time_ns() // 1000)
+
+    def _flush(self) -> Iterator[list[SourceRecord]]:
+        yield self._records
+        self._begin_batch()
+
+    def _handle(self, message: Begin | Event | Boundary | Unreadable) -> Iterator[list[SourceRecord]]:
+        match message:
+            case Event():
+                most = self._settings.max_batch_size
+                try:
+                    for records in self._changes.handle(message):
+                        self._records += records
+                        if len(self._records) >= most:
+                            yield from self._flush()
+                except Unreadable as error:
+                    yield from self._handle(error)
+            case Begin():
+                name = message.gtid or f"file={self._file},pos={self._pos}"
+                self._open = name, message
+                self._changes.begin(message, name, self._unfinished.pop(name, {}))
+                self._envelopes.set_clock(time.time_ns() // 1000)
+            case Boundary():
+                self._reach(message.event)
+            case _ if self._settings.event_processing_failure_handling_mode == "warn":
+                _log.warning("a change is lost", reason=str(message), file=self._file, pos=self._pos)
+            case _:
+                yield from self._flush()
+                raise message
+
+    def _reach(self, event: Event) -> None:
+        if self._open is not None:
+            self._records += self._changes.commit(event)
+            if gtid := self._open[1].gtid:
+                self._gtids.add(gtid)
+            elif self._open[1].committed:  # MySQL has logged it without an id
+                self._has_all_gtids = False
+            self._open = None
+        if event.kind == events.FORMAT:
+            self._file_time = event.time
+        if event.kind == events.FORMAT or event.file == self._file:
+            self._file, self._pos = event.file, event.end
+        if self._known is not None and self.place >= self._known.place:
+            self._gtids = type(self._gtids)(f"{self._known.gtids},{self._gtids}")
+            self._has_all_gtids, self._known = True, None
+
+    def _prepared_before(self, xid: bytes, commit: Event) -> Iterator[Message]:
+        """Searches the files, from the newest to the oldest."""
+
+        def is_before(event: Event | None) -> bool:
+            return event is None or (event.file == file and (file != commit.file or event.end < commit.end))
+
+        for file in reversed(self._server.files()):
+            if file_number(file) > file_number(commit.file):
+                continue
+            search = Transactions(self._wants, lambda *_: ())
+            with self._server.another() as replication, contextlib.closing(search):
+                yield from (None for _ in search.messages(takewhile(is_before, read_from(replication, file))))
+                if xid in search.prepared:
+                    yield from search.prepared[xid].drain()
+                    return
+        yield Unreadable("an XA transaction commits, and the server has purged the file with its rows")

@@ -1,0 +1,147 @@
+"""Joins what the binlog, the catalog and the DDL tell of a table.
+
+The binlog is right about names, types and keys. The catalog may be ahead of it, and only adds defaults and MariaDB's
+own types. A private offset keeps those types, and what ALTER TABLE gave the older rows of a new column.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from barnabas.connect.api import PRIVATE, Json
+from barnabas.connect.connectors.capture.definitions import Column, Definition
+from barnabas.connect.connectors.capture.tables import Table
+from barnabas.connect.connectors.mysql.binlog.cells import Cell
+from barnabas.connect.connectors.mysql.binlog.rows import TableMap
+from barnabas.connect.connectors.mysql.catalog import Catalog
+from barnabas.connect.connectors.mysql.columns import DISGUISED, Layout, Stored
+from barnabas.connect.connectors.mysql.dialect import column_type, constant_text
+from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
+from barnabas.connect.connectors.mysql.statements import Effect, Name
+from barnabas.runtime.logging import get_logger
+
+_INTERNAL: Final = re.compile(r"DB_ROW_HASH_\d+|!hidden!.*")
+"""The columns that the servers add at the end for some indexes."""
+
+_log: Final = get_logger("barnabas.connect.mysql")
+
+
+class _Notes(Struct, frozen=True):
+    types: dict[str, str] = {}
+    """Of the columns that MariaDB's binlog calls binary."""
+    added: dict[str, str | None] = {}
+    """As in `Effect`, since the table's last row."""
+    births: dict[str, int] = {}
+    """The place in the binlog at which a column was added."""
+    filled: int = 0
+    """The last of those for a column that got values."""
+
+
+class Mapped(Struct, frozen=True):
+    layout: Layout
+    table: Table
+    cells: list[Cell]
+
+
+class Tables:
+    def __init__(self, catalog: Catalog, envelopes: MysqlEnvelopes) -> None:
+        self.catalog: Final = catalog
+        self._envelopes: Final = envelopes
+        self._settings: Final = envelopes.settings
+        self._mapped: Final[dict[bytes, Mapped]] = {}
+
+    def mapped(self, table_map: bytes) -> Mapped:
+        description = table_map[8:]
+        if (found := self._mapped.get(description)) is None:
+            parsed = TableMap(table_map, self.catalog, is_mariadb=self.catalog.connection.is_mariadb)
+            layout = self._completed(parsed.layout)
+            table = self.define(layout)
+            cells = [parsed.cell(at, each.type, is_used=table.uses(at)) for at, each in enumerate(layout.columns)]
+            found = self._mapped[description] = Mapped(layout, table, cells)
+        return found
+
+    def named(self, name: Name) -> Table:
+        """For an event without a row. The catalog may be ahead, so the history must not learn from it."""
+        for each in self._mapped.values():
+            if (each.layout.database, each.layout.name) == name:
+                return each.table
+        layout = self.catalog.layout(name) or Layout(*name, (), ())
+        return Table(self._definition(layout, _Notes()), self._settings, self._envelopes.dialect)
+
+    def define(self, layout: Layout) -> Table:
+        name = layout.database, layout.name
+        notes = self._notes(name)
+        types = {each.name: each.type for each in layout.columns if each.type in ("binary", *DISGUISED)}
+        self._keep(name, replace(notes, types=types, added={}))
+        return self._envelopes.table(self._definition(layout, notes))
+
+    def changed(self, name: Name, effect: Effect, place: int) -> None:
+        for description, each in list(self._mapped.items()):
+            if (each.layout.database, name[1] and each.layout.name) in (name, effect.former):
+                del self._mapped[description]
+        notes = _Notes() if effect.verb == "DROP" else self._notes(effect.former or name)
+        births = notes.births | dict.fromkeys(effect.added, place)
+        filled = place if any(effect.added.values()) else notes.filled
+        self._keep(name, _Notes(notes.types, notes.added | effect.added, births, filled))
+
+    def _definition(self, layout: Layout, notes: _Notes) -> Definition:
+        def column(stored: Stored) -> Column:
+            name, default = stored.name.lower(), stored.default
+            if default and default[0] == "'":
+                default = "()" if (text := constant_text(stored, default)) is None else f"'{text}"
+            # The constant of a timestamp was in the time zone of another session.
+            earlier = None if stored.type == "timestamp" else constant_text(stored, notes.added.get(name))
+            kind, number = column_type(stored, str(layout), self._settings), notes.births.get(name, 1)
+            return Column(
+                stored.name, kind, stored.is_required, default, in_identity=True, earlier=earlier, number=number
+            )
+
+        columns = list(layout.columns)
+        while columns and _INTERNAL.fullmatch(columns[-1].name):
+            columns.pop()
+        generated = tuple(each.name for each in columns if each.is_generated)
+        return Definition(
+            layout.database,
+            layout.name,
+            tuple(map(column, columns)),
+            layout.key,
+            generated=generated,
+            file=notes.filled,
+        )
+
+    def _completed(self, logged: Layout) -> Layout:
+        name = logged.database, logged.name
+        if (layout := self.catalog.layout(name)) is None:
+            _log.warning("a table is gone, or the user lacks SELECT and no snapshot has read it", table=str(logged))
+        present, known = {each.name: each for each in layout.columns} if layout else {}, self._notes(name).types
+        columns = []
+        for each in logged.columns:
+            now, kind = present.get(each.name), each.type
+            if kind == "binary" and each.length in (4, 16) and self.catalog.connection.is_mariadb:
+                possible = ["binary", *(kind for kind, (size, _) in DISGUISED.items() if size == each.length)]
+                found = [kind for kind in (now.type if now else "", known.get(each.name, "")) if kind in possible]
+                if not found:
+                    _log.warning(
+                        "a column that is gone comes as bytes, even if it was a UUID or an address",
+                        column=f"{logged}.{each.name}",
+                    )
+                kind = found[0] if found else kind
+            extras = {"default": now.default, "is_generated": now.is_generated} if now and now.type == kind else {}
+            columns.append(replace(each, type=kind, **extras))
+        return replace(logged, columns=tuple(columns))
+
+    def _partition(self, table: Name) -> Json:
+        return {"server": self._settings.topic_prefix, PRIVATE: f"notes on {'.'.join(table)}"}
+
+    def _notes(self, table: Name) -> _Notes:
+        stored = self._envelopes.history.stored.get(self._partition(table))
+        return _Notes() if stored is None else msgspec.json.decode(stored["notes"], type=_Notes)
+
+    def _keep(self, table: Name, notes: _Notes) -> None:
+        if notes != self._notes(table):
+            self._envelopes.history.note(self._partition(table), {"notes": msgspec.json.encode(notes).decode()})

@@ -1,0 +1,1 @@
+"""Change capture from real servers: MariaDB, and in the proofs also MySQL."""
