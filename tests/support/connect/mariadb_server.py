@@ -60,6 +60,7 @@ class MariadbServer:
         self.admin = Database(port, None)
         self._options = ["--no-defaults", f"--datadir={directory}/data", f"--user={getpass.getuser()}"]
         self._options += ["--innodb-flush-log-at-trx-commit=0", "--skip-name-resolve"]
+        self._options.append(f"--tmpdir={directory}")  # a start deletes the temporary tables of other servers there
         self._program = self._install()
         self._options += options
         (directory / "init.sql").write_text(

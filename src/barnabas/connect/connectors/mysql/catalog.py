@@ -10,6 +10,7 @@ from typing import Final
 from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.mysql.columns import INTEGERS, Decode, Layout, Stored
 from barnabas.connect.connectors.mysql.connection import Connection, literal, quoted
+from barnabas.connect.connectors.mysql.settings import SYSTEM_DATABASES
 from barnabas.connect.connectors.mysql.statements import STRING, Name, unquoted
 from barnabas.runtime.logging import get_logger
 
@@ -43,8 +44,8 @@ class Catalog:
 
     def tables(self) -> Mapping[Name, str]:
         """Those that the settings include, in order, with their engines."""
-        query = """SELECT table_schema, table_name, engine FROM information_schema.tables
-            WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')"""
+        query = f"""SELECT table_schema, table_name, engine FROM information_schema.tables
+            WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND table_schema NOT IN {SYSTEM_DATABASES}"""
         rows, includes = sorted(self.connection.query(query)), self.connection.settings.includes_table
         return {(database, name): engine for database, name, engine in rows if includes(database, name)}
 

@@ -41,6 +41,8 @@ def blind_spots(settings: SourceSettings) -> str:
         cure = "Unless rows are only appended, use mode=timestamp+incrementing and mark rows as deleted"
     if settings.address.dialect == "postgresql":
         cure += "; or use PostgresConnector, which sees every change"
+    elif settings.address.dialect == "mariadb":
+        cure += "; or use MySqlConnector, which reads the binlog"
     if settings.mode != "bulk":
         unseen.append("what ALTER TABLE does to older rows")
         if settings.query or not settings.validate_non_null:
