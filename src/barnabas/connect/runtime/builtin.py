@@ -36,6 +36,7 @@ SOURCES: Final[tuple[Entry, ...]] = (
         for name, target in (("mysql.MySql", "MysqlSource"), ("mariadb.MariaDb", "MariadbSource"))
     ),
     Entry("source", "org.apache.kafka.connect.file.FileStreamSourceConnector", ".connectors.file.source:FileSource"),
+    Entry("source", "io.confluent.kafka.connect.datagen.DatagenConnector", ".connectors.datagen.source:Datagen"),
     Entry("source", "barnabas.connect.http.WebhookSourceConnector", ".connectors.http.webhook:Webhook"),
     Entry("source", "io.confluent.connect.jdbc.JdbcSourceConnector", ".connectors.sql.source:SqlSource", "connect-sql"),
     *(

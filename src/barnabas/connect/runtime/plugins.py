@@ -29,6 +29,7 @@ _BASES: Final[Mapping[Kind, type]] = {
     "transformation": Transform,
     "predicate": Predicate,
 }
+_JAVAS_WORKERS: Final = "docs/streams/flink-and-spark.md"
 _SUFFIXES: Final = ("Connector", "Converter", "Transformation", "Predicate")
 
 
@@ -58,8 +59,12 @@ class Plugins:
                 raise PluginError(f"{broken} is installed, but cannot be loaded: {reason}")
         names = [each for entry in self._entries(kinds) for each in _names(entry)]
         halves = [each for each in (f"{name}$Value", f"{name}$Key") if each in names]
+        # Long packages alone would make MongoDB's connector look like MariaDB's.
+        names = [each for each in names if get_close_matches(_stem(name), [_stem(each)], 1, 0.7)]
         nearest = " or ".join(halves or get_close_matches(name, names, 1, 0.8))
         nearest = nearest and f"; did you mean {nearest}?"
+        if kinds and set(kinds) <= set(CONNECTORS):
+            nearest = f"{nearest or '.'} Java's workers can run other connectors beside ours: see {_JAVAS_WORKERS}"
         what = "Connector" if kinds == CONNECTORS else kinds[0].capitalize() if kinds else "a plugin"
         raise PluginError(f"Failed to find any class that implements {what} and which name matches {name}{nearest}")
 
@@ -117,6 +122,10 @@ def _names(entry: Entry) -> set[str]:
 def _spellings(name: str) -> set[str]:
     short = name.rpartition(".")[2]
     return {name, short, *(short.removesuffix(suffix) for suffix in _SUFFIXES)} - {""}
+
+
+def _stem(name: str) -> str:
+    return name.rpartition(".")[2].removesuffix("Connector").lower()
 
 
 def _with_version(entry: Entry) -> Entry:

@@ -1,0 +1,1 @@
+"""Sample data, with the class name and settings of Confluent's Datagen."""
