@@ -106,7 +106,7 @@ def java_worker(
     (directory / "java.properties").write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
     (directory / "log4j2.properties").write_text(_LOGGING)
     command = ["java", *jvm, "-Djava.net.preferIPv4Stack=true", "-Dlog4j2.configurationFile=log4j2.properties"]
-    command += ["-cp", f"{_jars(CACHE / 'lib', _WORKER)}/*"]
+    command += ["-cp", f"{jars(CACHE / 'lib', _WORKER)}/*"]
     command += ["org.apache.kafka.connect.cli.ConnectDistributed", "java.properties"]
     with (directory / "java.log").open("ab") as log:
         process = subprocess.Popen(command, cwd=directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -132,7 +132,7 @@ def _health_of(worker: JavaWorker) -> Callable[[], bool]:
 
 def class_path(*plugins: str) -> str:
     """For a Java program that uses the classes of the worker and of these plugins."""
-    folders = (_jars(CACHE / "lib", _WORKER), *(_plugin(name) / name for name in plugins))
+    folders = (jars(CACHE / "lib", _WORKER), *(_plugin(name) / name for name in plugins))
     return ":".join(f"{folder}/*" for folder in folders)
 
 
@@ -140,15 +140,15 @@ def mirror_maker_class_path() -> str:
     """MirrorMaker 4.3 needs a worker of its own release."""
     names = ("connect-mirror", "connect-runtime")
     artifacts = (*(f"org.apache.kafka:{name}:4.3.2" for name in names), _WORKER[-1])
-    return f"{_jars(CACHE / 'mirror-maker' / 'mirror-maker', artifacts)}/*"
+    return f"{jars(CACHE / 'mirror-maker' / 'mirror-maker', artifacts)}/*"
 
 
 def _plugin(name: str) -> Path:
     """An entry for `plugin.path`: the folder above the plugin's own."""
-    return _jars(CACHE / name / name, *PLUGINS[name]).parent
+    return jars(CACHE / name / name, *PLUGINS[name]).parent
 
 
-def _jars(directory: Path, artifacts: Sequence[str], options: Sequence[str] = ()) -> Path:
+def jars(directory: Path, artifacts: Sequence[str], options: Sequence[str] = ()) -> Path:
     """Fetch these artifacts and their dependencies into the directory, unless it exists."""
     with alone(directory):
         if not directory.exists():
