@@ -20,7 +20,7 @@ SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-w
 KINDS := hosts restored upgrades permissions clients streams connect sql replays journeys mirror lineages
 PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts lowest newest)
 
-.PHONY: run demo help test test-long test-proofs interop hosts lint format check simulate mutants fuzz copies proofs
+.PHONY: run demo lake help test test-long test-proofs interop hosts lint format check simulate mutants fuzz copies proofs
 .PHONY: bench docs messages recordings lock kubernetes-programs azurite clean $(PROOFS) $(KINDS:%=simulate-%)
 
 run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port 19092"
@@ -28,6 +28,9 @@ run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port
 
 demo: $(VENV)/installed-all ## run the whole platform on security events; OPTIONS="--rate 1000"
 	$(BIN)/python examples/security-events/demo.py $(OPTIONS)
+
+lake: $(VENV)/installed-all ## mirror a database in Iceberg; URL=postgresql://user@host/db
+	@$(BIN)/python examples/database-to-lake/demo.py $(if $(filter command line,$(origin URL)),"$$URL") $(OPTIONS)
 
 help: ## list the targets
 	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / { printf "%-20s %s\n", $$1, $$2 }' Makefile
@@ -54,6 +57,7 @@ lint: $(VENV)/installed-dev ## run ruff, mypy, pyright and import-linter
 	$(BIN)/ruff check $(SOURCES)
 	$(BIN)/mypy
 	MYPYPATH=examples/security-events $(BIN)/mypy examples/security-events
+	MYPYPATH=examples/database-to-lake $(BIN)/mypy examples/database-to-lake
 	$(BIN)/pyright
 	$(BIN)/lint-imports
 

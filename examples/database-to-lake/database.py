@@ -1,0 +1,76 @@
+"""Turns a database's URL into the variables of the YAML file, and removes what the connector has left in it."""
+
+import os
+import re
+import secrets
+import time
+from collections import Counter
+
+from sqlalchemy import NullPool, create_engine, inspect, make_url, text
+
+KINDS = {"postgresql": "postgresql", "postgres": "postgresql", "mysql": "mysql", "mariadb": "mysql"}
+DRIVERS = {"postgresql": ("postgresql+psycopg", 5432), "mysql": ("mysql+pymysql", 3306)}
+POSTGRES_TABLES = """
+    SELECT nspname, relname, relreplident IN ('d', 'f') AND EXISTS (
+        SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND (indimmediate OR relreplident = 'f'))
+    FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE relkind = 'r' AND relpersistence = 'p' AND nspname NOT IN ('pg_catalog', 'information_schema')
+"""
+"""PostgreSQL would refuse updates of a published table that has no usable key."""
+
+
+class Database:
+    def __init__(self, address: str) -> None:
+        url = make_url(address)
+        if url.drivername not in KINDS or not (url.host and url.username and url.database):
+            raise ValueError("give postgresql://user:password@host/database, or the same with mysql:// or mariadb://")
+        self.kind = KINDS[url.drivername]
+        if others := url.query.keys() - ({"sslmode"} if self.kind == "postgresql" else set()):
+            raise ValueError(f"the URL cannot have {min(others)}: put the connector's setting into {self.kind}.yaml")
+        if not (password := url.password or os.environ.get("DATABASE_PASSWORD")):
+            raise ValueError("give a password, in the URL or in DATABASE_PASSWORD")
+        driver, port = DRIVERS[self.kind]
+        url = url.set(driver, password=password, port=url.port or port)
+        self.engine = create_engine(
+            url, poolclass=NullPool, isolation_level="AUTOCOMMIT", connect_args={"connect_timeout": 30}
+        )
+        self.slot = f"barnabas_example_{secrets.token_hex(4)}"
+
+    def tables(self, pattern: str) -> list[str]:
+        """Those that match and can be mirrored, as schema.table."""
+        with self.engine.connect() as connection:
+            if self.kind == "postgresql":
+                keyed = {f"{schema}.{name}": key for schema, name, key in connection.execute(text(POSTGRES_TABLES))}
+            else:
+                keys = inspect(connection).get_multi_pk_constraint().items()
+                keyed = {f"{self.engine.url.database}.{name}": key["constrained_columns"] for (_, name), key in keys}
+        chosen, spellings = [], Counter(map(str.lower, keyed))
+        for name in sorted(filter(re.compile(pattern).fullmatch, keyed)):
+            if not keyed[name]:
+                print(f"{name} is left out: no primary key identifies its changes")
+            elif not re.fullmatch(r"\w+\.\w+", name, re.ASCII) or spellings[name.lower()] > 1:
+                print(f"{name} is left out: its name must be unique in lower case, and of letters, digits and _")
+            else:
+                chosen.append(name)
+        if not chosen:
+            raise ValueError("the database has no table to mirror")
+        return chosen
+
+    def variables(self, tables: list[str]) -> dict[str, str]:
+        url = self.engine.url
+        login = {"HOST": url.host, "PORT": url.port, "USER": url.username, "PASSWORD": url.password}
+        more = {"NAME": url.database, "SSLMODE": url.query.get("sslmode", "prefer")}
+        return {f"DATABASE_{name}": str(value) for name, value in {**login, **more}.items()} | {
+            "TABLES": ",".join(map(re.escape, tables)),
+            "SLOT": self.slot,
+            "SERVER_ID": str(1_000_000 + secrets.randbelow(1_000_000_000)),
+        }
+
+    def drop_slot(self) -> None:
+        """A slot without a reader would fill the database's disk."""
+        own = f"FROM pg_replication_slots WHERE slot_name = '{self.slot}'"
+        with self.engine.connect() as connection:
+            while connection.execute(text(f"SELECT pg_terminate_backend(active_pid) {own} AND active")).all():
+                time.sleep(0.1)
+            connection.execute(text(f"SELECT pg_drop_replication_slot(slot_name) {own}"))
+            connection.execute(text(f"DROP PUBLICATION IF EXISTS {self.slot}"))

@@ -1,0 +1,136 @@
+"""Mirrors the tables of a database in Apache Iceberg, until Ctrl-C."""
+
+import argparse
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+
+import httpx
+import shop
+from database import Database
+from pyiceberg.catalog import Catalog
+from pyiceberg.catalog.sql import SqlCatalog
+from sqlalchemy.exc import SQLAlchemyError
+
+HERE = Path(__file__).resolve().parent
+BARNABAS = (sys.executable, "-m", "barnabas.cli")
+SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+
+
+def read_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("url", nargs="?", help="such as postgresql://user@host/db; without it, a small shop starts")
+    parser.add_argument("--tables", default=".*", help="a regular expression for schema.table")
+    parser.add_argument("--dir", type=Path, default=Path(".barnabas/lake"), help="each run gets a new folder in it")
+    parser.add_argument("--base-port", type=int, default=9092, help="as for barnabas dev")
+    parser.add_argument("--brokers", type=int, default=3, help="as for barnabas dev")
+    parser.add_argument("--shop-port", type=int, default=15432, help="the port of the shop's PostgreSQL")
+    options = parser.parse_args()
+    if found := re.search("[,?#%]", str(options.dir.resolve())):
+        parser.error(f"the whole path of --dir cannot have {found[0]}")
+    return options
+
+
+def environment(folder: Path) -> dict[str, str]:
+    """Without your variables and profiles, which may name a real cluster."""
+    kept = {name: value for name, value in os.environ.items() if not name.startswith("BARNABAS_")}
+    return kept | {"XDG_CONFIG_HOME": str(folder)}
+
+
+@contextmanager
+def cluster(folder: Path, options: argparse.Namespace) -> Iterator[dict[str, str]]:
+    """Yields its addresses. Its data goes at the end, because that has the database's password."""
+    log = folder / "dev.log"
+    with tempfile.TemporaryDirectory(prefix="cluster-", dir=folder) as directory, log.open("w") as output:
+        command = [*BARNABAS, "dev", "--connect", "--console", "--controllers=1", f"--dir={directory}"]
+        command += [f"--brokers={options.brokers}", f"--base-port={options.base_port}"]
+        process = subprocess.Popen(
+            command, cwd=folder, env=environment(folder), stdin=subprocess.DEVNULL, stdout=output, stderr=output
+        )
+        try:
+            while "ready: " not in log.read_text():
+                if process.poll() is not None:
+                    raise ChildProcessError(f"barnabas dev has ended:\n{log.read_text()}")
+                time.sleep(0.1)
+            yield json.loads(Path(directory, "cluster.json").read_text()) | {"dir": directory}
+        finally:
+            process.terminate()
+            process.wait()
+
+
+def apply(file: Path, folder: Path, variables: dict[str, str]) -> None:
+    """The command finds the cluster in a subfolder of its working directory."""
+    command = [*BARNABAS, "apply", str(file), "--yes", "--timeout=120"]
+    if subprocess.run(command, cwd=folder, env=environment(folder) | variables, stdout=subprocess.DEVNULL).returncode:
+        raise ChildProcessError(f"barnabas apply {file.name} has failed")
+
+
+def news(catalog: Catalog, worker: httpx.Client, tables: list[str]) -> Iterator[str]:
+    for name in filter(catalog.table_exists, map(str.lower, tables)):
+        if snapshot := catalog.load_table(name).current_snapshot():
+            yield f"{name}: commit {snapshot.sequence_number}"
+    try:
+        connectors = worker.get("/connectors?expand=status").raise_for_status().json()
+    except httpx.HTTPError:
+        yield "the worker does not answer"
+        return
+    for name, connector in connectors.items():
+        for job in (connector["status"]["connector"], *connector["status"]["tasks"]):
+            if job["state"] == "FAILED":
+                yield f"the connector {name} has failed: {job['trace'].strip().splitlines()[-1]}"
+
+
+def stop(*_: object) -> None:
+    for number in SIGNALS:  # a second Ctrl-C must not leave the slot behind
+        signal.signal(number, signal.SIG_IGN)
+    raise KeyboardInterrupt
+
+
+def main(stack: ExitStack) -> None:
+    options = read_options()
+    for number in SIGNALS:
+        signal.signal(number, stop)
+    url = options.url or stack.enter_context(shop.running(options.shop_port))
+    database = Database(url)
+    tables = database.tables(options.tables)
+    options.dir.mkdir(parents=True, exist_ok=True)
+    folder = Path(tempfile.mkdtemp(prefix="run-", dir=options.dir)).resolve()
+    (folder / ".gitignore").write_text("*\n")
+    (lake := folder / "tables").mkdir()
+    catalog = stack.enter_context(SqlCatalog("iceberg", uri=f"sqlite:///{lake}/catalog.db"))
+    if not options.url:
+        print(f"The shop is at {url}")
+    elif database.kind == "postgresql":
+        print(f"The database gets a slot and a publication, {database.slot}. Ctrl-C drops them.")
+        stack.callback(database.drop_slot)
+    print(f"Starting to mirror {', '.join(tables)} ...", flush=True)
+    addresses = stack.enter_context(cluster(folder, options))
+    apply(HERE / f"{database.kind}.yaml", folder, database.variables(tables) | {"LAKE": str(lake)})
+    print(f"console: {addresses['console.url']}\ncluster: {addresses['dir']}")
+    print(f"catalog: {catalog.properties['uri']}", flush=True)
+    worker = stack.enter_context(httpx.Client(base_url=addresses["connect.url"], trust_env=False))
+    shown: set[str] = set()
+    while True:
+        if not options.url:
+            shop.sell(database.engine)
+        lines = set(news(catalog, worker, tables))
+        for line in sorted(lines - shown):
+            print(line, flush=True)
+        shown = lines
+        time.sleep(1)
+
+
+if __name__ == "__main__":
+    try:
+        with suppress(KeyboardInterrupt), ExitStack() as parts:
+            main(parts)
+    except (OSError, ValueError, re.error, SQLAlchemyError) as error:
+        sys.exit(f"error: {getattr(error, 'orig', error)}")
