@@ -12,6 +12,7 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
+from typing import BinaryIO
 
 import httpx
 import shop
@@ -88,6 +89,17 @@ def news(catalog: Catalog, worker: httpx.Client, tables: list[str]) -> Iterator[
                 yield f"the connector {name} has failed: {job['trace'].strip().splitlines()[-1]}"
 
 
+def warnings(log: BinaryIO) -> Iterator[str]:
+    """The worker's new ones. They tell where a copy may differ from its source, as after a renamed column."""
+    while (line := log.readline()).endswith(b"\n"):
+        if line.startswith(b'{"') and (entry := json.loads(line))["level"] in ("warning", "error"):
+            details = (
+                f"{name}={value}" for name, value in entry.items() if name not in ("event", "level", "node", "time")
+            )
+            yield f"{entry['level']}: {entry['event']} ({', '.join(details)})"
+    log.seek(-len(line), os.SEEK_CUR)
+
+
 def stop(*_: object) -> None:
     for number in SIGNALS:  # a second Ctrl-C must not leave the slot behind
         signal.signal(number, signal.SIG_IGN)
@@ -117,11 +129,12 @@ def main(stack: ExitStack) -> None:
     print(f"console: {addresses['console.url']}\ncluster: {addresses['dir']}")
     print(f"catalog: {catalog.properties['uri']}", flush=True)
     worker = stack.enter_context(httpx.Client(base_url=addresses["connect.url"], trust_env=False))
+    log = stack.enter_context(next(Path(addresses["dir"]).glob("connect-*/connect-*.log")).open("rb"))
     shown: set[str] = set()
     while True:
         if not options.url:
             shop.sell(database.engine)
-        lines = set(news(catalog, worker, tables))
+        lines = {*news(catalog, worker, tables), *warnings(log)}
         for line in sorted(lines - shown):
             print(line, flush=True)
         shown = lines

@@ -8,6 +8,7 @@ connectors:
       database.user: ${env:DATABASE_USER}
       database.password: ${env:DATABASE_PASSWORD}
       database.server.id: ${env:SERVER_ID}
+      bigint.unsigned.handling.mode: precise
       table.include.list: ${env:TABLES}
       skipped.operations: none  # send TRUNCATE too
       exactly.once.support: required

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+import psycopg
 from sqlalchemy import Engine, text
 
 TABLES = """
@@ -56,16 +57,18 @@ def running(port: int) -> Iterator[str]:
             for path in (folder, log, secret):
                 os.chown(path, nobody.pw_uid, nobody.pw_gid)
 
-        def run(program: str, *arguments: str, input: str = "") -> None:
-            done = subprocess.run([programs / program, *arguments], input=input, capture_output=True, **options)
+        def run(program: str, *arguments: str) -> None:
+            done = subprocess.run([programs / program, *arguments], input="", capture_output=True, **options)
             if done.returncode:
                 raise ChildProcessError(f"{program} has failed:\n{done.stderr}{log.read_text()}")
 
         run("initdb", "--no-sync", "--auth=scram-sha-256", "--pwfile=password", "--encoding=UTF8", "--username=shop")
-        run("postgres", "--single", "-j", "postgres", input=TABLES)
         try:
             run("pg_ctl", "start", "--log=log", f"--options=-h 127.0.0.1 -p {port} -k '' --wal_level=logical")
-            yield f"postgresql://shop:{password}@127.0.0.1:{port}/postgres"
+            url = f"postgresql://shop:{password}@127.0.0.1:{port}/postgres"
+            with psycopg.connect(url) as connection:
+                connection.execute(TABLES)
+            yield url
         finally:
             if Path(folder, "data", "postmaster.pid").exists():
                 run("pg_ctl", "stop", "--mode=immediate")

@@ -134,5 +134,6 @@ def test_the_lake_ends_equal_to_the_database_after_alters_and_kills(source, tmp_
         server.start()
         write()
         catch_up(carts="id, NULL")
+        demo.output.wait_for("warning: the source has dropped or renamed a column")
     if is_postgres:
         assert database.sql("SELECT 1 FROM pg_replication_slots UNION SELECT 1 FROM pg_publication") == []

@@ -1,6 +1,8 @@
 """In upsert mode, a table has the last row of each key."""
 
 import random
+from datetime import UTC, datetime
+from decimal import Decimal
 from uuid import UUID
 
 import pytest
@@ -231,3 +233,29 @@ def test_old_snapshots_go_with_exactly_their_own_files(lake, topic, is_tagged):
     needed = {it.manifest_list for it in snapshots} | {it.manifest_path for it in manifests}
     needed |= {each.data_file.file_path for it in manifests for each in it.fetch_manifest_entry(table.io)}
     assert {f"file://{it}" for it in lake.folder.rglob("*") if it.suffix in (".avro", ".parquet")} == needed
+
+
+def test_older_rows_get_a_default_before_another_program_rewrites_them(lake, topic):
+    new = COLUMNS.header(ID | {"a": SourceColumn("text", Form("string"), earlier=("usual", None))})
+    with lake.driver(MIRROR) as driver:
+        commit(driver, topic.write(1))
+        driver.put([topic.write(2, new, a="own")])
+        assert rows_of(lake) == [(1, "usual")]
+
+
+def test_a_table_of_appended_events_cannot_become_a_mirror(lake, topic):
+    with lake.driver() as driver:
+        commit(driver, topic.write(1))
+    with lake.driver(MIRROR) as driver, pytest.raises(FatalError, match="no value for an id column"):
+        commit(driver, topic.write(1))
+
+
+@pytest.mark.long
+def test_deletes_reach_the_partitions_of_an_older_spec(lake, topic):
+    row = {"price": Decimal("1.5"), "at": datetime(1969, 1, 1, tzinfo=UTC), "data": b"\xff", "ratio": 0.1}
+    with lake.driver(MIRROR | {"iceberg.tables.default-partition-by": "price,at,data,ratio,bucket(id,1)"}) as driver:
+        commit(driver, *(topic.write(id, **row) for id in range(10)), topic.write(10))
+        lake.catalog.load_table(TABLE).update_spec().remove_field("price").commit()
+        for id in range(9):
+            commit(driver, topic.write(id, **row), topic.delete(10))
+    assert rows_of(lake) == [(id, *row.values()) for id in range(10)]

@@ -18,6 +18,7 @@ import msgspec
 import pyarrow
 from pyiceberg.manifest import DataFile, DataFileContent
 
+from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.iceberg.mirror.files import Files
 
 _SPAN: Final = 1 << 32
@@ -68,9 +69,16 @@ class Index:
         self._numbers = {path: self._number(path) for path in itertools.chain(live, *self.deleted.values())}
 
     def _add_rows(self, file: DataFile, files: Files) -> None:
-        keys = itertools.chain.from_iterable(map(keys_of, files.rows(file, self._key)))
+        def keys() -> Iterator[bytes]:
+            for rows in files.rows(file, self._key):
+                if any(column.null_count for column in rows.columns):
+                    raise FatalError(f"rows in {file.file_path} have no value for an id column: fill a new table")
+                yield from keys_of(rows)
+
         with self._database:
-            self._database.executemany("INSERT INTO rows VALUES (?, ?)", enumerate(keys, self._span(file.file_path)[0]))
+            self._database.executemany(
+                "INSERT INTO rows VALUES (?, ?)", enumerate(keys(), self._span(file.file_path)[0])
+            )
         self._data.add(file.file_path)
 
     def _add_deletes(self, file: DataFile, files: Files) -> None:

@@ -63,6 +63,7 @@ class Mirror(Target):
         self._store: Final = Store(self._warn)
         self._prepared: Final[dict[int, Edit]] = {}
         self._last_said: object = None
+        self._owes_defaults = False
 
     def _read_columns(self) -> None:
         super()._read_columns()
@@ -89,6 +90,8 @@ class Mirror(Target):
             self._note_columns(record)
         if edit.action in ("write", "delete"):
             self._check_key(edit)
+        while self._owes_defaults:  # at once, because another program's compaction would make them nulls
+            self._owes_defaults = self._store.fill_defaults(self._table.refresh())
         if edit.action == "delete":
             self._key_in(self._deleted(edit))  # it may read the table, which `add` must not
         self._prepared[record.offset] = edit
@@ -105,6 +108,7 @@ class Mirror(Target):
                     self._warn(_NO_DEFAULT, name)
 
     def _properties_for(self, record: SinkRecord, new: Sequence[NestedField]) -> dict[str, str]:
+        self._owes_defaults = True
         return defaults.as_properties(record, ((it.field_id, it) for it in new), self._rounded, self._warn)
 
     def _check_key(self, edit: Edit) -> None:
