@@ -21,7 +21,7 @@ KINDS := hosts restored upgrades permissions clients streams connect sql replays
 PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts lowest newest)
 
 .PHONY: run demo lake help test test-long test-proofs interop hosts lint format check simulate mutants fuzz copies proofs
-.PHONY: bench docs messages recordings lock kubernetes-programs azurite clean $(PROOFS) $(KINDS:%=simulate-%)
+.PHONY: bench docs messages recordings lock kubernetes-programs azurite mysql-server clean $(PROOFS) $(KINDS:%=simulate-%)
 
 run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port 19092"
 	$(BIN)/barnabas dev --console $(OPTIONS)

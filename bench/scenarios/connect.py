@@ -1,4 +1,4 @@
-"""Our Connect worker beside Java's: the start, files in and out, and PostgreSQL's rows and changes beside Debezium.
+"""Our Connect worker beside Java's: the start, files in and out, and databases' rows and changes beside Debezium.
 
 Both are distributed workers on the same broker, with the same connector configurations. Under each load, Java's worker
 warms up, and then the two take turns. Only the worker's own CPU counts, without that of Java's compilers.
@@ -26,8 +26,10 @@ from bench.servers.processes import compiler_cpu_of, cpu_of, peak_rss_of, rss_of
 from bench.turns import rounds
 from bench.warmup import Window, measure, warm_up
 from bench.workloads import topics
-from tests.support.connect import java_worker, postgres_server
+from tests.support.connect import java_worker, mariadb_server, postgres_server
 from tests.support.connect.debezium.events import CLASS, config_for
+from tests.support.connect.mariadb_server import BINLOG, MariadbServer
+from tests.support.connect.mysql.events import worker_config
 from tests.support.connect.postgres_server import PostgresServer
 from tests.support.connect.workers import STRINGS, Rest, WorkerProcess
 from tests.support.waiting import eventually
@@ -52,6 +54,8 @@ ORDERS = "CREATE TABLE orders (id bigserial PRIMARY KEY, name text, price numeri
 INSERT = "INSERT INTO orders (name, price, at) SELECT md5(n::text), n / 100.0, now() FROM generate_series(1, {}) n"
 IS_STREAMING = """SELECT FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid
     WHERE database = current_database() AND state = 'streaming'"""
+MARIADB_ORDERS = "CREATE TABLE orders (id bigint AUTO_INCREMENT KEY, name text, price decimal(12, 2), at timestamp(6))"
+MARIADB_INSERT = "INSERT INTO orders (name, price, at) SELECT md5(seq), seq / 100, now(6) FROM seq_1_to_{}"
 
 Turn = Callable[[], None]
 """Moves `RECORDS` records through a worker."""
@@ -65,6 +69,7 @@ class Worker:
     directory: Path
     broker: Cluster
     postgres: PostgresServer
+    mariadb: MariadbServer
 
     def cpu_seconds(self) -> float:
         return cpu_of(self.pid)
@@ -165,18 +170,50 @@ def stream(worker: Worker) -> Iterator[Turn]:
             yield turn
 
 
+@contextlib.contextmanager
+def mariadb_snapshot(worker: Worker) -> Iterator[Turn]:
+    database, prefix = worker.mariadb.new_database(), f"{worker.name}-snapshot"
+    database.sql(MARIADB_ORDERS, MARIADB_INSERT.format(RECORDS))
+    config = worker_config(database, "mariadb", worker.broker.bootstrap, prefix) | {"snapshot.mode": "initial_only"}
+    with worker.topic(f"{prefix}.{database.name}.orders") as wait:
+
+        def turn() -> None:
+            with worker.running(config | WITHOUT_SCHEMAS):
+                wait()
+
+        yield turn
+
+
+@contextlib.contextmanager
+def mariadb_stream(worker: Worker) -> Iterator[Turn]:
+    """Each worker has its own server, because a connector reads the binlog of all databases."""
+    database, prefix = worker.mariadb.new_database(), f"{worker.name}-stream"
+    database.sql(MARIADB_ORDERS, MARIADB_INSERT.format(RECORDS))
+    config = worker_config(database, "mariadb", worker.broker.bootstrap, prefix)
+    with worker.topic(f"{prefix}.{database.name}.orders") as wait, worker.running(config | WITHOUT_SCHEMAS):
+
+        def turn() -> None:
+            database.sql(*[MARIADB_INSERT.format(ROWS_IN_A_TRANSACTION)] * (RECORDS // ROWS_IN_A_TRANSACTION))
+            wait()
+
+        wait()
+        yield turn
+
+
 LOADS = {
     "file source, 100 B": (file_source, 20.0),
     "file sink, 100 B": (file_sink, 20.0),
     "PostgreSQL's snapshot": (snapshot, 60.0),
     "PostgreSQL's stream": (stream, 50.0),
+    "MariaDB's snapshot": (mariadb_snapshot, 60.0),
+    "MariaDB's stream": (mariadb_stream, 50.0),
 }
 """Each load, and the most seconds for which Java's worker warms up under it."""
 
 
 def compare(contenders: list[Contender], column: Callable[[str], Figures]) -> None:
     """The first contender is also the broker."""
-    if (lacking := postgres_server.missing()) is not None:
+    if (lacking := postgres_server.missing() or mariadb_server.missing()) is not None:
         print(f"without Connect: {lacking}", file=sys.stderr)
         return
     with contextlib.ExitStack() as stack:
@@ -186,7 +223,8 @@ def compare(contenders: list[Contender], column: Callable[[str], Figures]) -> No
         workers = []
         for name in (each.name for each in contenders if each.name in (BARNABAS, KAFKA)):
             pid, rest = stack.enter_context(_started(name, broker.bootstrap, directory / name))
-            workers.append(Worker(name, pid, rest, directory / name, broker, postgres))
+            mariadb = stack.enter_context(mariadb_server.running_mariadb(*BINLOG))
+            workers.append(Worker(name, pid, rest, directory / name, broker, postgres, mariadb))
             column(name)["a worker's start: CPU, s"] = cpu_of(pid)
             time.sleep(2)
             column(name)["memory of an idle worker, MB"] = rss_of(pid)
@@ -200,7 +238,9 @@ def compare(contenders: list[Contender], column: Callable[[str], Figures]) -> No
 @contextlib.contextmanager
 def _started(name: str, bootstrap: str, directory: Path) -> Iterator[tuple[int, Rest]]:
     if name == KAFKA:
-        starting = java_worker.java_worker(bootstrap, directory, plugins=["file", "debezium"], jvm=JVM)
+        starting = java_worker.java_worker(
+            bootstrap, directory, plugins=["file", "debezium", "debezium-mariadb"], jvm=JVM
+        )
         with starting as java, Rest(java.url) as rest:
             yield java.process.pid, rest
         return

@@ -17,6 +17,7 @@ SAMPLE = [
     ("capture", "avro", "postgres-declared s3-avro", "defaults large beyond"),
     ("capture", "json-schema", "sqlite file-jsonl", "add drop"),
     ("capture", "protobuf", "postgres mariadb iceberg-mirror", "new-keys typed-key"),
+    ("capture-mariadb", "avro", "postgres mariadb-declared iceberg-mirror", "new-keys truncate beyond add"),
     ("poll-mariadb", "avro", "postgres s3-json", "add"),
     ("poll-mariadb", "plain", "postgres-declared iceberg", "only-time"),
 ]

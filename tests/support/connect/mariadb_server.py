@@ -80,6 +80,9 @@ class MariadbServer:
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
         eventually(self._is_ready, "the server takes connections", pause=0.05)
 
+    def send_signal(self, number):
+        self._process.send_signal(number)
+
     def kill(self):
         self._process.kill()
         self._process.wait()

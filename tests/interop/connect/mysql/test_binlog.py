@@ -4,7 +4,7 @@ import pytest
 
 from barnabas.connect.api import ConnectError, FatalError
 from barnabas.connect.changes.headers import COLUMNS, EPOCH
-from tests.support.connect.debezium.in_a_driver import summary
+from tests.support.connect.debezium.in_a_driver import PARTITION, summary
 from tests.support.connect.mysql.cases import ORDERS
 from tests.support.connect.mysql.events import run
 from tests.support.connect.mysql.in_a_driver import drained
@@ -130,6 +130,23 @@ def test_rows_from_before_a_migration_keep_their_columns(after):
     assert COLUMNS.read(records[1])["n"].earlier == ("1.50", None)
 
 
+def test_an_update_has_its_virtual_columns_and_names_keep_their_case(after, db):
+    script = """CREATE TABLE Orders (a int PRIMARY KEY, b int, v int AS (b + 1) VIRTUAL, w int AS (a + 5) VIRTUAL);
+        INSERT INTO Orders (a, b) VALUES (1, 1); UPDATE Orders SET b = 2"""
+    update = after(script)[1].value
+    assert [list(update[each].values()) for each in ("before", "after")] == [[1, 1, 2, 6], [1, 2, 3, 6]]
+    assert drained(db).records[0].value["after"] == update["after"]
+
+
+def test_a_row_that_comes_again_does_not_say_that_a_newer_column_was_dropped(db):
+    run(db, ORDERS)
+    watcher = drained(db)
+    before = watcher.offset
+    run(db, f"{add(3)}; ALTER TABLE orders ADD n int; {add(4)}")
+    drained(db, offsets=watcher.offsets).offsets.set(PARTITION, before)
+    assert "n" not in COLUMNS.read(drained(db, offsets=watcher.offsets).records[0])
+
+
 def test_each_truncation_begins_an_epoch(after):
     records = after(f"/* why */ truncate `orders`; {add(3)}; TRUNCATE TABLE orders", {"skipped.operations": "none"})
     assert [(each.value["op"], EPOCH.read(each).truncation[0]) for each in records] == [("t", 1), ("c", 1), ("t", 2)]
@@ -139,6 +156,8 @@ def test_each_truncation_begins_an_epoch(after):
     ("script", "warning"),
     [
         ("TRUNCATE orders", "skipped.operations=none"),
+        ("ALTER TABLE orders CONVERT TO CHARSET ascii", "may have changed values"),
+        ("ALTER TABLE orders RENAME COLUMN item TO name", "may have changed values"),
         ("RENAME TABLE orders TO sales", "without events"),
         (f"ALTER TABLE orders ADD at datetime DEFAULT now(); {add(3)}", "what older rows have"),
         (f"ALTER TABLE orders DROP item, ADD item varchar(20); {add(3)}", "what older rows have"),

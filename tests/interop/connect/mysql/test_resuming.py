@@ -1,6 +1,7 @@
 """After any stop, each change comes once, or the task says that some are missing."""
 
 import random
+import signal
 import threading
 
 import pytest
@@ -185,6 +186,22 @@ def test_gtids_lead_to_the_same_change_on_a_replica(running, flavor):
         moved = one_poll(replica, within.offsets)
         records = before.records + within.records + moved.records + drained(replica, offsets=moved.offsets).records
     assert summary(records) == [("c", n) for n in range(3, 21)]
+
+
+@pytest.mark.proof
+def test_a_silent_server_is_given_up(server, db):
+    run(db, ORDERS)
+    with Watcher(db, {"connect.timeout.ms": "5000"}) as watcher:
+        watcher.drain()
+        run(db, "DELETE FROM orders WHERE id = 1")
+        watcher.drain()
+        server.send_signal(signal.SIGSTOP)
+        try:
+            watcher.poll_until(lambda: watcher.retries)
+        finally:
+            server.send_signal(signal.SIGCONT)
+        run(db, "DELETE FROM orders")
+        assert summary(watcher.drain()) == [("d", 2)]
 
 
 def test_two_connectors_with_one_server_id_are_told(db):

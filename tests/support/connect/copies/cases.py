@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 from tests.support.connect.copies.column_types import TYPES, Type
 
-SOURCES = ("capture", "poll-postgres", "poll-mariadb")
+SOURCES = ("capture", "poll-postgres", "capture-mariadb", "poll-mariadb")
 CONVERTERS = ("json", "plain", "avro", "json-schema", "protobuf")
 TABLES = (*(name + how for name in ("postgres", "mariadb") for how in ("", "-declared", "-narrow")), "sqlite")
 MIRRORS = (*TABLES, "iceberg-mirror")
@@ -83,7 +83,11 @@ class Case:
 
     @property
     def dialect(self):
-        return "mariadb" if self.source == "poll-mariadb" else "postgres"
+        return "mariadb" if self.source.endswith("mariadb") else "postgres"
+
+    @property
+    def is_captured(self):
+        return self.source.startswith("capture")
 
     @property
     def key(self):
@@ -111,20 +115,23 @@ def draw(seed, *, source=None, converter=None, sinks=None, features=None, types=
     def chance(purpose):
         return random.Random(f"{seed} {purpose}")
 
-    source = source or ("capture", "poll-postgres", "capture", "poll-mariadb")[seed % 4]
+    source = source or SOURCES[seed % 4]
+    is_captured = source.startswith("capture")
     converter = converter or CONVERTERS[seed % 5]
     if features is None:
         features = [name for name, share in CHANCES.items() if chance(name).random() < share]
-    features = set(features) - {*without, *(["by-time", "only-time"] if source == "capture" else _ONLY_CAPTURED)}
+    features = set(features) - {*without, *(["by-time", "only-time"] if is_captured else _ONLY_CAPTURED)}
+    if source == "capture-mariadb":
+        features -= {"full-identity", "deferrable"}
     features |= {_IMPLIED[name] for name in features & _IMPLIED.keys()}
-    if source == "capture" and converter == "plain" and chance("unwrapped").random() < 0.5:
+    if is_captured and converter == "plain" and chance("unwrapped").random() < 0.5:
         features.add("flat")
     if "flat" in features:
         features.discard("truncate")
     possible = [each for each in SINKS if each not in without and _fits(each, source, converter, features)]
     sinks = sinks or chance("sinks").sample(possible, min(5, len(possible)))
 
-    known = TYPES["mariadb" if source == "poll-mariadb" else "postgres"]
+    known = TYPES["mariadb" if source.endswith("mariadb") else "postgres"]
     types = known if types == ["all"] else types
     roles = [("value", name) for name in types or chance("types").sample(list(known), 10)]
     choices = dict.fromkeys(("add", "add-default", "drop"), tuple(known)) | {
@@ -152,7 +159,7 @@ def _fits(sink, source, converter, features):
         return False
     if converter != "plain" or sink in MIRRORS:
         return True
-    return sink not in ("s3-parquet", "s3-avro") and (source != "capture" or "flat" in features)
+    return sink not in ("s3-parquet", "s3-avro") and (source.startswith("poll") or "flat" in features)
 
 
 class History:
@@ -175,7 +182,7 @@ class History:
         yield START
         yield CATCH_UP
         middle = [[self._fill_again], [self._update]]
-        if self.case.source == "capture":
+        if self.case.is_captured:
             middle.append([self._delete])
         if "new-keys" in features:
             middle.append([self._change_keys])

@@ -12,6 +12,8 @@ from pyiceberg.catalog.sql import SqlCatalog
 from tests.support.connect.copies.cases import MIRRORS, TABLES
 from tests.support.connect.copies.meanings import Micros
 from tests.support.connect.copies.readers import arrow_rows, avro_rows, sqlite_rows
+from tests.support.connect.debezium import events as postgres
+from tests.support.connect.mysql import events as mysql
 
 FOLDER = "the file's folder"
 _CLASSES = {"json": "Json", "plain": "Json", "avro": "Avro", "json-schema": "JsonSchema", "protobuf": "Protobuf"}
@@ -45,7 +47,7 @@ def _unwrap(deletes):
 def source_config(case, name, session):
     """Its topic is NAME.public.t."""
     config = _converters(case) | {"poll.interval.ms": 100}
-    if case.source != "capture":
+    if not case.is_captured:
         config |= {"connector.class": "JdbcSource", **session.login, "table.whitelist": "t"}
         config |= {"topic.prefix": f"{name}.public.", "mode": "incrementing", "incrementing.column.name": "rev"}
         if "by-time" in case.features:
@@ -54,25 +56,34 @@ def source_config(case, name, session):
             config["mode"] = "timestamp"
             del config["incrementing.column.name"]
         return config | _transform("org.apache.kafka.connect.transforms.ValueToKey", {"fields": case.key})
-    database = session.database
-    config |= {
-        "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
-        "database.hostname": database.host,
-        "database.port": database.port,
-        "database.user": database.user,
-        "database.password": database.password,
-        "database.dbname": database.name,
-        "topic.prefix": name,
-        "slot.name": name,
-        "table.include.list": "public.t",
-        "publication.autocreate.mode": "filtered",
-    }
     if "truncate" in case.features:
         config["skipped.operations"] = "none"
     if "strings" in case.features:
-        config |= {"decimal.handling.mode": "string", "interval.handling.mode": "string"}
-        config |= {"time.precision.mode": "isostring", "hstore.handling.mode": "map"}
-    return config | (_unwrap("delete-to-tombstone") if "flat" in case.features else {})
+        config |= {"decimal.handling.mode": "string", "time.precision.mode": "isostring"}
+    if "flat" in case.features:
+        config |= _unwrap("delete-to-tombstone")
+    return config | (_from_postgres if case.dialect == "postgres" else _from_mariadb)(case, name, session.database)
+
+
+def _from_postgres(case, name, database):
+    config = {"connector.class": postgres.CLASS, "slot.name": name, "table.include.list": "public.t"}
+    config["publication.autocreate.mode"] = "filtered"
+    if "strings" in case.features:
+        config |= {"interval.handling.mode": "string", "hstore.handling.mode": "map"}
+    return postgres.config_for(database, config, prefix=name)
+
+
+def _from_mariadb(case, name, database):
+    config = {
+        "connector.class": mysql.CLASSES["mariadb"],
+        "table.include.list": f"{database.name}.t",
+        "bigint.unsigned.handling.mode": "precise",
+        "transforms": "it,route" if "flat" in case.features else "route",
+        "transforms.route.type": "org.apache.kafka.connect.transforms.RegexRouter",
+        "transforms.route.regex": ".*",
+        "transforms.route.replacement": f"{name}.public.t",
+    }
+    return mysql.config_for(database, config, prefix=name)
 
 
 def prepare_sink(case, kind, name, sessions, servers):
@@ -94,7 +105,7 @@ def prepare_sink(case, kind, name, sessions, servers):
         config["round.fields"] = "changed"  # it is not compared, and its microseconds would stop every row
     if "kill" in case.features:
         config |= {"consumer.override.session.timeout.ms": 6000, "consumer.override.heartbeat.interval.ms": 1000}
-    if case.source == "capture" and kind not in MIRRORS and "flat" not in case.features:
+    if case.is_captured and kind not in MIRRORS and "flat" not in case.features:
         config |= _unwrap("drop" if sink.appends else "delete-to-tombstone")
     elif sink.appends:
         config |= _transform("io.confluent.connect.transforms.TombstoneHandler", {"behavior": "ignore"})

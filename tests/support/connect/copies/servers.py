@@ -15,7 +15,7 @@ from tests.support.cli.dev_harness import COMMAND, Lines
 from tests.support.connect.copies.cases import ZONES
 from tests.support.connect.copies.column_types import POSTGRES_PREPARATION
 from tests.support.connect.copies.readers import Mariadb, Postgres
-from tests.support.connect.mariadb_server import running_mariadb
+from tests.support.connect.mariadb_server import BINLOG, running_mariadb
 from tests.support.connect.opensearch_server import running_opensearch
 from tests.support.connect.postgres_server import Database, running_postgres
 from tests.support.connect.workers import Rest
@@ -32,7 +32,7 @@ class Servers:
         stack.callback(_end, cluster, output, cluster.terminate)
         self._postgres = stack.enter_context(running_postgres())
         Database(self._postgres.port, "template1").sql(POSTGRES_PREPARATION)
-        self._mariadb = stack.enter_context(running_mariadb())
+        self._mariadb = stack.enter_context(running_mariadb(*BINLOG))
         self.client = {"bootstrap.servers": output.wait_for("ready: ").partition("=")[2], "log_level": 0}
         self.admin = AdminClient(self.client)
         stack.callback(delattr, self, "admin")

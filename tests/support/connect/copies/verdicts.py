@@ -61,7 +61,7 @@ def compare(verdict, original, kind, sink, refused):
     first_types = {each.name: each.type for each in case.columns}
     may_repeat = sink.appends and case.features & {"kill", "deferrable"}
     found = Counter((int(row["id"]), int(row["rev"])) for row in rows)
-    wanted = original.versions if sink.appends and case.source == "capture" else original.last
+    wanted = original.versions if sink.appends and case.is_captured else original.last
     for id in Counter(id for id, _ in wanted.keys() - found.keys()) - refused:
         verdict.fault(kind, "lost rows", f"id {id}")
     for row in rows:
@@ -86,8 +86,12 @@ def compare(verdict, original, kind, sink, refused):
             type = first_types[column.name] if column.type.kind in ("time", "timestamp") else column.type
             if kind == "s3-json" and type.kind == "number":  # and base64 its scale
                 type = first_types.get(column.name, type)
-            if case.source != "capture" and type.kind in ("time", "timestamp"):
+            if not case.is_captured and type.kind in ("time", "timestamp"):
                 type = replace(type, sql=f"{type.kind}(3)")  # Kafka's own types count milliseconds
+            if case.source == "capture-mariadb" and type.kind == "time":
+                type = replace(type, sql="time(6)")
+            if case.source == "capture-mariadb" and type.kind == "bits" and value is not None:
+                value = f"{value:0{type.digits}b}"  # Debezium's form is that of PostgreSQL's bits
             if same(type, value, cell, archive=sink.archive):
                 verdict.equal[kind] += value is not None
             elif not (may_lack and ((sink.appends and is_placeholder(cell)) or (id in refused and cell is None))):

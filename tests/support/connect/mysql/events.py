@@ -44,6 +44,13 @@ def run(database, script):
     return database.sql("SET time_zone = '+00:00', sql_mode = ''", *map(str.strip, script.split(";")))
 
 
+def numbers(count):
+    """A derived table whose column n counts from 0."""
+    digits, places = " UNION ALL ".join(f"SELECT {n} d" for n in range(10)), range(len(str(count - 1)))
+    total, tables = " + ".join(f"{10**n} * d{n}.d" for n in places), ", ".join(f"({digits}) d{n}" for n in places)
+    return f"(SELECT {total} n FROM {tables} WHERE {total} < {count}) numbers"
+
+
 def prepare(case, database):
     run(database, f"{case.before}; CREATE TABLE {MARKS} (step int PRIMARY KEY); INSERT INTO {MARKS} VALUES (0)")
 

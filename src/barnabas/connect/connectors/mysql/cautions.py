@@ -16,6 +16,11 @@ def warn_of_tables(server: Server) -> None:
     query, tables = server.connection.query, server.catalog.tables()
     if not tables:
         _log.warning("the settings include no table that the user may read")
+    settings = server.connection.settings
+    for patterns, parts in ((settings.database_include_list, 1), (settings.table_include_list, 2)):
+        for pattern in patterns:
+            if not any(matches([pattern], ".".join(table[:parts])) for table in tables):
+                _log.warning("a pattern includes no table that the user may read", pattern=pattern)
     for table, engine in tables.items():
         if engine.lower() not in ("innodb", "rocksdb"):
             _log.warning(
@@ -24,7 +29,7 @@ def warn_of_tables(server: Server) -> None:
             )
         # MariaDB's information_schema hides foreign keys from a user who may only read.
         warn_of_cascades(server, table, server.catalog.ddl(table))
-    if patterns := server.connection.settings.hiding_patterns():
+    if patterns := settings.hiding_patterns():
         columns = [
             ".".join(row)
             for row in query("SELECT table_schema, table_name, column_name FROM information_schema.columns")

@@ -163,6 +163,10 @@ class Changes:
 
     def _warn_of(self, name: Name, effect: Effect, ddl: str) -> None:
         warn_of_cascades(self._server, name, ddl)
+        if effect.changes_values:
+            _log.warning(
+                "DDL may have changed values without events; take a snapshot of the table", table=".".join(name)
+            )
         if effect.moves_rows:
             for table in filter(self._includes, filter(None, (effect.former, name))):
                 _log.warning(

@@ -46,6 +46,8 @@ class Layout(Struct, frozen=True):
     name: str
     columns: tuple[Stored, ...]
     key: tuple[str, ...]
+    present: tuple[str, ...] = ()
+    """For a layout from the binlog: the columns that the table has now."""
 
     @property
     def sorting(self) -> int:

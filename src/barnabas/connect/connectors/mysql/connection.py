@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import selectors
 import ssl
 from collections.abc import Callable, Iterator
@@ -86,16 +87,19 @@ class Connection:
         self._driver._execute_command(command, data)
         self._socket.setblocking(False)
 
-    def packets(self, patience: float = 0.5) -> Iterator[bytes | None]:
-        """Those up to the next end mark. None comes before each wait, which lasts for at most so many seconds."""
+    def packets(self, patience: float = 0.5, silence: float = math.inf) -> Iterator[bytes | None]:
+        """Those up to the next end mark. None comes before each wait, which lasts for at most `patience` seconds."""
         data, parts = self._data, b""
         while True:
             start = self._at + 4
             end = start + int.from_bytes(data[self._at : start - 1], "little")
             if end > len(data):
+                waited = 0.0
                 while not self._receive():
+                    if waited > silence:
+                        raise lost("the server sends no heartbeats")
                     yield None
-                    self._wait(patience)
+                    waited += self._wait(patience)
                 continue
             packet, self._at = parts + data[start:end], end
             if end - start == _CONTINUED:
@@ -123,12 +127,13 @@ class Connection:
         self._at, self.is_quiet = 0, False
         return True
 
-    def _wait(self, seconds: float) -> None:
+    def _wait(self, seconds: float) -> float:
+        """Returns the seconds that have passed in vain."""
         if self._is_stopping():
             raise Stopping
         with selectors.DefaultSelector() as selector:
             selector.register(self._socket, selectors.EVENT_READ)
-            selector.select(seconds)
+            return 0 if selector.select(seconds) else seconds
 
 
 def lost(reason: str) -> Exception:

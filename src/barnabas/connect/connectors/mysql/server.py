@@ -186,7 +186,7 @@ def follow(replication: Connection, position: Position, *, by_gtids: bool) -> It
     server_id, seconds = settings.database_server_id, min(settings.poll_interval_ms / 1000, 1)
     flags = _WITH_ANNOTATIONS if replication.is_mariadb and settings.include_query else 0
     replication.query(_REPLICA.format(int(seconds * 1e9)))
-    found = events.events_in(replication.packets(seconds))
+    found = events.events_in(replication.packets(seconds, silence=3 * seconds + settings.connect_timeout_ms / 1000))
     if not by_gtids:
         pos = position.pos if position.pos < POSITIONS else FIRST_POSITION
         replication.send(COMMAND.COM_BINLOG_DUMP, struct.pack("<IHI", pos, flags, server_id) + position.file.encode())

@@ -48,7 +48,11 @@ class MysqlSettings(CaptureSettings):
     )
     database_ssl_keystore_password: str = setting("The password of that key.", default="", secret=True, group=SERVER)
     connect_timeout_ms: int = setting(
-        "How long a login may take.", default=30_000, minimum=1, maximum=2**31, group=SERVER
+        "How long a login may take, or the binlog may lack heartbeats.",
+        default=30_000,
+        minimum=1,
+        maximum=2**31,
+        group=SERVER,
     )
 
     database_include_list: list[str] = setting("Patterns of the databases to read.", default=[], group=SELECTION)
@@ -83,6 +87,8 @@ class MysqlSettings(CaptureSettings):
     def check(self) -> None:
         expect("database.hostname", self.database_hostname, r"[^/@,\s]+", "name one host")
         super().check()
+        if self.snapshot_mode == "never":
+            raise SettingError("snapshot.mode", "use no_data, or give an offset to begin earlier in the binlog")
         if self.include_query and (self.hiding_patterns() or self.column_include_list):
             raise SettingError("include.query", "statements would show the values of hidden columns")
         if self.database_ssl_truststore and not self.database_ssl_mode.startswith("verify"):

@@ -22,16 +22,8 @@ _WRITES: Final = ("INSERT", "REPLACE", "UPDATE", "DELETE", "LOAD", "SELECT", "DO
 _MODIFIERS: Final = ("LOW_PRIORITY", "HIGH_PRIORITY", "DELAYED", "IGNORE", "INTO", "FROM")
 _CONDITION: Final = ("IF", "NOT", "EXISTS")
 _NO_COLUMNS: Final = (
-    "INDEX",
-    "KEY",
-    "UNIQUE",
-    "PRIMARY",
-    "FOREIGN",
-    "CONSTRAINT",
-    "CHECK",
-    "FULLTEXT",
-    "SPATIAL",
-    "PARTITION",
+    *("INDEX", "KEY", "UNIQUE", "PRIMARY", "FOREIGN"),
+    *("CONSTRAINT", "CHECK", "FULLTEXT", "SPATIAL", "PARTITION"),
 )
 _MOVES_ROWS: Final = re.compile(
     r"^ALTER (ONLINE )?IGNORE "
@@ -48,6 +40,8 @@ class Effect(Struct, frozen=True):
     former: Name | None = None
     added: dict[str, str | None] = {}
     """The new columns in lower case, and what fills them, in the form of `Stored.default`."""
+    changes_values: bool = False
+    """Whether older rows may have values now that no event will tell."""
 
 
 def unquoted(string: str) -> str:
@@ -144,7 +138,9 @@ def _definitions(verb: str, words: _Words, outline: str) -> Iterator[Effect]:
 
 def _alteration(words: _Words, *, moves_rows: bool) -> Iterator[Effect]:
     table, former, added = words.table(), None, dict[str, str | None]()
+    redefines = False
     for clause in words.clauses():
+        redefines |= str(clause).startswith(("MODIFY ", "CHANGE ", "CONVERT TO ", "RENAME COLUMN "))
         verb = clause.next().upper()
         if verb == "RENAME" and not clause.take("COLUMN", "INDEX", "KEY"):
             clause.take("TO", "AS")
@@ -156,19 +152,34 @@ def _alteration(words: _Words, *, moves_rows: bool) -> Iterator[Effect]:
                 added[name] = filling and "()" if may_exist else filling
         elif verb in ("EXCHANGE", "CONVERT") and clause.seek("TABLE"):
             yield Effect("ALTER", clause.table(), moves_rows=True)
-    yield Effect("ALTER", table, moves_rows or former is not None, former, added)
+    yield Effect("ALTER", table, moves_rows or former is not None, former, added, redefines or "()" in added.values())
 
 
 def _filling(column: _Words) -> str | None:
-    if not column.seek("DEFAULT", "AS") or column.take("NULL"):
+    outline = str(column)
+    if not column.seek("DEFAULT", "AS"):
+        return _implicit_filling(outline)
+    if column.take("NULL"):
         return None
+    if re.match(r"(FLOAT|DOUBLE|REAL)( PRECISION)? \(", outline):  # it rounds, and the binlog does not say how
+        return "()"
     if truth := column.take("TRUE", "FALSE"):
         return "'1" if truth == "TRUE" else "'0"
     value, following = column.next(), column.next()
     # The meaning of a backslash depends on the session.
-    if re.fullmatch(r"b?'[^\\]*'|-?\d+(\.\d+)?", value) and re.fullmatch(r"\w*|[);]", following):
+    if re.fullmatch(r"b?'[^\\]*'|-?(0|[1-9]\d*)(\.\d+)?", value) and re.fullmatch(r"\w*|[);]", following):
         return "'" + (unquoted(value) if value[0] == "'" else value)
     return "()"
+
+
+def _implicit_filling(outline: str) -> str | None:
+    if re.search(r"^SERIAL|AUTO_INCREMENT", outline):
+        return "()"
+    if not re.match(r"((?!CHECK).)* NOT NULL", outline):
+        return None
+    if re.match(r"(TINY|SMALL|MEDIUM|BIG)?INT|BOOL|DEC|NUMERIC|FLOAT|DOUBLE", outline):
+        return "'0"
+    return "'" if re.match(r"\w*(CHAR|TEXT)", outline) else "()"
 
 
 def cascades(ddl: str) -> bool:

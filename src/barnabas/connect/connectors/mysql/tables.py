@@ -111,6 +111,7 @@ class Tables:
             tuple(map(column, columns)),
             layout.key,
             generated=generated,
+            present=layout.present,
             file=notes.filled,
         )
 
@@ -133,7 +134,7 @@ class Tables:
                 kind = found[0] if found else kind
             extras = {"default": now.default, "is_generated": now.is_generated} if now and now.type == kind else {}
             columns.append(replace(each, type=kind, **extras))
-        return replace(logged, columns=tuple(columns))
+        return replace(logged, columns=tuple(columns), present=tuple(present))
 
     def _partition(self, table: Name) -> Json:
         return {"server": self._settings.topic_prefix, PRIVATE: f"notes on {'.'.join(table)}"}

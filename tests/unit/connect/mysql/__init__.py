@@ -1,0 +1,1 @@
+"""The parts of change capture from MySQL that need no server."""

@@ -1,0 +1,54 @@
+"""What a logged statement does to which tables."""
+
+import pytest
+
+from barnabas.connect.connectors.mysql.statements import Effect, effects
+
+T, U = ("db", "t"), ("db", "u")
+
+
+@pytest.mark.parametrize(
+    ("statement", "expected"),
+    [
+        ('/* DROP TABLE u */ -- x\ntruncate `a``b` . "t"', [Effect("TRUNCATE", ("a`b", "t"))]),
+        ("SET STATEMENT a=1 FOR TRUNCATE TABLE 2024_é", [Effect("TRUNCATE", ("db", "2024_é"))]),
+        ("/*!40000 ALTER TABLE t DISABLE KEYS */", [Effect("ALTER", T)]),
+        ("DROP TABLE IF EXISTS t, db.u", [Effect("DROP", T, True), Effect("DROP", U, True)]),
+        ("DROP /*!40005 TEMPORARY */ TABLE t", []),
+        ("DROP SCHEMA x", [Effect("DROP", ("x", ""), True)]),
+        ("CREATE OR REPLACE TABLE t (a int)", [Effect("CREATE", T, True)]),
+        ("CREATE TABLE t (`select` int COMMENT ' SELECT ')", [Effect("CREATE", T)]),
+        ("CREATE UNIQUE INDEX i ON t (a)", [Effect("ALTER", T)]),
+        ("ALTER TABLE t RENAME TO u", [Effect("ALTER", U, True, T)]),
+        ("ALTER TABLE t RENAME COLUMN a TO b", [Effect("ALTER", T, changes_values=True)]),
+        ("ALTER TABLE t DROP PARTITION p", [Effect("ALTER", T, True)]),
+        ("ALTER TABLE t EXCHANGE PARTITION p WITH TABLE u", [Effect("ALTER", U, True), Effect("ALTER", T, True)]),
+        ("CREATE TABLE t SELECT 1", [Effect("WRITE", T)]),
+        ("INSERT IGNORE INTO t SELECT * FROM u", [Effect("WRITE", T)]),
+        ("UPDATE t, u SET a = 1", [Effect("WRITE", None)]),
+        ("SELECT f()", [Effect("WRITE", None)]),
+        ("ANALYZE TABLE t", []),
+        ("SET PASSWORD FOR x = 'y'", []),
+        ("CREATE DEFINER=x TRIGGER g AFTER INSERT ON t FOR EACH ROW DELETE FROM u", []),
+    ],
+)
+def test_effects(statement, expected):
+    assert effects(statement, "db") == expected
+
+
+@pytest.mark.parametrize(
+    ("clauses", "added"),
+    [
+        ("ADD A decimal(4,2) DEFAULT -1.5 NOT NULL, ADD KEY (a), ADD COLUMN b int", {"a": "'-1.5", "b": None}),
+        ("ADD (a text DEFAULT 'it''s', b bool DEFAULT true)", {"a": "'it's", "b": "'1"}),
+        ("ADD a text DEFAULT 'x' 'y', ADD b float DEFAULT 1.5e3, ADD c int AS (1)", dict.fromkeys("abc", "()")),
+        ("ADD a int NOT NULL, ADD b char NOT NULL, ADD c date NOT NULL", {"a": "'0", "b": "'", "c": "()"}),
+        (
+            "ADD a int NOT NULL AUTO_INCREMENT UNIQUE, ADD b serial, ADD c char(3) DEFAULT 007",
+            dict.fromkeys("abc", "()"),
+        ),
+        ("ADD a float(4,1) DEFAULT 1.26", {"a": "()"}),
+    ],
+)
+def test_only_a_plain_constant_tells_what_older_rows_have(clauses, added):
+    assert effects(f"ALTER TABLE t {clauses}", "db")[0].added == added
