@@ -148,6 +148,7 @@ def test_the_offset_of_an_unrelated_server_stops_the_task(db, change):
         one_poll(db, watcher.offsets)
 
 
+@pytest.mark.proof
 def test_the_task_outlives_a_killed_server(running):
     with running("--sync-binlog=1") as server:
         run(db := server.new_database(), f"SET GLOBAL innodb_flush_log_at_trx_commit = 1; {ORDERS}")
