@@ -41,7 +41,7 @@ def test_what_changes_nothing_is_accepted_and_named(base, more):
 @pytest.mark.parametrize(
     ("base", "name", "value", "why"),
     [
-        (CAPTURE, "signal.data.collection", "a.b", "would not be heard"),
+        (CAPTURE, "signal.file", "a.txt", "send signals through"),
         (CAPTURE, "flush.lsn.source", "false", "cannot be changed from true"),
         (CAPTURE, "column.blacklist", "a.b.c", "exclude.list"),
         (HTTP, "ssl.enabled", "true", "https"),

@@ -1,4 +1,4 @@
-"""`barnabas connector create|list|status|pause|resume|stop|restart|offsets|delete`."""
+"""`barnabas connector create|list|status|pause|resume|stop|restart|offsets|snapshot|delete`."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import typer
 from barnabas.cli.arguments.confirmation import Yes, ask
 from barnabas.cli.arguments.options import AsJson, noun, parse_pairs
 from barnabas.cli.connect.session import Authority, Url, with_worker
+from barnabas.cli.connect.snapshot import snapshot
 from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.terminal.output import on_one_line, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
@@ -169,6 +170,9 @@ def offsets(
         say(f"connector {name} has no offsets")
     else:
         show_table(("PARTITION", "OFFSET"), [(_pairs(each["partition"]), _pairs(each["offset"])) for each in found])
+
+
+app.command()(snapshot)
 
 
 def _offsets_in(file: Path) -> list[Any]:

@@ -18,11 +18,12 @@ _DEBEZIUM: Final = (
         connection.validation.timeout.ms executor.shutdown.timeout.ms lsn.flush.timeout.ms schema.refresh.mode""",
     ),
     *harmless("there are no JMX metrics", "custom.metric.tags internal.advanced.metrics.enable"),
-    *harmless("it matters only after a signal", "incremental.snapshot.* signal.poll.interval.ms read.only"),
-    *refused(
-        "signals would not be heard, so take a new snapshot with snapshot.mode",
-        "signal.data.collection signal.enabled.channels=source signal.kafka.* signal.consumer.* signal.file",
+    *harmless(
+        "an incremental snapshot writes to no table, and follows changes of columns",
+        "incremental.snapshot.* read.only",
     ),
+    *harmless("signals are read as they come", "signal.kafka.poll.timeout.ms"),
+    *refused("send signals through a table, a topic or `barnabas connector snapshot`", "signal.file"),
     *refused(
         "no notifications or lineage events are sent",
         "notification.* openlineage.integration.enabled=false openlineage.*",

@@ -67,6 +67,13 @@ class Restart(msgspec.Struct, frozen=True, rename="kebab"):
         return (self.include_tasks or not job.is_task) and (has_failed or not self.only_failed)
 
 
+class Signal(msgspec.Struct, frozen=True):
+    """Only tasks that are running when it is written hear it. Java's workers skip it."""
+
+    PREFIX: ClassVar[str] = "signal-connector-"
+    message: str
+
+
 class LoggerLevel(msgspec.Struct, frozen=True):
     """Only workers that are running when it is written obey it."""
 
@@ -74,7 +81,7 @@ class LoggerLevel(msgspec.Struct, frozen=True):
     level: str
 
 
-Value: TypeAlias = ConnectorConfig | TargetState | TaskConfig | TasksCommit | TaskCount | Restart | LoggerLevel
+Value: TypeAlias = ConnectorConfig | TargetState | TaskConfig | TasksCommit | TaskCount | Restart | Signal | LoggerLevel
 
 
 class Tombstone(msgspec.Struct, frozen=True):
@@ -87,7 +94,7 @@ class Record(msgspec.Struct, frozen=True):
     value: Value | Tombstone
 
 
-_KINDS: Final = (ConnectorConfig, TargetState, TaskConfig, TasksCommit, TaskCount, Restart, LoggerLevel)
+_KINDS: Final = (ConnectorConfig, TargetState, TaskConfig, TasksCommit, TaskCount, Restart, Signal, LoggerLevel)
 _SESSION_KEY: Final = b"session-key"
 """Java's workers sign their requests to each other with it. Ours send each other none."""
 

@@ -14,6 +14,7 @@ from barnabas.connect.herder.config_records import (
     ConnectorConfig,
     Record,
     Restart,
+    Signal,
     Target,
     TargetState,
     TaskConfig,
@@ -23,7 +24,7 @@ from barnabas.connect.herder.config_records import (
 )
 from barnabas.connect.herder.config_state import ConfigState, Connector
 from barnabas.connect.herder.jobs import Job
-from barnabas.connect.herder.refusals import Conflict, NotFound
+from barnabas.connect.herder.refusals import BadRequest, Conflict, NotFound
 
 Decision: TypeAlias = Callable[[ConfigState], Sequence[Record]]
 
@@ -67,6 +68,13 @@ def restart(name: str, request: Restart, state: ConfigState) -> list[Record]:
     if isinstance(request.task, int) and (request.task < 0 or not state.has(Job(name, request.task))):
         raise NotFound(f"Unknown task: {name}-{request.task}")
     return [Record(name, request)]
+
+
+def signal(name: str, message: str, state: ConfigState) -> list[Record]:
+    existing(state, name)
+    if (target := state.target_of(name)) != "STARTED":
+        raise BadRequest(f"Connector {name} is {target.lower()}; resume it first")
+    return [Record(name, Signal(message))]
 
 
 def publish_tasks(name: str, version: int, configs: Sequence[Config], state: ConfigState) -> list[Record]:

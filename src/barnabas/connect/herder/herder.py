@@ -207,6 +207,14 @@ class Herder:
     async def restart(self, name: str, request: Restart, caller: Caller = NOBODY) -> None:
         await self._change(name, caller, partial(decisions.restart, name, request))
 
+    async def signal(self, name: str, message: str, caller: Caller = NOBODY) -> None:
+        rights, before = await self._open(name, caller)
+        config = decisions.existing(self.known_state, name).config
+        with self._without_secrets(config):
+            if not await self.worker.takes_signals(config):
+                raise ValueError(f"Connector {name} takes no signals, because it does not capture changes")
+        await self._write(name, before, rights, partial(decisions.signal, name, message))
+
     async def _change(self, name: str, caller: Caller, decide: decisions.Decision) -> None:
         if not caller.is_kafka_user:
             await self._configs.write(decide)

@@ -6,7 +6,7 @@ from typing import Final
 
 import trio
 
-from barnabas.connect.herder.config_records import ConnectorConfig, Record, Restart, TargetState
+from barnabas.connect.herder.config_records import ConnectorConfig, Record, Restart, Signal, TargetState
 from barnabas.connect.herder.jobs import Job
 from barnabas.connect.herder.runs import ConnectorRun, Parts, TaskRun
 
@@ -41,6 +41,8 @@ class Runner:
         match record.value:
             case ConnectorConfig() | TargetState() if run := self._runs.get(Job(record.name)):
                 run.restart()
+            case Signal(message) if isinstance(first := self._runs.get(Job(record.name, 0)), TaskRun):
+                first.signal(message)
             case Restart() as request:
                 for job, run in self._runs.items():
                     status = self._parts.board.own.get(job)

@@ -159,6 +159,9 @@ class TaskRun(Listener):
     def restart(self) -> None:
         self._task.restart()
 
+    def signal(self, message: str) -> None:
+        self._task.signal(message.encode())
+
     def stop(self) -> None:
         if not self._is_stopping:
             self._is_stopping = True

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
+import uuid
 from collections.abc import Mapping
 from functools import partial
 from typing import Any, Final
 from urllib.parse import quote
 
+from barnabas.connect.api.signals import LONGEST_NAME, LONGEST_SIGNAL
 from barnabas.connect.herder.config_records import Config, Restart, Target
 from barnabas.connect.herder.config_state import ConfigState, Connector
 from barnabas.connect.herder.decisions import existing
@@ -152,6 +155,16 @@ async def restart_task(call: Call) -> Answer:
     return Answer(204)
 
 
+async def signal(call: Call) -> Answer:
+    body = {"id": uuid.uuid4().hex, **await call.body()}
+    if not all(isinstance(body.get(name), str) and 0 < len(body[name]) <= LONGEST_NAME for name in ("id", "type")):
+        raise BadRequest(f"The type and the id of a signal are strings of up to {LONGEST_NAME} characters")
+    if len(message := json.dumps(body)) > LONGEST_SIGNAL:
+        raise BadRequest(f"A signal may have {LONGEST_SIGNAL} bytes")
+    await call.herder.signal(call.name, message, call.caller)
+    return Answer(202, {"id": body["id"]})
+
+
 def _task_in_path(call: Call) -> Job:
     text: str = call.request.path_params["task"]
     if not (text.isascii() and text.isdecimal() and len(text) < 10):
@@ -237,6 +250,7 @@ ROUTES: Final[Mapping[str, Mapping[str, Handler]]] = {
     "/connectors/{name}/resume": {"PUT": partial(change_target, "STARTED")},
     "/connectors/{name}/stop": {"PUT": partial(change_target, "STOPPED")},
     "/connectors/{name}/restart": {"POST": restart},
+    "/connectors/{name}/signals": {"POST": signal},
     "/connectors/{name}/tasks": {"GET": list_tasks},
     "/connectors/{name}/tasks/{task}/status": {"GET": show_task_status},
     "/connectors/{name}/tasks/{task}/restart": {"POST": restart_task},

@@ -42,6 +42,8 @@ class Batch(Struct):
     offsets: Offsets
     commits: bool | None = None
     """Whether the source wants the transaction committed or aborted after them."""
+    is_awaited: bool = False
+    """Whether to store the offsets at once."""
 
     @property
     def count(self) -> int:
@@ -153,6 +155,8 @@ class AtLeastOnce(Delivery):
         try:
             async for batch, receipts in self._waiting:
                 await self._settle(batch, receipts)
+                if batch.is_awaited:
+                    await self._store_offsets()
                 del batch, receipts  # or else the records would live until the next batch
         except (ClientError, ConnectError) as error:
             self._failure = error
@@ -243,7 +247,7 @@ class ExactlyOnce(Delivery):
             self._batches.append(Acknowledged(batch.records))
         if batch.commits is False:
             await self._drop_records()
-        if self._boundary == "poll" or batch.commits is not None:
+        if self._boundary == "poll" or batch.commits is not None or batch.is_awaited:
             await self._commit()
 
     async def tend(self) -> None:

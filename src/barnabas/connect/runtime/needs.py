@@ -41,6 +41,7 @@ def needs_of(plan: Plan, worker: WorkerSettings) -> Needs:
     else:
         reads = [topic for _, topic in common.named_topics() if topic != worker.offset_storage_topic]
         writes, is_complete = [*reads, plan.only_topic], bool(plan.only_topic)
+        reads += [plan.signals.name] if plan.signals else []
     needed.update(on_topic(AclOperation.READ, topic) for topic in reads)
     needed.update(on_topic(AclOperation.WRITE, topic) for topic in writes if topic)
     return Needs(frozenset(needed), is_complete)

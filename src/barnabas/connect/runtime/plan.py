@@ -20,6 +20,7 @@ from msgspec import Struct
 from barnabas.connect.api import Definition, FatalError, SettingError, Settings, Source, setting
 from barnabas.connect.api.reporting import ReporterSettings, ReportTopic
 from barnabas.connect.api.settings import as_text, with_prefix
+from barnabas.connect.api.signals import SignalSettings
 from barnabas.connect.clients.settings import CLIENTS, ClientSettings, ConsumerSettings, ProducerSettings
 from barnabas.connect.runtime import topics
 from barnabas.connect.runtime.allowed_paths import NOWHERE, AllowedPaths
@@ -66,6 +67,12 @@ class Reports(Struct, frozen=True):
     admin: ClientSettings
 
 
+class SignalTopic(Struct, frozen=True):
+    name: str
+    consumer: ConsumerSettings
+    settings: SignalSettings
+
+
 class Plan(Struct, frozen=True):
     connector: Part
     common: CommonSettings
@@ -81,6 +88,7 @@ class Plan(Struct, frozen=True):
     trusted: bool
     seals: Seals
     reports: Reports | None = None
+    signals: SignalTopic | None = None
 
     @property
     def name(self) -> str:
@@ -172,6 +180,10 @@ class Reading:
         if part and isinstance(part.settings, ReporterSettings) and isinstance(common, SinkSettings):
             with self._about("reporter.bootstrap.servers"):
                 reports = self._reports(part.settings, common)
+        signals = None
+        if part and isinstance(part.settings, SignalSettings) and "kafka" in part.settings.signal_enabled_channels:
+            with self._about("signal.kafka.topic"):
+                signals = self._signals(part.settings)
         if self.problems:
             return None
         # A part is `None` only if it has noted a problem.
@@ -190,6 +202,7 @@ class Reading:
             trusted=self._trusted,
             seals=self._worker.seals(),
             reports=reports,
+            signals=signals,
         )
 
     # The parts of a configuration
@@ -260,6 +273,18 @@ class Reading:
             self.idle.extend(f"reporter.{role}.{name}" for name in CLIENTS[role].idle_in(given))
             clients.append(overridden(self._worker, role, overrides, self._paths, f"reporter.{role}."))
         return Reports(named, cast("ProducerSettings", clients[0]), clients[1]) if named else None
+
+    def _signals(self, settings: SignalSettings) -> SignalTopic:
+        topic, given = settings.signal_kafka_topic or f"{settings.signal_key}-signal", settings.signal_consumer
+        check_topic("signal.kafka.topic", topic)
+        if why := self._worker.why_closed(topic, to_write=False, trusted=self._trusted):
+            raise ValueError(why)
+        brokers = settings.signal_kafka_bootstrap_servers
+        if brokers not in ("", self._worker.of_client("consumer").get("bootstrap.servers")):
+            given = {"bootstrap.servers": brokers} | given
+        self.idle.extend(f"signal.consumer.{name}" for name in ConsumerSettings.idle_in(given))
+        client = overridden(self._worker, "consumer", given, self._paths, "signal.consumer.")
+        return SignalTopic(topic, cast("ConsumerSettings", client), settings)
 
     def _topic_groups(self) -> list[topics.TopicGroup]:
         config = self._take_under(topics.PREFIX)

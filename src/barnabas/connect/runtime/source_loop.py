@@ -12,6 +12,7 @@ import trio
 from barnabas.client.background import Background
 from barnabas.client.errors import ClientError
 from barnabas.connect.api import Offsets, RetriableError, Source
+from barnabas.connect.api.signals import SignalledSource
 from barnabas.connect.data import SourceRecord
 from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.common_settings import SourceSettings
@@ -30,6 +31,7 @@ from barnabas.connect.runtime.offsets.table import OffsetStore, WriteOffsets, ch
 from barnabas.connect.runtime.offsets.topic import TopicStore
 from barnabas.connect.runtime.pipeline import Conversion, Failure, Stage, runs_of
 from barnabas.connect.runtime.positions import offsets_of, polled_records
+from barnabas.connect.runtime.signals import SignalReader
 from barnabas.service.topics import create_if_missing
 
 
@@ -65,6 +67,8 @@ async def run_source(attempt: Attempt, settings: SourceSettings, store: OffsetSt
             delivery.on_stored = copier.note
             nursery.start_soon(copier.run)
         if await attempt.insist(attempt.plugin.start, offsets):
+            if plan.signals is not None:
+                nursery.start_soon(SignalReader(attempt, plan.signals, attempt.plugin.inbox).run)
             await SourceLoop(attempt, context, delivery).run()
         if copier is not None:
             await copier.copy()
@@ -169,7 +173,10 @@ class SourceLoop:
             await self._prepare(topic)
         skipped = {id(failure.record) for failure in conversion.failures}
         heard = [record for record in records if id(record) not in skipped] if self._hears_of_records else ()
-        await self._delivery.write(Batch(heard, runs, offsets, commits))
+        batch = Batch(heard, runs, offsets, commits)
+        if isinstance(self._source, SignalledSource):
+            batch.is_awaited, self._source.inbox.has_answer = self._source.inbox.has_answer, False
+        await self._delivery.write(batch)
 
     async def _convert(self, conversion: Conversion[SourceRecord, Any]) -> None:
         attempt = self._attempt

@@ -12,6 +12,7 @@ import trio
 from barnabas.client.background import Background
 from barnabas.client.retries import next_round
 from barnabas.connect.api import FatalError
+from barnabas.connect.api.signals import Inbox, Posted, SignalledSource
 from barnabas.connect.runtime.attempt import Attempt, Control
 from barnabas.connect.runtime.attempt import Listener as Listener
 from barnabas.connect.runtime.attempt import State as State
@@ -49,6 +50,7 @@ class Task:
         self._grace: Final = services.settings.task_shutdown_graceful_timeout_ms / 1000
         self._is_over = False
         self._is_source = False
+        self._inbox: Inbox | None = None
         self._loop_state: State = self.state
         """What the sink's loop would show."""
         self._secrets = Secrets({}, services.plugins)
@@ -82,6 +84,11 @@ class Task:
     def resume(self) -> None:
         self._control.paused = False
         self._control.wake()
+
+    def signal(self, message: bytes) -> None:
+        """A task that is not running misses it."""
+        if self._inbox is not None and Posted(message) not in self._inbox.posted.copy():
+            self._inbox.posted.append(Posted(message))
 
     def stop(self) -> None:
         """Have `run` commit and return. After `task.shutdown.graceful.timeout.ms` it leaves a hanging plugin behind."""
@@ -143,6 +150,7 @@ class Task:
             written=self._written,
             cluster_id=services.cluster_id,
         )
+        self._inbox = attempt.plugin.inbox if isinstance(attempt.plugin, SignalledSource) else None
         needs = needs_of(plan, services.settings)
         try:
             async with attempt.rights.watched(needs.permissions | self._written):

@@ -19,6 +19,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.security import SecuritySettings
 from barnabas.connect.api import ConnectError, Connector, Definition, Offsets, Place, SettingError
+from barnabas.connect.api.signals import SignalledSource
 from barnabas.connect.clients.settings import ClientSettings
 from barnabas.connect.runtime.common_settings import SinkSettings, SourceSettings
 from barnabas.connect.runtime.needs import Needs, needs_of, to_create
@@ -206,6 +207,9 @@ class Worker:
             _raise_first(await admin.fence_producers(identities))
 
     # Offsets, in the form of the REST API. ValueError means that the request is wrong.
+
+    async def takes_signals(self, config: Config) -> bool:
+        return issubclass((await self._plan(config)).connector.plugin, SignalledSource)
 
     async def offsets(self, config: Config) -> list[dict[str, Any]]:
         plan = await self._plan(config)

@@ -110,7 +110,7 @@ def test_an_offset_that_makes_no_sense_is_refused(offset):
         {"database.sslrootcert": "", "database.sslmode": "verify-full"},
         {"heartbeat.action.query": "SELECT 1"},
         {"include.schema.changes": "true"},
-        {"signal.data.collection": "public.signals"},
+        {"signal.data.collection": "signals"},
     ],
 )
 def test_a_wrong_setting_is_refused_by_name(wrong):

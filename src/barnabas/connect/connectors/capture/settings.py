@@ -7,8 +7,9 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import ClassVar, Final, Literal
 
-from barnabas.connect.api import SettingError, Settings, setting
+from barnabas.connect.api import SettingError, setting
 from barnabas.connect.api.settings import Definition
+from barnabas.connect.api.signals import SIGNALS, SignalSettings
 from barnabas.java import regexes
 
 SERVER, SELECTION, SNAPSHOT = "Server", "Tables and columns", "Snapshot"
@@ -18,7 +19,7 @@ _HASH: Final = re.compile(r"v2\.([^.]+)\.with\.salt\.(.+)")
 _TOPIC: Final = (r"[A-Za-z0-9._-]+", "use only letters, digits, dots, hyphens and underscores")
 
 
-class CaptureSettings(Settings):
+class CaptureSettings(SignalSettings):
     _filters: ClassVar[tuple[str, ...]]
     """The subjects that have an include.list and an exclude.list. The first is what holds tables."""
 
@@ -41,6 +42,11 @@ class CaptureSettings(Settings):
     snapshot_fetch_size: int = setting("The most rows of one poll.", default=2048, minimum=1, group=SNAPSHOT)
     snapshot_lock_timeout_ms: int = setting(
         "How long to wait for a table that is being altered.", default=10_000, minimum=0, group=SNAPSHOT
+    )
+
+    signal_data_collection: str = setting("The table of signals, as schema.table.", default="", group=SIGNALS)
+    incremental_snapshot_chunk_size: int = setting(
+        "The rows that an incremental snapshot reads at a time.", default=1024, minimum=1, group=SIGNALS
     )
 
     topic_prefix: str = setting(
@@ -111,8 +117,8 @@ class CaptureSettings(Settings):
     @classmethod
     def definitions(cls) -> tuple[Definition, ...]:
         """By group. Those that only this database has come first."""
-        places = {group: place for place, group in enumerate((SELECTION, SNAPSHOT, EVENTS, TYPES, FLOW))}
-        return tuple(sorted(super().definitions(), key=lambda each: places.get(each.group, -1)))
+        places = {group: place for place, group in enumerate((SELECTION, SNAPSHOT, SIGNALS, EVENTS, TYPES, FLOW))}
+        return tuple(sorted(super().definitions(), key=lambda each: places.get(each.group or "", -1)))
 
     def check(self) -> None:
         expect("topic.prefix", self.topic_prefix, *_TOPIC)
@@ -120,6 +126,9 @@ class CaptureSettings(Settings):
         expect("topic.transaction", self.topic_transaction, *_TOPIC)
         expect("topic.heartbeat.prefix", self.topic_heartbeat_prefix, *_TOPIC)
         expect("message.key.columns", self.message_key_columns, r"([^:;]+:[^:;]+(;|$))*", "write schema.table:a,b;...")
+        expect("signal.data.collection", self.signal_data_collection, r"([^,]+\.[^,]+)?", "name one schema.table")
+        if self.signal_kafka_topic and "kafka" not in self.signal_enabled_channels:
+            raise SettingError("signal.kafka.topic", "it is read only if signal.enabled.channels has kafka")
         if self.heartbeat_action_query and not self.heartbeat_interval_ms:
             raise SettingError("heartbeat.action.query", "it runs only if heartbeat.interval.ms is set")
         for subject in self._filters:
@@ -136,6 +145,14 @@ class CaptureSettings(Settings):
     @property
     def takes_snapshots(self) -> bool:
         return self.snapshot_mode not in ("no_data", "never")
+
+    @property
+    def signal_key(self) -> str:
+        return self.topic_prefix
+
+    @property
+    def signal_table(self) -> str:
+        return re.sub('["`]', "", self.signal_data_collection) if "source" in self.signal_enabled_channels else ""
 
     def includes_table(self, schema: str, table: str) -> bool:
         return self.includes(self._filters[0], schema) and self.includes("table", f"{schema}.{table}")

@@ -185,16 +185,16 @@ class Catalog:
             file=self._query(_FILE, table.oid, table.oid)[0][0],
         )
 
-    def shared_value(self, table: Relation, column: str) -> str | None:
+    def shared_value(self, table: Listed | Relation, column: str) -> str | None:
         """The text that all older rows have in a new column, if the table shows that before the stream times out."""
         text: str | None = self._ask_rows(_SHARED_VALUE, table, sql.Identifier(column))
         return text
 
-    def shows_older_rows(self, table: Relation, number: int | None) -> bool:
+    def shows_older_rows(self, table: Listed | Relation, number: int | None) -> bool:
         """Than the last change of the column with this number, or else of the table."""
         return bool(self._ask_rows(_OLDER_ROW, table, sql.Literal(number)))
 
-    def _ask_rows(self, query: LiteralString, table: Relation, column: sql.Composable) -> Any:
+    def _ask_rows(self, query: LiteralString, table: Listed | Relation, column: sql.Composable) -> Any:
         names = {"table": sql.Identifier(table.schema, table.name), "column": column}
         self._run(sql.SQL("BEGIN; SET LOCAL statement_timeout = '5s'"))
         try:
@@ -219,6 +219,10 @@ class Catalog:
         """
         indexes = self._query(_UNIQUE_INDEXES, oid)
         return next((names for names, is_identity, is_comparable in indexes if is_identity and is_comparable), [])
+
+    def can_sort(self, oid: int, key: tuple[str, ...]) -> bool:
+        """In the sense of `row_order`."""
+        return any(is_comparable for names, _, is_comparable in self._query(_UNIQUE_INDEXES, oid) if names == [*key])
 
     def _key(self, oid: int, columns: tuple[Column, ...]) -> tuple[str, ...]:
         present = {column.name for column in columns}

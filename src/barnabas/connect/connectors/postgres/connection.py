@@ -22,6 +22,8 @@ _SESSION: Final = """
         ('statement_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout')
 """
 """Fixes the text of values. Without `row_security`, a snapshot fails rather than miss rows that a policy hides."""
+_PASSING: Final = ("08", "40", "53", "57", "55006", "55P03")
+"""SQLSTATEs: a broken connection, a conflict, a lack of resources, a shutdown, a slot in use, a lock's timeout."""
 _TICK: Final = 0.2
 """Seconds between two looks at whether the task is stopping."""
 _LINGER: Final = 0.01
@@ -50,6 +52,7 @@ class Connection:
         self._psycopg: Final = psycopg.connect(autocommit=True, prepare_threshold=None, **options)
         self._libpq: Final = self._psycopg.pgconn
         self.is_copying = False
+        self.while_waiting: Callable[[], None] = lambda: None
         warnings: set[str | None] = set()
         self._psycopg.add_notice_handler(lambda notice: warnings.add(notice.sqlstate))
         self.warnings: Final = warnings
@@ -106,6 +109,17 @@ class Connection:
                     break
         return frames
 
+    def tick(self) -> None:
+        """Call it now and then during a long wait."""
+        if self._is_stopping():
+            self._psycopg.cancel_safe(timeout=5)
+            raise Stopping
+        self.while_waiting()
+
+    def maybe_roll_back(self) -> None:
+        if self._libpq.transaction_status in (pq.TransactionStatus.INTRANS, pq.TransactionStatus.INERROR):
+            self.run(sql.SQL("ROLLBACK"))
+
     def send(self, frame: bytes) -> None:
         self._libpq.put_copy_data(frame)
         self._flush()
@@ -114,6 +128,8 @@ class Connection:
         row: list[str | None] = []
         for result in self._each_result():
             if result.status == pq.ExecStatus.FATAL_ERROR:
+                with contextlib.suppress(psycopg.OperationalError):  # the server's own reason says more
+                    next(self._each_result(), None)  # frees the connection for the next statement
                 raise psycopg.errors.error_from_result(result)
             if result.status in (pq.ExecStatus.COPY_OUT, pq.ExecStatus.COPY_BOTH):
                 self.is_copying = True
@@ -126,9 +142,8 @@ class Connection:
     def _each_result(self) -> Iterator[pq.abc.PGresult]:
         while True:
             while self._libpq.is_busy():
-                if not self._read(_TICK) and self._is_stopping():
-                    self._psycopg.cancel_safe(timeout=5)
-                    raise Stopping
+                if not self._read(_TICK):
+                    self.tick()
             if (result := self._libpq.get_result()) is None:
                 return
             yield result
@@ -171,6 +186,10 @@ def _options(settings: PostgresSettings, for_replication: bool) -> dict[str, obj
         "keepalives_interval": 10,
         "tcp_user_timeout": 60_000,
     }
+
+
+def is_passing(error: psycopg.Error) -> bool:
+    return error.sqlstate.startswith(_PASSING) if error.sqlstate else isinstance(error, psycopg.OperationalError)
 
 
 def listed(parts: Sequence[sql.Composable]) -> sql.Composable:

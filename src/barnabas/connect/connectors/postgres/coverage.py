@@ -42,7 +42,7 @@ _IS_EMPTY: Final = """
     WHERE NOT EXISTS (SELECT FROM pg_locks WHERE relation = %s::oid AND mode = 'AccessExclusiveLock')
 """
 """It gives no row rather than wait for a lock."""
-_CURE: Final = "To send these, start once with snapshot.mode=always and the tables in snapshot.include.collection.list"
+_CURE: Final = "To send these, run `barnabas connector snapshot NAME TABLE...`"
 _LOOK_EVERY_SECONDS: Final = 60.0
 
 _log: Final = get_logger("barnabas.connect.postgres")

@@ -56,6 +56,8 @@ def publish(connection: Connection, settings: PostgresSettings) -> None:
             publication=name,
             tables=broken,
         )
+    if settings.signal_table and settings.signal_table not in published.values():
+        _log.warning("signals are not heard, because the publication lacks their table", table=settings.signal_table)
     if settings.table_include_list:
         named = [table for table in catalog.tables() if settings.includes_table(table.schema, table.name)]
         if silent := [str(table) for table in named if table.oid not in published]:
@@ -88,6 +90,9 @@ def _follow_filters(connection: Connection, settings: PostgresSettings) -> None:
         raise ConnectError("no table passes the filters, so the publication would be empty")
     tables, members = catalog.tables(), {oid for (oid,) in connection.query(_MEMBERS, name)}
     passing = {table.oid for table in tables if settings.includes_table(table.schema, table.name)}
+    signals = [table for table in tables if str(table) == settings.signal_table and table.oid not in passing]
+    passing |= {table.oid for table in signals}
+    wanted += signals
     # The server does not say who reads a publication. Another reader would silently miss a dropped table's changes.
     if not connection.query(_OTHER_READERS, settings.slot_name):
         alter(sql.SQL("DROP"), [table for table in tables if table.oid in members and table.oid not in passing])

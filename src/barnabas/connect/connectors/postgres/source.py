@@ -12,10 +12,14 @@ import psycopg
 from msgspec.structs import replace
 from psycopg import sql
 
-from barnabas.connect.api import ConnectError, FatalError, Json, Offsets, RetriableError, SettingError, Source
+from barnabas.connect.api import ConnectError, FatalError, Json, Offsets, RetriableError, SettingError
+from barnabas.connect.api.signals import SignalledSource
 from barnabas.connect.connectors.capture.history import Truncations
+from barnabas.connect.connectors.capture.incremental.snapshots import Snapshots
+from barnabas.connect.connectors.capture.incremental.state import State
 from barnabas.connect.connectors.postgres.cautions import warn_of_gaps, warn_of_settings
-from barnabas.connect.connectors.postgres.connection import Connection, Stopping
+from barnabas.connect.connectors.postgres.chunks import Chunks
+from barnabas.connect.connectors.postgres.connection import Connection, Stopping, is_passing
 from barnabas.connect.connectors.postgres.coverage import Coverage
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
 from barnabas.connect.connectors.postgres.position import Position, Progress
@@ -38,8 +42,6 @@ from barnabas.runtime.logging import get_logger
 Batches: TypeAlias = Generator[tuple[list[SourceRecord], Position], None, None]
 """The records of each poll, and the position after them."""
 
-_PASSING: Final = ("08", "40", "53", "57", "55006", "55P03")
-"""SQLSTATEs: a broken connection, a conflict, a lack of resources, a shutdown, a slot in use, a lock's timeout."""
 _LEAVING_SECONDS: Final = 10.0
 _AFTER_A_GAP: Final = (
     "Changes may be missing from the topics. To begin anew, drop the slot if it exists. Then reset the connector's "
@@ -49,7 +51,7 @@ _AFTER_A_GAP: Final = (
 _log: Final = get_logger("barnabas.connect.postgres")
 
 
-class PostgresSource(Source[PostgresSettings]):
+class PostgresSource(SignalledSource[PostgresSettings]):
     """Writes an event for each row of a PostgreSQL database, and then for each change."""
 
     exactly_once = True
@@ -61,6 +63,7 @@ class PostgresSource(Source[PostgresSettings]):
         self._partition: Final[Json] = {"server": settings.topic_prefix}
         self._envelopes: Final = Envelopes(settings, run_id=str(uuid.uuid4()))
         self._coverage: Final = Coverage(settings, self._envelopes.history)
+        self._snapshots: Final = Snapshots(settings, self.inbox)
         self._position: Position | None = None
         """After the last poll. A new connection goes on from here."""
         self._truncations = self._new_era()
@@ -92,12 +95,14 @@ class PostgresSource(Source[PostgresSettings]):
                     raise ValueError(f"the only source partition is {self._partition}")
                 Position.from_offset(offset)
                 Truncations.from_offset(offset)
+                State.from_offset(offset)
 
     def start(self, offsets: Offsets) -> None:
         self._envelopes.history.stored.update(offsets)
         if (offset := offsets.get(self._partition)) is None:
             return
         self._truncations = self._truncations and (Truncations.from_offset(offset) or self._truncations)
+        self._snapshots.start(offset)
         position = self._offered = Position.from_offset(offset)
         self._stored, self._timeline = position.lsn, offset.get("timeline")
         if self.settings.snapshot_mode == "always" and position.snapshot is None:
@@ -107,6 +112,7 @@ class PostgresSource(Source[PostgresSettings]):
     def poll(self) -> list[SourceRecord]:
         self._batches = self._batches or (self._capture() if self._streams else self._copy_once())
         self._envelopes.truncations = self._truncations
+        self._snapshots.roll_back()
         try:
             records, self._position = next(self._batches)
         except Stopping:
@@ -120,6 +126,8 @@ class PostgresSource(Source[PostgresSettings]):
         self._truncations = self._envelopes.truncations
         for partition, names in self._envelopes.history.take_news():
             self.context.advance(partition, names)
+        if self._snapshots.settle():
+            self._offered = None
         self._offer(self._position, is_urgent=bool(records))
         return records
 
@@ -167,6 +175,7 @@ class PostgresSource(Source[PostgresSettings]):
                 yield from self._read(Snapshot(connection, self._envelopes, progress, None))
         while self._position is not None:
             self.context.sleep(1)
+            self._snapshots.hear_inbox()
             yield [], self._position
 
     def _set_up(self, connections: contextlib.ExitStack) -> tuple[Position, Snapshot | None]:
@@ -243,7 +252,10 @@ class PostgresSource(Source[PostgresSettings]):
     @contextlib.contextmanager
     def _streaming(self, position: Position) -> Iterator[tuple[Stream, Connection]]:
         with self._connect() as connection, self._connect(for_replication=True) as replication:
-            stream = Stream(replication, connection, self._envelopes, position)
+            stream = Stream(replication, connection, self._envelopes, position, self._snapshots)
+            self._snapshots.connect(
+                Chunks(connection, self._envelopes, stream.adopt, lambda oid: self._coverage.look(connection, [oid]))
+            )
             # Now that the slot is ours, nobody can move it. A long snapshot has given others the time.
             slot = find_slot(connection, self.settings.slot_name)
             if reason := gap(slot, position, self.settings):
@@ -270,7 +282,9 @@ class PostgresSource(Source[PostgresSettings]):
         if position != self._offered and (is_urgent or has_new_phase or time.monotonic() >= self._next_offer):
             timeline = {} if self._timeline is None else {"timeline": self._timeline}
             truncations = {} if self._truncations is None else self._truncations.to_offset()
-            self.context.advance(self._partition, {**position.to_offset(), **timeline, **truncations})
+            self.context.advance(
+                self._partition, {**position.to_offset(), **timeline, **truncations, **self._snapshots.offset}
+            )
             self._offered = position
             self._next_offer = time.monotonic() + self.settings.status_update_interval_ms / 1000
 
@@ -281,8 +295,7 @@ class PostgresSource(Source[PostgresSettings]):
 
     def _explained(self, error: psycopg.Error) -> ConnectError:
         """A server that has never let us in fails the task, so that a wrong password shows in its status."""
-        text, state, wait = f"PostgreSQL: {error}", error.sqlstate, self.settings.retriable_restart_connector_wait_ms
-        is_passing = state.startswith(_PASSING) if state else isinstance(error, psycopg.OperationalError)
-        if is_passing and self._has_connected:
+        text, wait = f"PostgreSQL: {error}", self.settings.retriable_restart_connector_wait_ms
+        if is_passing(error) and self._has_connected:
             return RetriableError(text, after=None if wait is None else wait / 1000)
         return ConnectError(text)

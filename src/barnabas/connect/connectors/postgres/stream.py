@@ -6,14 +6,16 @@ import time
 from collections.abc import Iterator
 from functools import partial
 from itertools import groupby
+from operator import attrgetter
 from typing import Final, cast
 
 from psycopg import errors, sql
 
 from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.capture.incremental.snapshots import Snapshots
 from barnabas.connect.connectors.capture.tables import Table
-from barnabas.connect.connectors.postgres.catalog import Catalog
+from barnabas.connect.connectors.postgres.catalog import Catalog, Listed
 from barnabas.connect.connectors.postgres.connection import Connection
 from barnabas.connect.connectors.postgres.events.changes import Changes
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
@@ -24,6 +26,7 @@ from barnabas.connect.connectors.postgres.pgoutput import (
     Message,
     Note,
     Relation,
+    Truncate,
     decode,
     lsn_text,
     status_update,
@@ -48,13 +51,23 @@ class Unpublished(Exception):
 
 
 class Stream:
-    def __init__(self, replication: Connection, connection: Connection, envelopes: Envelopes, start: Position) -> None:
+    def __init__(
+        self,
+        replication: Connection,
+        connection: Connection,
+        envelopes: Envelopes,
+        start: Position,
+        snapshots: Snapshots,
+    ) -> None:
         self._connection: Final = replication
         self._catalog: Final = Catalog(connection)
         self._envelopes: Final = envelopes
         self._settings: Final = envelopes.settings
         reselection = Reselection(connection, self._settings.publication_name)
         self._changes: Final = Changes(envelopes, start, reselection if self._settings.reselect_enabled else None)
+        self._snapshots: Final = snapshots
+        self._names: Final[dict[int, str]] = {}
+        self._signal_table: Final = self._settings.signal_table
         self._received = self._confirmed = 0
         self._next_report = 0.0
         self._unread: set[int] = set()
@@ -66,6 +79,7 @@ class Stream:
             sql.SQL(", messages 'true'" if replication.server_version >= _HAS_NOTES else ""),
         )
         replication.run(command)
+        connection.while_waiting = self._maybe_report
 
     @property
     def position(self) -> Position:
@@ -74,13 +88,13 @@ class Stream:
     def read(self) -> list[SourceRecord]:
         """The next records. There are none if the database stays quiet for `poll.interval.ms`."""
         records: list[SourceRecord] = []
-        for kind, messages in groupby(self._messages(), type):
+        for kind, messages in groupby(self._messages(is_hurried=self._snapshots.has_work), type):
             if kind is Change:
-                records += self._changes.handle_changes(cast("Iterator[Change]", messages))
+                records += self._handle_changes(cast("Iterator[Change]", messages))
             else:
                 for message in messages:
                     records += self._handle(message)
-        return records
+        return records + self._snapshots.step(self.position.lsn)
 
     def catch_up(self, snapshot: Snapshot) -> Iterator[list[SourceRecord]]:
         """The changes up to the snapshot's view, except those that the snapshot will read. That ends the stream."""
@@ -93,7 +107,7 @@ class Stream:
                     return
                 if isinstance(message, Change) and (table := self._changes.tables[message.table]):
                     is_unread = snapshot.will_read(message, table.definition)
-                    records += self._changes.handle_change(message, only_removal=is_unread)
+                    records += self._handle_change(message, only_removal=is_unread)
                 else:
                     records += self._handle(message)
             yield records
@@ -103,10 +117,19 @@ class Stream:
         self._confirmed = max(self._confirmed, lsn)
         self._report(self._confirmed)
 
-    def _messages(self) -> Iterator[Message]:
+    def adopt(self, relation: Listed | Relation, definition: Definition) -> Table:
+        """The table has this definition at the stream's position."""
+        if self._settings.takes_snapshots and relation.oid not in self._unread:
+            self._check_columns(relation, definition)
+        return self._envelopes.table(definition, partial(self._catalog.shared_value, relation))
+
+    def _maybe_report(self) -> None:
         if time.monotonic() >= self._next_report:
             self._report(self._confirmed)
-        patience = min(self._settings.poll_interval_ms / 1000, _LONGEST_POLL)
+
+    def _messages(self, *, is_hurried: bool = False) -> Iterator[Message]:
+        self._maybe_report()
+        patience = 0 if is_hurried else min(self._settings.poll_interval_ms / 1000, _LONGEST_POLL)
         try:
             frames = self._connection.receive(self._settings.max_batch_size, patience)
         except errors.UndefinedObject:
@@ -121,12 +144,40 @@ class Stream:
     def _unpublished(self) -> Unpublished:
         return Unpublished(f"the publication {self._settings.publication_name} did not exist when a change was made")
 
+    def _handle_changes(self, changes: Iterator[Change]) -> list[SourceRecord]:
+        if not self._signal_table and self._snapshots.table is None:
+            return self._changes.handle_changes(changes)
+        records: list[SourceRecord] = []
+        for oid, alike in groupby(changes, attrgetter("table")):
+            records += self._chunk_before(oid)
+            if self._names[oid] == self._signal_table:
+                records += [record for change in alike for record in self._handle_change(change)]
+            else:
+                records += self._changes.handle_changes(alike)
+        return records
+
+    def _handle_change(self, change: Change, *, only_removal: bool = False) -> list[SourceRecord]:
+        before = self.position
+        records = self._changes.handle_change(change, only_removal=only_removal)
+        is_signal = self._names[change.table] == self._signal_table and change.operation == "INSERT"
+        if is_signal and self.position != before:  # it stands still while a transaction comes again
+            self._snapshots.hear_row(change.new or ())
+        return records
+
+    def _chunk_before(self, oid: int) -> list[SourceRecord]:
+        return self._snapshots.before_change(self._names[oid], self._changes.xid)
+
     def _handle(self, message: Message) -> list[SourceRecord]:
         if isinstance(message, Change):
-            return self._changes.handle_change(message)
+            return self._handle_change(message)
         if isinstance(message, Relation):
+            self._names[message.oid] = f"{message.schema}.{message.name}"
+            records = self._chunk_before(message.oid)
             self._changes.tables[message.oid] = self._table(message)
-            return []
+            return records
+        if isinstance(message, Truncate):
+            records = [record for oid in message.tables for record in self._chunk_before(oid)]
+            return records + self._changes.handle(message)
         if isinstance(message, Keepalive):
             self._received = max(self._received, message.lsn)
             if message.wants_reply:
@@ -138,15 +189,12 @@ class Stream:
         if not self._settings.includes_table(relation.schema, relation.name):
             return None
         self._catalog.wait_for_commit(self._changes.xid)
-        definition = self._catalog.define_relation(relation)
-        if self._settings.takes_snapshots and relation.oid not in self._unread:
-            self._check_columns(relation, definition)
-        table = self._envelopes.table(definition, partial(self._catalog.shared_value, relation))
+        table = self.adopt(relation, self._catalog.define_relation(relation))
         if not table.old_rows_have_key:
             _log.warning("deletes have no key, because the replica identity lacks it", table=str(table.definition))
         return table
 
-    def _check_columns(self, relation: Relation, table: Definition) -> None:
+    def _check_columns(self, relation: Listed | Relation, table: Definition) -> None:
         for name, number in self._envelopes.history.added_again(table):
             is_sent = self._settings.includes("column", f"{table}.{name}")
             if is_sent and self._catalog.shows_older_rows(relation, number):

@@ -1,0 +1,52 @@
+"""Divides a table into ranges of keys. Only the server compares keys, because only it knows how they sort."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final, Protocol
+
+from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.capture.incremental.state import Cursor, Job, Key, Refused
+from barnabas.connect.connectors.capture.settings import CaptureSettings
+from barnabas.connect.connectors.capture.tables import Texts
+
+_MOST_TIES: Final = 10_000
+
+
+class Ranges(Protocol):
+    """The rows that pass a job's condition. A range lacks `after`, and has `last`."""
+
+    @property
+    def order(self) -> str: ...
+
+    def last_key(self) -> Key | None: ...
+
+    def key_at(self, after: Key | None, last: Key, skipped: int) -> Key | None: ...
+
+    def rows(self, after: Key | None, last: Key, most: int) -> Sequence[Texts]: ...
+
+
+def next_range(ranges: Ranges, cursor: Cursor | None, size: int) -> tuple[Sequence[Texts], Cursor | None]:
+    """A range ends at a key and not at a count, so that rows with the same surrogate key stay together."""
+    after, last = (cursor.after, cursor.last) if cursor and cursor.order == ranges.order else (None, ranges.last_key())
+    if last is None:
+        return [], None
+    end = ranges.key_at(after, last, size - 1) or last
+    while len(rows := ranges.rows(after, end, size + _MOST_TIES)) == size + _MOST_TIES:
+        if (nearer := ranges.key_at(after, last, size - 1) or last) == end:
+            raise Refused(f"more than {_MOST_TIES} rows have the same surrogate key")
+        end = nearer  # rows were inserted meanwhile
+    return rows, None if end == last else Cursor(ranges.order, end, last)
+
+
+def ordering(table: Definition, key: Sequence[str], job: Job, settings: CaptureSettings) -> Sequence[str]:
+    """The table's own `key` wins, because a row that moves in its order always gets a whole event."""
+    required = {column.name for column in table.columns if column.is_required}
+    if key and required.issuperset(key):
+        return key
+    if not job.surrogate:
+        raise Refused("it has no key to sort its rows by; add a primary key, or name a surrogate-key")
+    name = f"{table}.{job.surrogate}"
+    if job.surrogate not in required or settings.is_masked(name) or not settings.includes("column", name):
+        raise Refused(f"the surrogate key {job.surrogate} must be a NOT NULL column that is not masked or left out")
+    return [job.surrogate]

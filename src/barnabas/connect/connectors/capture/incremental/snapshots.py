@@ -1,0 +1,209 @@
+"""Runs a task's incremental snapshots: obeys signals, has chunks read, and gives their records to the stream."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Hashable
+from typing import Final, Protocol
+
+from msgspec.structs import replace
+
+from barnabas.connect.api import FatalError, Json
+from barnabas.connect.api.signals import LONGEST_NAME, Inbox, Posted
+from barnabas.connect.connectors.capture.incremental.merge import Chunk, Merge, View
+from barnabas.connect.connectors.capture.incremental.signals import Signal, obeyed, parsed
+from barnabas.connect.connectors.capture.incremental.state import Job, Refused, State
+from barnabas.connect.connectors.capture.settings import CaptureSettings
+from barnabas.connect.connectors.capture.tables import Texts
+from barnabas.connect.data import SourceRecord
+from barnabas.runtime.logging import get_logger
+
+_LOOKS: Final = 10
+"""At the commits in flight. The stream stands still meanwhile, or steady writes would always bring new ones."""
+_WARN_EVERY_SECONDS: Final = 60.0
+
+_log: Final = get_logger("barnabas.connect.capture")
+
+
+class Reader(Protocol):
+    """What a database gives. `writers` and `read` may raise Refused."""
+
+    def tables(self) -> Collection[str]:
+        """Those whose changes are captured."""
+        ...
+
+    def writers(self, table: str) -> frozenset[Hashable]:
+        """At least the transactions with a change of the table that the stream has passed, and that is not visible."""
+        ...
+
+    def view(self) -> View: ...
+
+    def read(self, job: Job) -> Chunk | None:
+        """None while the table is locked."""
+        ...
+
+    def records(self, job: Job, chunk: Chunk) -> list[SourceRecord]:
+        """Called where the chunk joins the stream."""
+        ...
+
+
+class Snapshots:
+    """Nothing that a poll does counts before `settle`, because a poll that fails returns no records."""
+
+    _reader: Reader
+
+    def __init__(self, settings: CaptureSettings, inbox: Inbox) -> None:
+        self._settings: Final = settings
+        self._inbox: Final = inbox
+        self._state = self._settled = State()
+        self.offset: Json = {}
+        """The fields to store with the stream's position."""
+        self._merge = Merge()
+        self._taken = 0
+        self._next_try = 0.0
+        self._waiting_since: float | None = None
+
+    def start(self, offset: Json) -> None:
+        self._state = self._settled = State.from_offset(offset)
+        self.offset, self._inbox.starts = self._state.to_offset(), self._state.heard
+        if offset.get("incremental_snapshot_collections"):
+            self._warn("Debezium left an incremental snapshot unfinished; ask for it again")
+
+    def connect(self, reader: Reader) -> None:
+        """A stream begins at the position of the last poll."""
+        self._reader, self._merge = reader, Merge()
+
+    def roll_back(self) -> None:
+        self._state, self._taken = self._settled, 0
+
+    def settle(self) -> bool:
+        """Returns whether `offset` has changed."""
+        for _ in range(self._taken):
+            self._inbox.posted.popleft()
+        before, self._settled, self._taken = self._settled, self._state, 0
+        if before is not self._state:
+            self.offset = self._state.to_offset()
+        return before is not self._state
+
+    @property
+    def has_work(self) -> bool:
+        """Whether `step` can go on without the stream."""
+        return self._state.job is not None and self._merge.held is None and time.monotonic() >= self._next_try
+
+    @property
+    def table(self) -> str | None:
+        """The one whose changes need `before_change`."""
+        return None if (job := self._state.job) is None else job.table
+
+    def before_change(self, table: str, mark: Hashable) -> list[SourceRecord]:
+        """The records that must precede a change of rows, a truncation or a new definition."""
+        if table != self.table:
+            return []
+        return self._records(self._merge.before_change(mark))
+
+    def step(self, position: object) -> list[SourceRecord]:
+        """Call it after each batch of the stream."""
+        self.hear_inbox()
+        if self.has_work:
+            try:
+                self._read(self._state.jobs[0])
+            except (Refused, FatalError) as error:
+                self._give_up(error)
+        return self._records(self._merge.reached(position))
+
+    def hear_inbox(self) -> None:
+        while self._taken < len(self._inbox.posted):
+            self._hear(self._inbox.posted[self._taken])
+            self._taken += 1
+
+    def hear_row(self, row: Texts) -> None:
+        """A row was inserted into the signal table."""
+        match ["" if cell is None else str(cell) for cell in row]:
+            case [_, "snapshot-window-open" | "snapshot-window-close", _]:
+                pass  # Debezium's own marks
+            case [name, kind, data]:
+                self._obey(Signal(name, kind, data.encode()))
+            case _:
+                self._refuse("table", "", Refused("the signal table needs three columns: id, type and data"))
+
+    def _hear(self, posted: Posted) -> None:
+        if posted.partition:
+            self._state = replace(self._state, heard=self._state.heard | {posted.partition: posted.offset + 1})
+        try:
+            signal = parsed(posted.message, posted.name)
+        except Refused as refusal:
+            self._refuse(posted.name, "", refusal)
+            return
+        if posted.partition or signal.id not in self._state.reports:  # the command repeats itself until it is answered
+            self._obey(signal)
+
+    def _obey(self, signal: Signal) -> None:
+        signal = Signal(signal.id[:LONGEST_NAME], signal.type[:LONGEST_NAME], signal.data)
+        state = self._state.with_report(signal.id, signal.type)
+        if self._settings.snapshot_mode == "initial_only":
+            self._refuse(signal.id, signal.type, Refused("signals need a stream, and snapshot.mode is initial_only"))
+            return
+        if signal.type == "log":
+            self._tell("a signal has a message", data=signal.data.decode(errors="replace"))
+        else:
+            try:
+                state = obeyed(state, signal, self._reader.tables())
+            except Refused as refusal:
+                self._refuse(signal.id, signal.type, refusal)
+                return
+        self._tell("a signal is accepted", id=signal.id, type=signal.type)
+        self._announce(state)
+
+    def _refuse(self, signal: str, kind: str, refusal: Refused) -> None:
+        self._warn("a signal is refused", id=signal, reason=str(refusal))
+        self._announce(self._state.with_report(signal, kind).with_problem(signal, str(refusal)))
+
+    def _give_up(self, error: Exception) -> None:
+        job = self._state.jobs[0]
+        self._warn("the incremental snapshot of a table has failed", id=job.signal, table=job.table, reason=str(error))
+        self._announce(self._state.advanced(0, None).with_problem(job.signal, f"{job.table}: {error}"))
+
+    def _announce(self, state: State) -> None:
+        if state.job is not self._state.job:
+            self._merge, self._waiting_since = Merge(), None
+        self._state, self._inbox.has_answer = state, True
+
+    def _read(self, job: Job) -> None:
+        merge, interval = self._merge, min(self._settings.poll_interval_ms / 1000, 1)
+        for _ in range(_LOOKS):
+            if merge.awaits_writers:
+                merge.note_writers(self._reader.writers(job.table))
+            if merge.may_read(self._reader.view()):
+                merge.held = self._reader.read(job)
+                break
+            time.sleep(interval / 2 / _LOOKS)
+        if merge.held is not None:
+            self._waiting_since = None
+            return
+        now = time.monotonic()
+        self._next_try, self._waiting_since = now + 2 * interval, self._waiting_since or now
+        if now - self._waiting_since >= _WARN_EVERY_SECONDS:
+            self._warn("an incremental snapshot waits for a transaction or a lock", table=job.table)
+            self._waiting_since = now
+
+    def _records(self, chunk: Chunk | None) -> list[SourceRecord]:
+        if chunk is None:
+            return []
+        job = self._state.jobs[0]
+        try:
+            records = self._reader.records(job, chunk)
+        except FatalError as error:
+            self._give_up(error)
+            return []
+        state = self._state.advanced(len(records), chunk.cursor)
+        if chunk.cursor is None:
+            self._tell("the incremental snapshot of a table is complete", id=job.signal, table=job.table)
+            self._announce(state)
+        self._state = state
+        return records
+
+    def _tell(self, event: str, **values: object) -> None:
+        _log.info(event, server=self._settings.topic_prefix, **values)
+
+    def _warn(self, event: str, **values: object) -> None:
+        _log.warning(event, server=self._settings.topic_prefix, **values)

@@ -1,0 +1,89 @@
+"""What is left to read, and what became of the last signals. It is stored with the position in the log."""
+
+from __future__ import annotations
+
+from typing import Final, TypeAlias
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from barnabas.connect.api import Json
+
+Key: TypeAlias = tuple[str, ...]
+
+_KEPT_REPORTS: Final = 5
+_KEPT_PROBLEMS: Final = 10
+_LONGEST_PROBLEM: Final = 500
+
+
+class Refused(Exception):
+    """A signal or a table cannot be served. The task goes on."""
+
+
+class Cursor(Struct, frozen=True):
+    order: str
+    """Describes how the rows sort. If that changes, the table begins again."""
+    after: Key
+    last: Key
+    """The highest key when the table began. Rows beyond it have events of their own."""
+
+
+class Job(Struct, frozen=True, omit_defaults=True):
+    signal: str
+    table: str
+    condition: str = ""
+    surrogate: str = ""
+    cursor: Cursor | None = None
+
+
+class Report(Struct, frozen=True):
+    type: str
+    rows: int = 0
+    problems: tuple[str, ...] = ()
+
+
+class State(Struct, frozen=True, omit_defaults=True):
+    jobs: tuple[Job, ...] = ()
+    paused: bool = False
+    reports: dict[str, Report] = {}
+    """By the signal's id, the oldest first."""
+    heard: dict[str, int] = {}
+    """The next offset in each partition of the signal topic."""
+
+    @property
+    def job(self) -> Job | None:
+        return self.jobs[0] if self.jobs and not self.paused else None
+
+    def with_jobs(self, *jobs: Job) -> State:
+        return replace(self, jobs=jobs, paused=self.paused and bool(jobs))
+
+    def with_report(self, signal: str, kind: str) -> State:
+        kept = {job.signal for job in self.jobs}.union(list(self.reports)[1 - _KEPT_REPORTS :]) - {signal}
+        older = {name: report for name, report in self.reports.items() if name in kept}
+        return replace(self, reports=older | {signal: Report(kind)})
+
+    def with_problem(self, signal: str, problem: str) -> State:
+        report = self.reports[signal]
+        problems = (*report.problems, problem[:_LONGEST_PROBLEM])
+        if len(problems) > _KEPT_PROBLEMS:
+            problems = (*problems[:_KEPT_PROBLEMS], "the worker's log has more")
+        return replace(self, reports=self.reports | {signal: replace(report, problems=problems)})
+
+    def advanced(self, rows: int, cursor: Cursor | None) -> State:
+        """After a chunk of the first job. Without a cursor that job ends."""
+        job, *rest = self.jobs
+        report = self.reports[job.signal]
+        state = replace(self, reports=self.reports | {job.signal: replace(report, rows=report.rows + rows)})
+        return state.with_jobs(*rest) if cursor is None else state.with_jobs(replace(job, cursor=cursor), *rest)
+
+    def to_offset(self) -> Json:
+        return {"incremental": msgspec.json.encode(self).decode()} if self.reports or self.heard else {}
+
+    @staticmethod
+    def from_offset(offset: Json) -> State:
+        """Raises ValueError."""
+        state = msgspec.json.decode(str(offset.get("incremental", "{}")), type=State)
+        if any(job.signal not in state.reports for job in state.jobs):
+            raise ValueError("incremental needs a report for the signal of each job")
+        return state

@@ -1,0 +1,193 @@
+"""Reads the chunks of incremental snapshots. A mark is the id of a transaction, and a position is an LSN."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Hashable, Sequence
+from typing import Final
+
+import psycopg
+from msgspec import Struct
+from psycopg import errors, sql
+
+from barnabas.connect.changes.literals import copied_row
+from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.capture.incremental.merge import Chunk
+from barnabas.connect.connectors.capture.incremental.ranges import next_range, ordering
+from barnabas.connect.connectors.capture.incremental.state import Job, Key, Refused
+from barnabas.connect.connectors.capture.tables import Table, Texts
+from barnabas.connect.connectors.postgres.catalog import Catalog, Listed
+from barnabas.connect.connectors.postgres.connection import Connection, is_passing, listed
+from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
+from barnabas.connect.data import SourceRecord
+
+_WRITERS: Final = """
+    SELECT virtualtransaction FROM pg_locks
+    WHERE mode IN ('RowExclusiveLock', 'AccessExclusiveLock') AND granted
+        AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+        AND relation IN (SELECT %s::oid UNION ALL SELECT relid::oid FROM pg_partition_tree(%s::oid))
+"""
+"""A transaction keeps its locks until it is visible."""
+_ORDER: Final = """
+    SELECT attnum, atttypid, atttypmod, attcollation FROM pg_attribute
+    WHERE attrelid = %s::oid AND attname::text = ANY(%s) ORDER BY array_position(%s, attname::text)
+"""
+_LOG_END: Final = """
+    SELECT (lsn - CASE WHEN mod(lsn, pg_size_bytes(current_setting('wal_segment_size'))) = 40 THEN 40
+        WHEN mod(lsn, current_setting('wal_block_size')::int) = 24 THEN 24 ELSE 0 END)::int8
+    FROM (SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END
+        - '0/0' AS lsn) AS log
+"""
+"""On an empty page the place to insert lies after the header, where no stream comes."""
+_UNFLUSHED: Final = "SELECT WHERE CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() - '0/0' < %s END"
+_XIDS: Final = 2**32
+
+
+class Visible(Struct, frozen=True):
+    next_xid: int
+    running: frozenset[int]
+    end: int
+
+    @staticmethod
+    def parse(snapshot: str, end: int = 0) -> Visible:
+        _, next_xid, running = snapshot.split(":")
+        return Visible(int(next_xid), frozenset(int(xid) % _XIDS for xid in running.split(",") if xid), end)
+
+    def includes(self, xid: int) -> bool:
+        """The stream's ids have 32 bits, and wrap around."""
+        return (xid - self.next_xid) % _XIDS >= _XIDS // 2 and xid not in self.running
+
+    def ends_by(self, lsn: int) -> bool:
+        return lsn >= self.end
+
+
+class Chunks:
+    def __init__(
+        self,
+        connection: Connection,
+        envelopes: Envelopes,
+        adopt: Callable[[Listed, Definition], Table],
+        on_complete: Callable[[int], None],
+    ) -> None:
+        self._connection: Final = connection
+        self._catalog: Final = Catalog(connection)
+        self._envelopes: Final = envelopes
+        self._settings: Final = envelopes.settings
+        self._adopt, self._on_complete = adopt, on_complete
+        self._planned: Table | None = None
+        """It tells which columns to read. The history learns of a definition only where its chunk joins the stream."""
+        self._adopted: Table | None = None
+
+    def tables(self) -> dict[str, Listed]:
+        published = self._catalog.published(self._settings.publication_name)
+        return {str(each): each for each in published if self._settings.includes_table(each.schema, each.name)}
+
+    def writers(self, table: str) -> frozenset[Hashable]:
+        oid = self._find(table).oid
+        return frozenset(self._connection.query(_WRITERS, oid, oid))
+
+    def view(self) -> Visible:
+        return Visible.parse(self._connection.query("SELECT txid_current_snapshot()::text")[0][0])
+
+    def read(self, job: Job) -> Chunk | None:
+        entry, run, has_planned = self._find(job.table), self._connection.run, False
+        try:
+            # Each statement has a new view, so the catalog and the rows are read as they are under the lock.
+            run(sql.SQL("BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL lock_timeout = 200"))
+            run(sql.SQL("SELECT FROM {} LIMIT 0").format(entry.in_sql))
+            self._entry = self._find(job.table)
+            definition = self._catalog.define(self._entry)
+            ranges, has_planned = self._ranges(definition, job), True
+            rows, cursor = next_range(ranges, job.cursor, self._settings.incremental_snapshot_chunk_size)
+            [(end,)] = self._connection.query(_LOG_END)
+        except errors.LockNotAvailable:
+            return None
+        except psycopg.Error as error:
+            if is_passing(error) and not isinstance(error, errors.QueryCanceled):
+                raise
+            # An error that a row has caused may quote a hidden value.
+            said = f"{type(error).__name__}; see the server's log" if has_planned else error.diag.message_primary
+            raise Refused(f"PostgreSQL: {said}") from None
+        finally:
+            self._connection.maybe_roll_back()
+        self._flush(end)
+        return Chunk(Visible.parse(ranges.snapshot, end), definition, rows, cursor)
+
+    def records(self, job: Job, chunk: Chunk) -> list[SourceRecord]:
+        envelopes, definition = self._envelopes, chunk.definition
+        table = self._adopted = self._adopted or self._adopt(self._entry, definition)
+        source = envelopes.source(envelopes.now, None)
+        source |= {"snapshot": "incremental", "schema": definition.schema, "table": definition.name}
+        records = [envelopes.read(table, row, source) for row in chunk.rows]
+        if chunk.cursor is None and not job.condition:
+            self._on_complete(self._entry.oid)
+        return records
+
+    def _find(self, table: str) -> Listed:
+        for each in self._catalog.published(self._settings.publication_name):
+            if str(each) == table and self._settings.includes_table(each.schema, each.name):
+                return each
+        raise Refused("it is no longer captured")
+
+    def _ranges(self, definition: Definition, job: Job) -> _Ranges:
+        key = definition.key if self._catalog.can_sort(self._entry.oid, definition.key) else ()
+        order = ordering(definition, key, job, self._settings)
+        kinds = (each.type.item or each.type for each in definition.columns if each.name in order)
+        if order is not key and any(kind.is_extension for kind in kinds):
+            raise Refused("a surrogate key needs a type that is built in")
+        if self._planned is None or self._planned.definition != definition or job.cursor is None:
+            self._planned, self._adopted = Table(definition, self._settings, self._envelopes.dialect), None
+        return _Ranges(self._connection, self._entry, self._planned, list(order), job.condition)
+
+    def _flush(self, end: int) -> None:
+        """A crash could undo a visible commit that is not flushed. An empty commit has a quiet server flush soon."""
+        if self._connection.query(_UNFLUSHED, end):
+            self._connection.run(sql.SQL("BEGIN READ WRITE; SELECT txid_current(); COMMIT"))
+        while self._connection.query(_UNFLUSHED, end):
+            self._connection.tick()
+            time.sleep(0.005)
+
+
+class _Ranges:
+    def __init__(self, connection: Connection, entry: Listed, table: Table, order: list[str], condition: str) -> None:
+        self._connection: Final = connection
+        self.order: Final = repr((entry.oid, *connection.query(_ORDER, entry.oid, order, order)))
+        self._key: Final = [sql.Identifier(name) for name in order]
+        columns = enumerate(table.definition.columns)
+        self._columns: Final = [sql.Identifier(each.name) if table.uses(index) else sql.NULL for index, each in columns]
+        conditions = sql.SQL(f"({entry.row_filter or 'true'}) AND {condition or 'true'}")  # pyright: ignore
+        self._source: Final = sql.SQL("FROM {} WHERE {}").format(entry.in_sql, conditions)
+        trial = sql.SQL("SELECT {} {} ORDER BY {} LIMIT 0; SELECT txid_current_snapshot()")
+        self.snapshot = str(connection.run(trial.format(listed(self._columns), self._source, listed(self._key)))[0])
+        """That of the rows, if there were any."""
+
+    def last_key(self) -> Key | None:
+        falling = listed([sql.SQL("{} DESC").format(name) for name in self._key])
+        return self._first_key(sql.SQL("{} ORDER BY {}").format(self._source, falling))
+
+    def key_at(self, after: Key | None, last: Key, skipped: int) -> Key | None:
+        return self._first_key(sql.SQL("{} OFFSET {}").format(self._range(after, last), skipped))
+
+    def rows(self, after: Key | None, last: Key, most: int) -> Sequence[Texts]:
+        copy = sql.SQL("COPY (SELECT {}, (SELECT txid_current_snapshot()::text) {} LIMIT {}) TO STDOUT")
+        self._connection.run(copy.format(listed(self._columns), self._range(after, last), most))
+        rows: list[Texts] = []
+        while self._connection.is_copying:
+            self._connection.tick()
+            for *row, snapshot in map(copied_row, self._connection.receive(most, 0.2)):
+                rows.append(row)
+                self.snapshot = str(snapshot)
+        return rows
+
+    def _first_key(self, rest: sql.Composable) -> Key | None:
+        found = self._connection.run(sql.SQL("SELECT {} {} LIMIT 1").format(listed(self._key), rest))
+        return tuple(map(str, found)) or None
+
+    def _range(self, after: Key | None, last: Key) -> sql.Composable:
+        key = listed(self._key)
+        bounds = [
+            sql.SQL("AND ({}) {} ({})").format(key, sign, listed([sql.Literal(text) for text in texts]))
+            for sign, texts in ((sql.SQL(">"), after), (sql.SQL("<="), last))
+            if texts
+        ]
+        return sql.SQL("{} {} ORDER BY {}").format(self._source, sql.SQL(" ").join(bounds), key)
