@@ -74,6 +74,13 @@ def test_reports_need_rights_and_never_take_the_workers_login_elsewhere():
     assert read(HTTP, worker).plan.reports is None
 
 
+def test_a_signal_topic_needs_rights_and_passes_the_workers_guards():
+    config = CAPTURE | {"signal.enabled.channels": "kafka"}
+    assert "p-signal" in {each.name for each in needs_of(read(config).plan, WorkerSettings.parse(WORKER)).permissions}
+    for name, value in ("signal.kafka.topic", "_schemas"), ("signal.consumer.ssl.truststore.location", "/a/b.pem"):
+        assert [each.name for each in read(config | {name: value}).problems] == [name]
+
+
 def test_the_s3_sink_goes_through_its_proxy():
     sink = Plugins().load("S3Sink")
     with http_server() as store, http_server() as proxy:

@@ -38,11 +38,22 @@ CHANCES = {
     "deferrable": 0.1,
     "generated": 0.15,
     "kill": 0.12,
+    "incremental": 0.25,
 }
-_ONLY_CAPTURED = {"full-identity", "new-keys", "truncate", "add-default", "flat", "strings", "deferrable"}
+_ONLY_CAPTURED = {
+    "incremental",
+    "full-identity",
+    "new-keys",
+    "truncate",
+    "add-default",
+    "flat",
+    "strings",
+    "deferrable",
+}
 _IMPLIED = {"only-time": "by-time", "deferrable": "full-identity"}
 _KEYS = ("bigint", "numeric(9,2)", "decimal(9,2)", "varchar(20)", "date", "timestamptz", "datetime(6)", "uuid")
 START, CATCH_UP, KILL = "start the connectors", "wait for the source", "kill the worker"
+SNAPSHOT = "ask for an incremental snapshot"
 
 
 @dataclass(frozen=True)
@@ -175,7 +186,7 @@ class History:
         self._stamp = {}
 
     def steps(self):
-        """Each is START, CATCH_UP, KILL, or the statements of a transaction that writes no row twice."""
+        """Each is START, CATCH_UP, KILL, SNAPSHOT, or the statements of a transaction that writes no row twice."""
         features = self.case.features
         yield self._create()
         yield self._fill(self.columns)
@@ -194,6 +205,8 @@ class History:
             middle.append([lambda: CATCH_UP, lambda column=column: self._alter(column)])
             middle[-1].append(lambda name=column.name: self._fill([c for c in self.columns if c.name == name]))
         self._random.shuffle(middle)
+        if "incremental" in features:
+            middle.insert(self._random.randint(0, len(middle)), [lambda: SNAPSHOT])
         if "kill" in features:
             middle.insert(self._random.randint(1, len(middle)), [lambda: KILL])
         for step in itertools.chain(*middle):

@@ -56,6 +56,8 @@ def source_config(case, name, session):
             config["mode"] = "timestamp"
             del config["incrementing.column.name"]
         return config | _transform("org.apache.kafka.connect.transforms.ValueToKey", {"fields": case.key})
+    if "incremental" in case.features:
+        config |= {"snapshot.mode": "no_data", "incremental.snapshot.chunk.size": 7}
     if "truncate" in case.features:
         config["skipped.operations"] = "none"
     if "strings" in case.features:

@@ -12,7 +12,8 @@ from confluent_kafka import Consumer, KafkaException, TopicPartition
 from confluent_kafka.admin import NewTopic
 from google.protobuf.wrappers_pb2 import Int32Value
 
-from tests.support.connect.copies.cases import CATCH_UP, KILL, START, History
+from barnabas.connect.connectors.capture.incremental.state import State
+from tests.support.connect.copies.cases import CATCH_UP, KILL, SNAPSHOT, START, History
 from tests.support.connect.copies.connectors import prepare_sink, source_config
 from tests.support.connect.copies.verdicts import Original, Verdict, compare
 from tests.support.waiting import eventually
@@ -67,10 +68,13 @@ class _Run:
                 self._servers.replace_worker()
             if step in (START, KILL):
                 self._start()
+            elif step == SNAPSHOT:
+                self._signal("execute-snapshot")
             elif step == CATCH_UP:
                 self._catch_up(1)
             else:
                 self._write(step)
+        self._wait("source", lambda: "incremental" not in self._case.features or not self._snapshots().jobs)
         self._catch_up(self._partitions)
         if "source" not in self._failures:
             for kind in self._sinks:
@@ -108,6 +112,20 @@ class _Run:
             answer = self._servers.rest.put(f"{self._path(connector)}/config", json=config)
             if not answer.is_success:
                 self._failures[connector] = answer.json()["message"]
+        if "incremental" in self._case.features:
+            self._signal("log")  # an answer shows that the stream has begun
+
+    def _signal(self, type):
+        def is_answered():
+            signal = {"id": type, "type": type, "data": {"data-collections": [".*[.]t"]}}
+            self._servers.rest.ok("POST", f"{self._path('source')}/signals", signal)
+            return type in self._snapshots().reports
+
+        self._wait("source", is_answered)
+
+    def _snapshots(self):
+        offsets = self._servers.rest.ok("GET", f"{self._path('source')}/offsets")["offsets"]
+        return State.from_offset(offsets[0]["offset"] if offsets else {})
 
     def _write(self, statements):
         self._source.run(*statements)

@@ -59,9 +59,11 @@ def compare(verdict, original, kind, sink, refused):
     """`refused` counts the dead letters of each id. Such a row may be missing or old, but never wrong."""
     case, rows = original.history.case, sink.read()
     first_types = {each.name: each.type for each in case.columns}
-    may_repeat = sink.appends and case.features & {"kill", "deferrable"}
+    may_repeat = sink.appends and case.features & {"kill", "deferrable", "incremental"}
     found = Counter((int(row["id"]), int(row["rev"])) for row in rows)
     wanted = original.versions if sink.appends and case.is_captured else original.last
+    if "incremental" in case.features:
+        wanted = original.last  # a row may change before it is read
     for id in Counter(id for id, _ in wanted.keys() - found.keys()) - refused:
         verdict.fault(kind, "lost rows", f"id {id}")
     for row in rows:
@@ -78,6 +80,8 @@ def compare(verdict, original, kind, sink, refused):
                 continue
             if column.role == "generated" and case.source == "capture" and cell in (None, ""):
                 continue  # the WAL lacks it
+            if column.role == "drop" and cell in (None, "") and "incremental" in case.features and sink.appends:
+                continue  # the row may have been read after the drop
             if column.role == "drop" and cell in (None, "") and found[version] > 1:
                 copies = (each for each in rows if (int(each["id"]), int(each["rev"])) == version)
                 if any(each.get(column.name) not in (None, "") for each in copies):

@@ -53,7 +53,7 @@ def writes(database, rows):
     ended = threading.Event()
 
     def write(half):
-        rng, ids = random.Random(half), set(range(half * 10, rows * 10, 20))
+        rng, ids = random.Random(half), {id for (id,) in database.sql("SELECT id FROM t") if id // 10 % 2 == half}
         with database.connect() as connection, connection.cursor() as cursor:
             while not ended.wait(0.005):
                 old, new = rng.choice(sorted(ids)), rng.randrange(rows // 2) * 20 + half * 10 + rng.randrange(10)
