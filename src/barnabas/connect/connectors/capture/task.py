@@ -6,9 +6,12 @@ import time
 from collections.abc import Callable
 from typing import Final, TypeVar
 
-from barnabas.connect.api import ConnectError, Json, Offsets, RetriableError, Source
+from barnabas.connect.api import ConnectError, Json, Offsets, RetriableError
+from barnabas.connect.api.signals import SignalledSource
 from barnabas.connect.connectors.capture.envelopes import Envelopes
 from barnabas.connect.connectors.capture.history import Truncations
+from barnabas.connect.connectors.capture.incremental.snapshots import Snapshots
+from barnabas.connect.connectors.capture.incremental.state import State
 from barnabas.connect.connectors.capture.settings import CaptureSettings
 from barnabas.connect.data import SourceRecord
 
@@ -19,7 +22,7 @@ class Stopping(Exception):
     """The task was asked to stop while it waited for the server."""
 
 
-class CaptureSource(Source[S]):
+class CaptureSource(SignalledSource[S]):
     exactly_once = True
     poll_interval = 0.0
     """A poll waits on the server's socket."""
@@ -28,6 +31,7 @@ class CaptureSource(Source[S]):
         super().__init__(settings)
         self._partition: Final[Json] = {"server": settings.topic_prefix}
         self._shared: Final = envelopes
+        self._snapshots: Final = Snapshots(settings, self.inbox)
         self._parse_offset: Final = parse_offset
         self._truncations: Truncations | None = None
         """Those up to the position."""
@@ -44,6 +48,7 @@ class CaptureSource(Source[S]):
                     raise ValueError(f"the only source partition is {self._partition}")
                 self._parse_offset(offset)
                 Truncations.from_offset(offset)
+                State.from_offset(offset)
 
     @property
     def _streams(self) -> bool:
@@ -54,6 +59,7 @@ class CaptureSource(Source[S]):
         self._shared.history.stored.update(offsets)
         if (offset := offsets.get(self._partition)) is not None:
             self._truncations = self._truncations and (Truncations.from_offset(offset) or self._truncations)
+            self._snapshots.start(offset)
         self._offered = offset
         return offset
 
@@ -61,12 +67,22 @@ class CaptureSource(Source[S]):
         if "t" not in self.settings.skipped_operations:
             self._truncations = self._shared.truncations = Truncations(time.time_ns() // 1_000_000)
 
+    def _begin_poll(self) -> None:
+        """Forget what a failed poll has done."""
+        self._shared.truncations = self._truncations
+        self._snapshots.roll_back()
+
+    def _idle(self) -> None:
+        self.context.sleep(1)
+        self._snapshots.hear_inbox()
+
     def _offer(self, position: Json, *, is_urgent: bool) -> None:
         """Have the worker store the position after a poll. It also moves while only other tables change."""
         self._truncations = self._shared.truncations
         for partition, names in self._shared.history.take_news():
             self.context.advance(partition, names)
-        offset = {**position, **(self._truncations.to_offset() if self._truncations else {})}
+        is_urgent |= self._snapshots.settle()
+        offset = {**position, **self._snapshots.offset, **(self._truncations.to_offset() if self._truncations else {})}
         has_new_phase = self._offered is None or self._offered.get("snapshot") != offset.get("snapshot")
         if offset != self._offered and (is_urgent or has_new_phase or time.monotonic() >= self._next_offer):
             self.context.advance(self._partition, offset)

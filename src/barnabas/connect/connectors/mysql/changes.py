@@ -36,7 +36,16 @@ _log: Final = get_logger("barnabas.connect.mysql")
 
 
 class Changes:
-    def __init__(self, server: Server, envelopes: MysqlEnvelopes, will_read: WillRead | None) -> None:
+    def __init__(
+        self,
+        server: Server,
+        envelopes: MysqlEnvelopes,
+        will_read: WillRead | None,
+        before_change: Callable[[str | None], None],
+        on_signal: Callable[[Row], None],
+    ) -> None:
+        self._before_change, self._on_signal = before_change, on_signal
+        self._signal_table: Final = envelopes.settings.signal_table
         self._server: Final = server
         self._envelopes: Final = envelopes
         self._settings: Final = envelopes.settings
@@ -70,6 +79,7 @@ class Changes:
         elif event.kind in events.ROWS:
             yield from self._rows(event)
         elif event.kind in events.QUERIES:
+            self._before_change(None)
             count = self._counts.get(_STATEMENTS, 0) + 1
             records = list(self._statement(event)) if count > self._already_read.get(_STATEMENTS, 0) else []
             self._counts[_STATEMENTS] = count
@@ -82,14 +92,19 @@ class Changes:
             raise Unreadable("rows come without their table's description")
         mapped, code = self._tables.mapped(table_map), events.ROWS[event.kind]
         name, table, envelopes = str(mapped.layout), mapped.table, self._envelopes
+        self._before_change(name)
         rows, size = images(event, name, mapped.cells)
         self.size += size
         count, already_read = self._counts.get(name, 0), self._already_read.get(name, 0)
         is_skipped, is_numbered = code in self._settings.skipped_operations, self._settings.provide_transaction_metadata
         shared, pending = self._source(event, (mapped.layout.database, mapped.layout.name)), iter(rows)
+        if has_signals := name == self._signal_table:
+            is_skipped |= not self._includes((mapped.layout.database, mapped.layout.name))
         for index, row in enumerate(pending):
             new = row if code == "c" else next(pending) if code == "u" else None
             count = self._counts[name] = count + 1
+            if has_signals and code == "c" and count > already_read:
+                self._on_signal(row)
             if is_skipped or (count <= already_read and not is_numbered):
                 continue
             source = shared.copy()

@@ -1,5 +1,15 @@
 """Why the connector cannot go on."""
 
+from typing import Final
+
+from pymysql.constants import CR, ER
+
+_KILLED, _IDLE = 1927, 4031
+DISCONNECTED: Final = (
+    *(CR.CR_CONN_HOST_ERROR, CR.CR_SERVER_GONE_ERROR, CR.CR_SERVER_LOST, ER.CON_COUNT_ERROR, ER.SERVER_SHUTDOWN),
+    *(ER.QUERY_INTERRUPTED, _KILLED, _IDLE),
+)
+
 
 class Gap(Exception):
     """The server does not have all changes after the position."""

@@ -41,8 +41,8 @@ class Scan:
         self._items: Final = [item if uses(at) or at in key else "NULL" for at, (item, _) in enumerate(readings)]
         self._decoders: Final = [decode for _, decode in readings]
 
-    def select(self, condition: str = "true") -> str:
-        order = f" ORDER BY {', '.join(map(quoted, self.order))}" if self.order else ""
+    def select(self, condition: str = "true", direction: str = "") -> str:
+        order = f" ORDER BY {', '.join(quoted(name) + direction for name in self.order)}" if self.order else ""
         table = quoted(self.layout.database, self.layout.name)
         return f"SELECT {', '.join(self._items)} FROM {table} WHERE {condition}{order}"
 

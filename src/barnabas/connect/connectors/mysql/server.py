@@ -91,6 +91,13 @@ class Server:
         gtids = "".join(executed) if self.has_gtids and not self.connection.is_mariadb else ""
         return Position(file, int(pos), gtids, BY_GTIDS if gtids else self.identity)
 
+    def view_position(self) -> Position | None:
+        """Of the open view, or else of what is visible now. None if the server cannot tell."""
+        if told := self._statuses("binlog_snapshot_%"):
+            file, pos = told["binlog_snapshot_file"], int(told["binlog_snapshot_position"])
+            return Position(file, pos, told.get("binlog_snapshot_gtid_executed", ""), self.identity)
+        return None
+
     def open_view(self) -> Position:
         """Begins a transaction that sees exactly what the binlog has before the position."""
         query, begin = self.connection.query, "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY"
@@ -98,9 +105,8 @@ class Server:
         query(begin)
         if self.variables["log_bin"] != "ON":
             return Position("none.0", FIRST_POSITION)
-        if told := self._statuses("binlog_snapshot_%"):
-            file, pos = told["binlog_snapshot_file"], int(told["binlog_snapshot_position"])
-            return Position(file, pos, told.get("binlog_snapshot_gtid_executed", ""), self.identity)
+        if told := self.view_position():
+            return told
         with self._without_writes():
             query(begin)
             return self.end()

@@ -10,15 +10,17 @@ from typing import ClassVar, Final, TypeAlias
 
 from msgspec.structs import replace
 from pymysql import err
-from pymysql.constants import CR, ER
+from pymysql.constants import ER
 
 from barnabas.connect.api import ConnectError, FatalError, Offsets, SettingError
 from barnabas.connect.connectors.capture.task import CaptureSource, Stopping
 from barnabas.connect.connectors.mysql.cautions import warn_of_tables
+from barnabas.connect.connectors.mysql.chunks import Chunks
 from barnabas.connect.connectors.mysql.connection import Connection
+from barnabas.connect.connectors.mysql.coverage import Coverage
 from barnabas.connect.connectors.mysql.dialect import MariadbDialect, MysqlDialect
 from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
-from barnabas.connect.connectors.mysql.errors import Gap, Unreadable
+from barnabas.connect.connectors.mysql.errors import DISCONNECTED, Gap, Unreadable
 from barnabas.connect.connectors.mysql.position import Position, Progress
 from barnabas.connect.connectors.mysql.server import Server
 from barnabas.connect.connectors.mysql.settings import MysqlSettings
@@ -30,11 +32,7 @@ from barnabas.runtime.logging import get_logger
 Batches: TypeAlias = Generator[tuple[list[SourceRecord], Position], None, None]
 """The records of each poll, and the position after them."""
 
-_KILLED, _IDLE = 1927, 4031
-_PASSING: Final = (
-    *(CR.CR_CONN_HOST_ERROR, CR.CR_SERVER_GONE_ERROR, CR.CR_SERVER_LOST, ER.CON_COUNT_ERROR, ER.SERVER_SHUTDOWN, _IDLE),
-    *(ER.QUERY_INTERRUPTED, _KILLED, ER.LOCK_WAIT_TIMEOUT, ER.LOCK_DEADLOCK, ER.NO_SUCH_TABLE, TABLE_CHANGED),
-)
+_PASSING: Final = (*DISCONNECTED, ER.LOCK_WAIT_TIMEOUT, ER.LOCK_DEADLOCK, ER.NO_SUCH_TABLE, TABLE_CHANGED)
 _AFTER_A_GAP: Final = (
     "Changes may be missing from the topics. "
     "To begin anew, reset the connector's offsets, or set snapshot.mode=when_needed."
@@ -55,6 +53,7 @@ class MysqlSource(CaptureSource[MysqlSettings]):
     def __init__(self, settings: MysqlSettings) -> None:
         self._envelopes: Final = MysqlEnvelopes(settings, self._dialect(settings), str(uuid.uuid4()))
         super().__init__(settings, self._envelopes, Position.from_offset)
+        self._coverage: Final = Coverage(self._envelopes)
         self._position: Position | None = None
         """After the last poll. A new connection goes on from here."""
         self._batches: Batches | None = None
@@ -77,7 +76,7 @@ class MysqlSource(CaptureSource[MysqlSettings]):
 
     def poll(self) -> list[SourceRecord]:
         batches, self._batches = self._batches or (self._capture() if self._streams else self._copy_once()), None
-        self._envelopes.truncations = self._truncations
+        self._begin_poll()
         try:
             records, self._position = next(batches)
         except Stopping:
@@ -123,6 +122,7 @@ class MysqlSource(CaptureSource[MysqlSettings]):
     def _capture(self) -> Batches:
         with self._connected() as server:
             position = self._position
+            self._coverage.look(server.catalog, begins_snapshot=position is None or position.snapshot == Progress())
             if position is None and not self.settings.takes_snapshots:
                 position = server.storable(server.end())
                 yield [], position
@@ -130,14 +130,19 @@ class MysqlSource(CaptureSource[MysqlSettings]):
                 snapshot = Snapshot(server, self._envelopes, (position and position.snapshot) or Progress())
                 view = server.storable(snapshot.view)
                 if position is not None:
-                    yield from self._follow(server, Stream(server, self._envelopes, position, snapshot.will_read), view)
+                    yield from self._follow(
+                        server, Stream(server, self._envelopes, self._snapshots, position, snapshot.will_read), view
+                    )
                 yield from self._read(snapshot, position := view)
-            yield from self._follow(server, Stream(server, self._envelopes, position), None)
+            yield from self._follow(server, Stream(server, self._envelopes, self._snapshots, position), None)
 
     def _follow(self, server: Server, stream: Stream, until: Position | None) -> Batches:
+        self._snapshots.connect(Chunks(server, self._envelopes, stream, self._coverage.cover))
         with contextlib.closing(stream.batches(until)) as batches:
             for records in batches:
-                yield records if until else records + self._heartbeats(server.connection.query), stream.position
+                if until is None:
+                    records += self._snapshots.step(stream.place) + self._heartbeats(server.connection.query)
+                yield records, stream.position
 
     def _copy_once(self) -> Batches:
         """`initial_only` needs no binlog."""
@@ -148,7 +153,7 @@ class MysqlSource(CaptureSource[MysqlSettings]):
                 # If a stream follows one day, it must begin at the first view.
                 yield from self._read(snapshot, self._position or snapshot.view)
         while self._position is not None:
-            self.context.sleep(1)
+            self._idle()
             yield [], self._position
 
     def _read(self, snapshot: Snapshot, view: Position) -> Batches:

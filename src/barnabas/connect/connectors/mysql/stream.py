@@ -7,10 +7,11 @@ import time
 from collections.abc import Generator, Iterator
 from functools import lru_cache
 from itertools import takewhile
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from barnabas.connect.connectors.capture.incremental.snapshots import Snapshots
 from barnabas.connect.connectors.mysql.binlog import events
 from barnabas.connect.connectors.mysql.binlog.events import Begin, Event
 from barnabas.connect.connectors.mysql.binlog.gtids import MariadbGtids, MysqlGtids
@@ -27,17 +28,32 @@ from barnabas.runtime.logging import get_logger
 _log: Final = get_logger("barnabas.connect.mysql")
 
 
+class Mark(NamedTuple):
+    """A view has certain changes if it reaches this place, and has these GTIDs."""
+
+    place: tuple[int, int]
+    gtids: str
+
+
 class Stream:
     def __init__(
-        self, server: Server, envelopes: MysqlEnvelopes, start: Position, will_read: WillRead | None = None
+        self,
+        server: Server,
+        envelopes: MysqlEnvelopes,
+        snapshots: Snapshots,
+        start: Position,
+        will_read: WillRead | None = None,
     ) -> None:
         """Raises Gap."""
         self._server: Final = server
         self._envelopes: Final = envelopes
         self._settings: Final = envelopes.settings
         self._start: Final = start
-        self._changes: Final = Changes(server, envelopes, will_read)
-        self._wants: Final = lru_cache(16384)(self._settings.includes_table)
+        self._changes: Final = Changes(server, envelopes, will_read, self._chunk_before, snapshots.hear_row)
+        self._snapshots: Final = snapshots
+        self._wants: Final = lru_cache(16384)(
+            lambda *name: self._settings.includes_table(*name) or ".".join(name) == self._settings.signal_table
+        )
         self._by_gtids: Final = server.needs_gtids(start)
         self._settled: Final = server.end().place if self._by_gtids else (0, 0)
         """Up to here, another server may have transactions that were read. Only GTIDs tell them from the others."""
@@ -69,6 +85,22 @@ class Stream:
             position, file=self._file, pos=self._pos, file_time=self._file_time, server=self._server.identity
         )
 
+    @property
+    def passed(self) -> Mark:
+        place, gtid = self._mark()
+        return Mark(place, f"{self._gtids},{gtid}")
+
+    def _mark(self) -> Mark:
+        """Of the open transaction. It ends somewhere after its start."""
+        if self._open is None:
+            return Mark(self.place, "")
+        return Mark((self.place[0], self._pos + 1), self._open[1].gtid or "")
+
+    def _chunk_before(self, table: str | None) -> None:
+        """None stands for any table."""
+        if (read := self._snapshots.table) is not None and table in (None, read):
+            self._records += self._snapshots.before_change(read, self._mark())
+
     def batches(self, until: Position | None = None) -> Generator[list[SourceRecord], None, None]:
         """A batch is empty if nothing has come for `poll.interval.ms`."""
         if until is not None and self.place >= until.place:
@@ -83,8 +115,10 @@ class Stream:
                     yield self._records
                     return
                 is_due = self._changes.size >= self._full_at or time.monotonic() >= self._deadline
-                if is_due or (replication.is_quiet and self._records):
+                if is_due or (replication.is_quiet and (self._records or self._snapshots.table)):
                     yield from self._flush()
+                    while until is None and self._snapshots.has_work:  # until a chunk has to wait for the stream
+                        yield from self._flush()
         raise lost("the server has ended the binlog")
 
     def _begin_batch(self) -> None:

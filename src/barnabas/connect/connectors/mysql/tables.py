@@ -60,8 +60,11 @@ class Tables:
         if (found := self._mapped.get(description)) is None:
             parsed = TableMap(table_map, self.catalog, is_mariadb=self.catalog.connection.is_mariadb)
             layout = self._completed(parsed.layout)
-            table = self.define(layout)
-            cells = [parsed.cell(at, each.type, is_used=table.uses(at)) for at, each in enumerate(layout.columns)]
+            table, has_signals = self.define(layout), str(layout) == self._settings.signal_table
+            cells = [
+                parsed.cell(at, each.type, is_used=has_signals or table.uses(at))
+                for at, each in enumerate(layout.columns)
+            ]
             found = self._mapped[description] = Mapped(layout, table, cells)
         return found
 

@@ -11,6 +11,7 @@ from typing import Any, Final, Self
 import psycopg
 from psycopg import pq, sql
 
+from barnabas.connect.connectors.capture.task import Stopping
 from barnabas.connect.connectors.libpq import NO_FILE, without_borrowing
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 
@@ -34,10 +35,6 @@ _TRICKLE: Final = 4096
 _GATHER: Final = 0.002
 """The server sends each change on its own. After a read of few bytes, more gather in the socket for these seconds."""
 _BATCH_BYTES: Final = 2 << 20
-
-
-class Stopping(Exception):
-    """The task was asked to stop while it waited for the server."""
 
 
 class Connection:

@@ -22,6 +22,7 @@ from psycopg import errors, sql
 
 from barnabas.connect.changes.literals import copied_row
 from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.capture.marks import mark_ends
 from barnabas.connect.connectors.capture.settings import matches
 from barnabas.connect.connectors.capture.tables import Table
 from barnabas.connect.connectors.postgres.catalog import Catalog, Listed
@@ -182,15 +183,8 @@ class Snapshot:
         self._envelopes.set_clock(time.time_ns() // 1000)
         source = located(self._source, chunk.table, None, self.lsn) | {"snapshot": "true"}
         records = [self._envelopes.read(chunk.table, copied_row(line), source) for line in chunk.lines]
-        marks = (  # of two marks for one row, the later one stays
-            (records[0], "first_in_data_collection", progress.table != chunk.oid),
-            (records[-1], "last_in_data_collection", ends_table),
-            (records[0], "first", progress == Progress()),
-            (records[-1], "last", ends_all),
-        )
-        for record, mark, applies in marks:
-            if applies:
-                record.value["source"] = source | {"snapshot": mark}
+        begins_table, begins_all = progress.table != chunk.oid, progress == Progress()
+        mark_ends(records, begins_table=begins_table, ends_table=ends_table, begins_all=begins_all, ends_all=ends_all)
         return records
 
 

@@ -12,14 +12,11 @@ import psycopg
 from msgspec.structs import replace
 from psycopg import sql
 
-from barnabas.connect.api import ConnectError, FatalError, Json, Offsets, RetriableError, SettingError
-from barnabas.connect.api.signals import SignalledSource
-from barnabas.connect.connectors.capture.history import Truncations
-from barnabas.connect.connectors.capture.incremental.snapshots import Snapshots
-from barnabas.connect.connectors.capture.incremental.state import State
+from barnabas.connect.api import ConnectError, FatalError, Offsets, SettingError
+from barnabas.connect.connectors.capture.task import CaptureSource, Stopping
 from barnabas.connect.connectors.postgres.cautions import warn_of_gaps, warn_of_settings
 from barnabas.connect.connectors.postgres.chunks import Chunks
-from barnabas.connect.connectors.postgres.connection import Connection, Stopping, is_passing
+from barnabas.connect.connectors.postgres.connection import Connection, is_passing
 from barnabas.connect.connectors.postgres.coverage import Coverage
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
 from barnabas.connect.connectors.postgres.position import Position, Progress
@@ -51,33 +48,22 @@ _AFTER_A_GAP: Final = (
 _log: Final = get_logger("barnabas.connect.postgres")
 
 
-class PostgresSource(SignalledSource[PostgresSettings]):
+class PostgresSource(CaptureSource[PostgresSettings]):
     """Writes an event for each row of a PostgreSQL database, and then for each change."""
 
-    exactly_once = True
-    poll_interval = 0.0
-    """A poll waits on the server's socket."""
-
     def __init__(self, settings: PostgresSettings) -> None:
-        super().__init__(settings)
-        self._partition: Final[Json] = {"server": settings.topic_prefix}
         self._envelopes: Final = Envelopes(settings, run_id=str(uuid.uuid4()))
+        super().__init__(settings, self._envelopes, Position.from_offset)
         self._coverage: Final = Coverage(settings, self._envelopes.history)
-        self._snapshots: Final = Snapshots(settings, self.inbox)
         self._position: Position | None = None
         """After the last poll. A new connection goes on from here."""
-        self._truncations = self._new_era()
-        """Those up to the position."""
-        self._offered: Position | None = None
-        """The last position that the worker was asked to store."""
         self._stored = 0
-        """The LSN of the position that it has stored."""
+        """The LSN of the position that the worker has stored."""
         self._timeline: int | None = None
         """The branch of the server's history to which the position belongs, if that is known."""
         self._batches: Batches | None = None
         self._stream: Stream | None = None
-        self._has_connected = self._has_slot = False
-        self._next_offer = self._next_heartbeat = 0.0
+        self._has_slot = False
 
     def validate(self) -> None:
         try:
@@ -88,22 +74,10 @@ class PostgresSource(SignalledSource[PostgresSettings]):
         if self._streams and level != "logical":
             raise SettingError("database.hostname", f"the server needs wal_level=logical, and has {level}")
 
-    def check_offsets(self, offsets: Offsets) -> None:
-        for partition, offset in offsets:
-            if offset is not None:
-                if partition != self._partition:
-                    raise ValueError(f"the only source partition is {self._partition}")
-                Position.from_offset(offset)
-                Truncations.from_offset(offset)
-                State.from_offset(offset)
-
     def start(self, offsets: Offsets) -> None:
-        self._envelopes.history.stored.update(offsets)
-        if (offset := offsets.get(self._partition)) is None:
+        if (offset := self._recall(offsets)) is None:
             return
-        self._truncations = self._truncations and (Truncations.from_offset(offset) or self._truncations)
-        self._snapshots.start(offset)
-        position = self._offered = Position.from_offset(offset)
+        position = Position.from_offset(offset)
         self._stored, self._timeline = position.lsn, offset.get("timeline")
         if self.settings.snapshot_mode == "always" and position.snapshot is None:
             position = replace(position, snapshot=Progress())
@@ -111,8 +85,7 @@ class PostgresSource(SignalledSource[PostgresSettings]):
 
     def poll(self) -> list[SourceRecord]:
         self._batches = self._batches or (self._capture() if self._streams else self._copy_once())
-        self._envelopes.truncations = self._truncations
-        self._snapshots.roll_back()
+        self._begin_poll()
         try:
             records, self._position = next(self._batches)
         except Stopping:
@@ -122,13 +95,9 @@ class PostgresSource(SignalledSource[PostgresSettings]):
             raise FatalError(f"Cannot go on: {error}. {_AFTER_A_GAP}") from None
         except psycopg.Error as error:
             self._batches = None
-            raise self._explained(error) from None
-        self._truncations = self._envelopes.truncations
-        for partition, names in self._envelopes.history.take_news():
-            self.context.advance(partition, names)
-        if self._snapshots.settle():
-            self._offered = None
-        self._offer(self._position, is_urgent=bool(records))
+            raise self._failure(f"PostgreSQL: {error}", is_passing=is_passing(error)) from None
+        timeline = {} if self._timeline is None else {"timeline": self._timeline}
+        self._offer({**self._position.to_offset(), **timeline}, is_urgent=bool(records))
         return records
 
     def committed(self, offsets: Offsets) -> None:
@@ -147,13 +116,6 @@ class PostgresSource(SignalledSource[PostgresSettings]):
             with replication, contextlib.suppress(psycopg.errors.UndefinedObject):
                 drop_slot(replication, self.settings.slot_name)
 
-    @property
-    def _streams(self) -> bool:
-        return self.settings.snapshot_mode != "initial_only"
-
-    def _new_era(self) -> Truncations | None:
-        return None if "t" in self.settings.skipped_operations else Truncations(time.time_ns() // 1_000_000)
-
     def _capture(self) -> Batches:
         with contextlib.ExitStack() as connections:
             position, snapshot = self._set_up(connections)
@@ -164,7 +126,9 @@ class PostgresSource(SignalledSource[PostgresSettings]):
         with self._streaming(position) as (stream, connection):
             while True:
                 self._coverage.maybe_look(connection)
-                yield stream.read() + self._heartbeats(connection), stream.position
+                records = stream.read()
+                records += self._heartbeats(lambda query: connection.run(sql.SQL(query)))  # pyright: ignore
+                yield records, stream.position
 
     def _copy_once(self) -> Batches:
         """`initial_only` needs no slot and no publication."""
@@ -174,8 +138,7 @@ class PostgresSource(SignalledSource[PostgresSettings]):
                 warn_of_settings(connection, self.settings)
                 yield from self._read(Snapshot(connection, self._envelopes, progress, None))
         while self._position is not None:
-            self.context.sleep(1)
-            self._snapshots.hear_inbox()
+            self._idle()
             yield [], self._position
 
     def _set_up(self, connections: contextlib.ExitStack) -> tuple[Position, Snapshot | None]:
@@ -195,7 +158,7 @@ class PostgresSource(SignalledSource[PostgresSettings]):
             if reason:
                 self._accept_gap(reason)
                 position = None
-                self._truncations = self._envelopes.truncations = self._new_era()
+                self._begin_era()
             if slot is not None and slot.is_lost:
                 drop_slot(replication, name)
                 slot = None
@@ -267,35 +230,7 @@ class PostgresSource(SignalledSource[PostgresSettings]):
             finally:
                 self._stream = None
 
-    def _heartbeats(self, connection: Connection) -> list[SourceRecord]:
-        interval, query = self.settings.heartbeat_interval_ms / 1000, self.settings.heartbeat_action_query
-        if not interval or time.monotonic() < self._next_heartbeat:
-            return []
-        self._next_heartbeat = time.monotonic() + interval
-        if query:
-            connection.run(sql.SQL(query))  # pyright: ignore[reportArgumentType]
-        return [self._envelopes.heartbeat()]
-
-    def _offer(self, position: Position, *, is_urgent: bool) -> None:
-        """Have the worker store the position. It also moves while other databases write, and the slot follows it."""
-        has_new_phase = self._offered is None or self._offered.snapshot != position.snapshot
-        if position != self._offered and (is_urgent or has_new_phase or time.monotonic() >= self._next_offer):
-            timeline = {} if self._timeline is None else {"timeline": self._timeline}
-            truncations = {} if self._truncations is None else self._truncations.to_offset()
-            self.context.advance(
-                self._partition, {**position.to_offset(), **timeline, **truncations, **self._snapshots.offset}
-            )
-            self._offered = position
-            self._next_offer = time.monotonic() + self.settings.status_update_interval_ms / 1000
-
     def _connect(self, *, for_replication: bool = False) -> Connection:
         connection = Connection(self.settings, lambda: self.context.stopping, for_replication=for_replication)
         self._has_connected = True
         return connection
-
-    def _explained(self, error: psycopg.Error) -> ConnectError:
-        """A server that has never let us in fails the task, so that a wrong password shows in its status."""
-        text, wait = f"PostgreSQL: {error}", self.settings.retriable_restart_connector_wait_ms
-        if is_passing(error) and self._has_connected:
-            return RetriableError(text, after=None if wait is None else wait / 1000)
-        return ConnectError(text)

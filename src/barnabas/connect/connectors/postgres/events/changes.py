@@ -18,6 +18,7 @@ from typing import Final, Protocol
 
 from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.capture.marks import number
 from barnabas.connect.connectors.capture.tables import Table, Values
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes, located, sequence_opening
 from barnabas.connect.connectors.postgres.pgoutput import (
@@ -226,12 +227,7 @@ class Changes:
     def _numbered(self, transaction: _Transaction, records: list[SourceRecord]) -> list[SourceRecord]:
         """Give each event its place in the transaction. The BEGIN goes before the first."""
         begin, counts, is_first = transaction.begin, transaction.counts, not transaction.counts
-        for event in (record.value for record in records if record.value is not None):
-            source = event["source"]
-            table = f"{source['schema']}.{source['table']}" if source["table"] else "LOGICAL_DECODING_MESSAGE"
-            counts[table] += 1
-            place = {"total_order": counts.total(), "data_collection_order": counts[table]}
-            event["transaction"] = {"id": f"{begin.xid}:{transaction.lsn}", **place}
+        number(records, f"{begin.xid}:{transaction.lsn}", counts)
         if is_first and records:
             return [self._envelopes.boundary(f"{begin.xid}:{begin.lsn}", begin.time, None), *records]
         return records
