@@ -15,7 +15,7 @@ from tests.support.console.browser import Browser
 from tests.support.console.running import running_console
 from tests.support.waiting import eventually
 
-PAGES = ("/", "/topics", "/topics?sort=-size", "/topics/counted", "/topics/counted/groups")
+PAGES = ("/", "/topics", "/topics?sort=-size", "/flow", "/topics/counted", "/topics/counted/groups")
 
 
 def test_ten_sessions_send_no_request_that_one_has_not_sent(kafka, monkeypatch):

@@ -21,10 +21,10 @@ _PAGES: Final = {
 
 
 async def flow(visit: Visit) -> Response:
-    programs, missing = await programs_of(visit)
     picture = await picture_of(visit)
     if picture is None:
         return visit.render("flow/flow.html", picture=None)
+    programs, missing = await programs_of(visit, picture)
 
     def about(kind: str, name: str) -> tuple[str, str, str]:
         """What a box is, its name, and its own page."""

@@ -19,17 +19,19 @@ from barnabas.console.frame import Problem, Visit
 from barnabas.console.frame.recent import recently
 from barnabas.console.sql.queries import queries_of
 from barnabas.console.sql.server import server_of
+from barnabas.console.sweep.rows import Picture
 from barnabas.protocol.acls import AclOperation
-from barnabas.streams.operations.describe import list_applications
+from barnabas.streams.operations.describe import applications_among
+from barnabas.streams.status import SUFFIX
 
 _SECONDS: Final = 8.0
 
 
-async def programs_of(visit: Visit) -> tuple[dict[str, Program], dict[str, Problem]]:
+async def programs_of(visit: Visit, picture: Picture) -> tuple[dict[str, Program], dict[str, Problem]]:
     """The programs by their groups, and why some kinds are missing."""
     questions = {
         "connectors": partial(_connectors, visit),
-        "streams applications": partial(_applications),
+        "streams applications": partial(_applications, picture),
         "queries": partial(_queries, visit),
     }
     answers: dict[str, list[Program] | Problem] = {name: [] for name in questions}
@@ -51,9 +53,11 @@ async def programs_of(visit: Visit) -> tuple[dict[str, Program], dict[str, Probl
     return programs, {name: found for name, found in answers.items() if isinstance(found, Problem)}
 
 
-async def _applications(admin: Admin) -> list[Program]:
+async def _applications(picture: Picture, admin: Admin) -> list[Program]:
+    """The names come from the sweep, because listing 10,000 topics takes much time and memory."""
+    topics = (row.name for row in picture.topics.ordered() if row.partitions == 1 and row.name.endswith(SUFFIX))
     programs = []
-    for each in await list_applications(admin):
+    for each in await applications_among(admin, [name.removesuffix(SUFFIX) for name in topics]):
         outputs = {step.topic for step in each.steps if step.kind == "sink" and step.topic} - {*each.repartitions}
         programs.append(
             Program("application", each.name, each.name, each.state, each.inputs, sorted(outputs), each.repartitions)

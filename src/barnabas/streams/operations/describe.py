@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterable
 
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
@@ -19,8 +20,12 @@ class NoSuchApplication(OperationError):
 
 async def list_applications(admin: Admin) -> list[Overview]:
     """All applications whose status the user may read, by name."""
+    return await applications_among(admin, await possible_applications(admin))
+
+
+async def applications_among(admin: Admin, names: Iterable[str]) -> list[Overview]:
     found = []
-    for name in await possible_applications(admin):
+    for name in names:
         try:
             found.append(await describe_application(admin, name))
         except NoSuchApplication:
