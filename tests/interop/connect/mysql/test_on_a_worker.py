@@ -42,6 +42,7 @@ def test_each_row_and_change_comes_once_though_the_worker_is_killed(db, flavor, 
 
 
 def test_memory_does_not_grow_with_a_snapshot_or_a_transaction(db, flavor, tmp_path):
+    """ROWS=10000000 measures at full size."""
     rows, peaks = int(os.environ.get("ROWS", "1000000")), []
     insert = f"INSERT INTO t (name) SELECT lpad(n, 32, 'x') FROM {numbers(rows)}"
     db.sql("CREATE TABLE t (id int AUTO_INCREMENT PRIMARY KEY, name text)", insert)

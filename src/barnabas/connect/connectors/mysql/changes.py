@@ -180,11 +180,11 @@ class Changes:
         warn_of_cascades(self._server, name, ddl)
         if effect.changes_values:
             _log.warning(
-                "DDL may have changed values without events; take a snapshot of the table", table=".".join(name)
+                "DDL may have changed values without events; run `barnabas connector snapshot`", table=".".join(name)
             )
         if effect.moves_rows:
             for table in filter(self._includes, filter(None, (effect.former, name))):
                 _log.warning(
-                    "DDL has moved or removed rows without events; empty the table's copy, and take a snapshot of it",
+                    "DDL has moved rows without events; empty the copy, and run `barnabas connector snapshot`",
                     table=".".join(table),
                 )

@@ -39,7 +39,7 @@ _AFTER_A_GAP: Final = (
 )
 _AFTER_A_LOSS: Final = (
     "That does not mend what is logged. Reset the connector's offsets, or pass it with "
-    "event.processing.failure.handling.mode=warn and take a snapshot of the table."
+    "event.processing.failure.handling.mode=warn and run `barnabas connector snapshot`."
 )
 
 _log: Final = get_logger("barnabas.connect.mysql")

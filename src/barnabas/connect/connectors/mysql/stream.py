@@ -25,6 +25,9 @@ from barnabas.connect.connectors.mysql.server import BY_GTIDS, Server, follow, r
 from barnabas.connect.data import SourceRecord
 from barnabas.runtime.logging import get_logger
 
+_GATHER: Final = 0.01
+"""Seconds after a batch that has emptied the socket. A poll costs more than a small transaction."""
+
 _log: Final = get_logger("barnabas.connect.mysql")
 
 
@@ -117,6 +120,8 @@ class Stream:
                 is_due = self._changes.size >= self._full_at or time.monotonic() >= self._deadline
                 if is_due or (replication.is_quiet and (self._records or self._snapshots.table)):
                     yield from self._flush()
+                    if not is_due and not self._snapshots.table:
+                        time.sleep(_GATHER)
                     while until is None and self._snapshots.has_work:  # until a chunk has to wait for the stream
                         yield from self._flush()
         raise lost("the server has ended the binlog")

@@ -14,6 +14,7 @@ Cell: TypeAlias = Callable[[bytes, int], tuple[str, int]]
 """Gives the text of the value at a place, and the next place."""
 
 _DIGIT_BYTES: Final = (0, 1, 1, 2, 2, 3, 3, 4, 4, 4)
+_LETTERS: Final = {1: "b", 2: "h", 4: "i", 8: "q"}
 _number: Final = int.from_bytes
 
 
@@ -22,6 +23,9 @@ def fixed(size: int, decode: Decode) -> Cell:
 
 
 def integer(size: int, *, signed: bool) -> Cell:
+    if letter := _LETTERS.get(size):
+        unpack = struct.Struct(f"<{letter if signed else letter.upper()}").unpack_from
+        return lambda data, at: (f"{unpack(data, at)[0]}", at + size)
     return lambda data, at: (str(_number(data[at : at + size], "little", signed=signed)), at + size)
 
 
@@ -31,12 +35,17 @@ def floating(size: int) -> Cell:
 
 
 def prefixed(width: int, decode: Decode) -> Cell:
+    def read_short(data: bytes, at: int) -> tuple[str, int]:
+        start = at + width
+        end = start + (data[at] if width == 1 else data[at] + 256 * data[at + 1])
+        return decode(data[start:end]), end
+
     def read(data: bytes, at: int) -> tuple[str, int]:
         start = at + width
         end = start + _number(data[at:start], "little")
         return decode(data[start:end]), end
 
-    return read
+    return read_short if width <= 2 else read
 
 
 def decimal(precision: int, scale: int) -> Cell:
@@ -52,7 +61,7 @@ def decimal(precision: int, scale: int) -> Cell:
         bits = raw ^ (plus if raw & plus else plus - 1)
         for factor, shift, mask in groups:
             units = units * factor + (bits >> shift & mask)
-        digits = str(units).zfill(scale + 1)
+        digits = f"{units}".zfill(scale + 1)
         text = f"{digits[:-scale]}.{digits[-scale:]}" if scale else digits
         return text if raw & plus or not units else f"-{text}", at + size
 
@@ -87,15 +96,19 @@ def temporal(kind: str, digits: int) -> Cell:
         "timestamp": (4, _instant_text, "+00"),
     }
     (size, seconds_text, zone), extra = forms[kind], (digits + 1) // 2
-    size, unit = size + extra, 256**extra
+    size, shift, mask = size + extra, 8 * extra, 256**extra - 1
     middle = 0 if zone else 1 << 8 * size - 1
 
+    leading_one = 100**extra
+
     def read(data: bytes, at: int) -> tuple[str, int]:
-        number = _number(data[at : at + size]) - middle
-        seconds, fraction = divmod(abs(number), unit)
-        text = datetime_text(0) if zone and not number else seconds_text(seconds)
+        number, sign = _number(data[at : at + size]) - middle, ""
+        if number < 0:
+            number, sign = -number, "-"
+        text = seconds_text(number >> shift) if number or not zone else datetime_text(0)
         if digits:
-            text = f"{text}.{str(fraction).zfill(2 * extra)[:digits]}"
-        return f"-{text}" if number < 0 else text + zone, at + size
+            fraction = f"{leading_one + (number & mask)}"[1 : digits + 1]
+            return f"{sign}{text}.{fraction}{zone}", at + size
+        return f"{sign}{text}{zone}", at + size
 
     return read

@@ -203,7 +203,7 @@ def images(event: events.Event, table: str, readers: Sequence[Cell]) -> tuple[li
     data, at = (events.inflated(data[reader.at :]), 0) if event.kind in events.COMPRESSED_ROWS else (data, reader.at)
     rows, end = [], len(data)
     while at < end:
-        nulls = int.from_bytes(data[at : at + width], "little")
+        nulls = data[at] if width == 1 else int.from_bytes(data[at : at + width], "little")
         at += width
         row: Row = []
         for read in readers:
