@@ -1,9 +1,12 @@
 """Incremental snapshots of MySQL and MariaDB."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 from barnabas import testing
 from barnabas.connect.api import Offsets
+from tests.support.connect.debezium.in_a_driver import summary
 from tests.support.connect.debezium.on_a_worker import RunningSource
 from tests.support.connect.debezium.signals import (
     LATER,
@@ -19,6 +22,7 @@ from tests.support.connect.debezium.snapshot_kills import check_under_kills
 from tests.support.connect.mysql.events import config_for
 from tests.support.connect.mysql.in_a_driver import Watcher, drained
 from tests.support.logs import capture_logs
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.cluster
 
@@ -117,6 +121,27 @@ def test_mysql_needs_no_gtids(running, only):
         with Watcher(db, LATER | NO_DDL) as watcher:
             with writes(db, 20):
                 assert not finish(watcher, ask(watcher)).problems
+            assert_copied(watcher)
+
+
+@pytest.mark.proof
+def test_a_commit_that_waits_for_a_replica_holds_the_snapshot_back(running, flavor):
+    semi = "SET GLOBAL rpl_semi_sync_" + ("source" if flavor == "mysql" else "master")
+    plugin = ["--plugin-load-add=semisync_source.so"] if flavor == "mysql" else []
+    with ThreadPoolExecutor() as pool, running(*plugin) as server:
+        (db := server.new_database()).sql(TABLE, ROWS)
+        with Watcher(db, LATER | NO_DDL) as watcher:
+            signal = ask(watcher)
+            watcher.poll_until(lambda: watcher.records)
+            db.sql(f"{semi}_wait_point = AFTER_SYNC", f"{semi}_timeout = 3600000", f"{semi}_enabled = ON")
+            end = db.sql("SHOW BINARY LOGS")
+            pool.submit(db.sql, "UPDATE t SET v = 1 WHERE id = 190")
+            eventually(lambda: db.sql("SHOW BINARY LOGS") != end, "the commit is logged")
+            watcher.restart()
+            watcher.poll_until(lambda: ("u", 190) in summary(watcher.records))
+            assert not any(watcher.poll() for _ in range(30))
+            db.sql(f"{semi}_timeout = 0", f"{semi}_enabled = OFF")
+            finish(watcher, signal)
             assert_copied(watcher)
 
 
