@@ -39,8 +39,10 @@ class Edits:
         """Raises DataError."""
         schema, row, before = record.value_schema, record.value, None
         notes = ROW.read(record) or _NO_NOTES
-        if notes.superseded or (row is None and record.key is None):
+        if notes.superseded:
             return Edit("skip", record)
+        if row is None:
+            return Edit("skip" if record.key is None else "delete", record)
         if is_event := is_change_event(schema, row):
             if row["op"] == "t":
                 return Edit("truncate", with_value(record, inner_schema(known_schema(record), "after"), {}))
@@ -50,7 +52,7 @@ class Edits:
             schema, before, row = inner_schema(schema, "after"), row.get("before"), row.get("after")
             if not isinstance(row, dict):
                 raise DataError("the change event has no row in its field after")
-        elif row is None or (self._field and self._action(row) == "delete"):
+        elif self._field and self._action(row) == "delete":
             return Edit("delete", record)
         said = COLUMNS.read(record) or {}
         missing = (*notes.missing, *(name for name in row if name not in said and row[name] in self._placeholders))

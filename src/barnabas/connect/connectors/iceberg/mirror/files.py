@@ -105,9 +105,7 @@ class Files:
         schema = _DELETES.set(0, _DELETES.field(0).with_type(names.type))
         rows = pyarrow.table([names, [number for path in paths for number in numbers[path]]], schema=schema)
         with output.create(overwrite=True) as stream:
-            pyarrow.parquet.write_table(
-                rows, stream, compression="zstd", use_dictionary=[_PATH.name], store_schema=False
-            )
+            pyarrow.parquet.write_table(rows, stream, compression="zstd", store_schema=False)
         file = DataFile.from_args(
             content=DataFileContent.POSITION_DELETES,
             file_path=output.location,

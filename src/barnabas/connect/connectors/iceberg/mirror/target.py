@@ -154,7 +154,10 @@ class Mirror(Target):
             is_alike = all(edit.row.value.get(name) == value for name, value in record.key.items())
             if not is_alike and repr(self._key_in(self._own_key(record))) != repr(key):
                 raise DataError(f"the record's key and its row differ in {self._key_names()}, so a delete would miss")
-        elif record.key is not None and [str(record.key)] != [str(edit.row.value.get(name)) for name in key]:
+        elif record.key is None:
+            if record.original_partition:
+                self._warn(_OTHER_KEY, self._key_names())
+        elif [str(record.key)] != [str(edit.row.value.get(name)) for name in key]:
             self._warn(_OTHER_KEY, self._key_names())
         if edit.before and not self._is_key(record.key):
             old = self._key_in(with_value(record, edit.row.value_schema, edit.before))
