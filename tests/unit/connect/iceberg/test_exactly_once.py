@@ -189,6 +189,7 @@ def test_another_topic_with_old_timestamps_goes_on_only_if_nothing_is_skipped(la
 
 
 @pytest.mark.long
+@pytest.mark.turns("fault")
 @pytest.mark.parametrize("fault", ["crash", "outage", "rival"])
 @pytest.mark.parametrize("number", sample(range(15), every=7, rest=pytest.mark.proof))
 def test_a_mirror_survives_a_fault_in_a_commit_or_its_compaction(lake, number, fault):
