@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import random
+import re
 from datetime import UTC, datetime
 
 import pytest
@@ -89,7 +90,8 @@ def test_avro_with_times_a_reference_and_recursion(unit):
 def test_json_with_a_pattern_a_reference_and_recursion():
     fields = {"code": {"$ref": "code"}, "day": {"format": "date"}, "all": {"type": "array", "items": {"$ref": "#"}}}
     found = sample("JSON", {"type": "object", "properties": fields}, code={"pattern": r"^[A-Z]{2}-(\d+|x)$"})
-    assert found == {"code": "AA-0", "day": "2026-03-04", "all": []}
+    assert re.fullmatch(r"[A-Z]{2}-(\d+|x)", found.pop("code"))
+    assert found == {"day": "2026-03-04", "all": []}
 
 
 def test_protobuf_with_known_types_and_recursion():

@@ -12,7 +12,6 @@ from string import ascii_lowercase
 from typing import Any, Final
 from uuid import UUID
 
-from barnabas.connect.connectors.datagen.patterns import matching
 from barnabas.connect.connectors.datagen.rules import (
     PROPERTY,
     Rules,
@@ -30,6 +29,7 @@ from barnabas.schemas.avro.parser import parse_avro
 from barnabas.schemas.avro.resolving import default_as_read
 from barnabas.schemas.avro.types import AvroType, simple_name
 from barnabas.schemas.avro.writing import writer
+from barnabas.schemas.matching_texts import matching
 
 Draw = Callable[[Random], Any]
 MOST_COST: Final = 1_000_000

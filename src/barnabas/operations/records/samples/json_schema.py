@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import re
-import string
 from collections.abc import Iterator, Mapping
 from datetime import date, datetime, time
 from fractions import Fraction
-from importlib import import_module
 from itertools import islice
+from random import Random
 from typing import Any, Final
 
 from referencing.exceptions import Unresolvable
@@ -16,6 +14,7 @@ from referencing.exceptions import Unresolvable
 from barnabas.operations.records.samples.avro import DEEPEST, UUID
 from barnabas.schemas.json.documents import ROOT, documents
 from barnabas.schemas.json.validator import validator_of
+from barnabas.schemas.matching_texts import matching
 
 _Part = tuple[Any, Any]
 """A schema, and the resolver of its references. A value must fit all parts of a list."""
@@ -89,10 +88,10 @@ class JsonSampler:
         for text in (self._formats.get(schema.get("format"), name), "a", "b"):
             yield text.ljust(least, "x")[: int(schema.get("maxLength", _LONGEST))]
         try:
-            tree = import_module("re._parser").parse(schema.get("pattern", ""))
-        except re.error:  # Java has more kinds of patterns
+            texts = [matching(schema.get("pattern", ""), repeats) for repeats in (2, 2 * least)]
+        except ValueError:  # Java has more kinds of patterns
             return
-        yield from (_matching(tree, count) for count in (1, least))
+        yield from (each.draw(Random(seed)) for seed in range(20) for each in texts if each.cost <= 10 * _LONGEST)
 
     def _objects(self, parts: list[_Part], merged: Any, outer: _Outer) -> Iterator[Any]:
         required = [name for schema, _ in parts for name in schema.get("required", ())]
@@ -155,22 +154,3 @@ def _numbers(schema: Any) -> Iterator[float]:
     near = [(end // step + shift) * step for end in ends for shift in (0, 1, -1)]
     for number in (step, *near, (ends[0] + ends[-1]) / 2):
         yield int(number) if number.denominator == 1 else float(number)
-
-
-def _matching(tree: Any, count: int) -> str:
-    """A text for a parsed pattern, with `count` repetitions where it may choose."""
-    text = ""
-    for index, (operation, argument) in enumerate(tree):
-        match operation.name:
-            case "LITERAL":
-                text += chr(argument)
-            case "IN" | "ANY" | "NOT_LITERAL":
-                one = import_module("re._compiler").compile(tree[index : index + 1])
-                text += next(filter(one.match, string.ascii_letters + string.printable), "")
-            case "MAX_REPEAT" | "MIN_REPEAT":
-                text += _matching(argument[2], count) * min(max(argument[0], count), argument[1], _LONGEST)
-            case "SUBPATTERN":
-                text += _matching(argument[3], count)
-            case "BRANCH":
-                text += _matching(argument[1][0], count)
-    return text[:_LONGEST]
