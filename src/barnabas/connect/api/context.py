@@ -142,6 +142,10 @@ class SinkContext(Context, Protocol):
         Unless `tolerant`, this raises `error`, and the task fails.
         """
 
+    def partition_count(self, topic: str) -> int:
+        """0 if it is unknown."""
+        ...
+
     def topic_id(self, topic: str) -> bytes:
         """It changes when the topic is created anew. Empty if it is unknown."""
         ...

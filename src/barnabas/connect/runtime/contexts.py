@@ -121,6 +121,10 @@ class SinkTaskContext(TaskContext):
         self.wants_commit = False
         self.cluster: Cluster | None = None
 
+    def partition_count(self, topic: str) -> int:
+        found = None if self.cluster is None else self.cluster.view.topics.get(topic)
+        return 0 if found is None else len(found.partitions)
+
     def topic_id(self, topic: str) -> bytes:
         found = b"" if self.cluster is None else self.cluster.view.topic_id(topic)
         return found if any(found) else b""

@@ -11,6 +11,7 @@ from barnabas.connect import ConnectError, DataError, FatalError
 from barnabas.connect.changes.headers import COLUMNS, EPOCH, ROW, Epoch, Form, RowNotes, SourceColumn
 from barnabas.connect.data import Header
 from tests.support.connect.iceberg_mirrors import MIRROR, UNTOUCHED, Topic, commit, rows_of
+from tests.support.logs import capture_logs
 
 TABLE = "shop.orders"
 BY_ID = MIRROR | {"iceberg.tables.default-id-columns": "id"}
@@ -259,3 +260,18 @@ def test_deletes_reach_the_partitions_of_an_older_spec(lake, topic):
         for id in range(9):
             commit(driver, topic.write(id, **row), topic.delete(10))
     assert rows_of(lake) == [(id, *row.values()) for id in range(10)]
+
+
+def test_changes_that_may_be_out_of_order_or_in_two_tables_are_told(lake, topic):
+    def told(partitions, record, more=()):
+        with capture_logs(every_thread=True) as logs, lake.driver(BY_ID | dict(more)) as driver:
+            driver.task.context.partition_count = lambda _: partitions
+            commit(driver, record)
+        return " ".join(each["event"] for each in logs)
+
+    assert "order" not in told(2, topic.write(1))
+    assert "more partitions" in told(3, topic.write(1))
+    assert "order" not in told(3, topic.write(1))
+    assert "without a key" in told(3, topic.record(None, {"id": 1}))
+    routed = {"iceberg.tables.route-field": "city", f"iceberg.table.{TABLE}.route-regex": ".*"}
+    assert "its old table" in told(3, topic.record({"id": 1}, {"id": 1, "city": "Oslo"}), routed)

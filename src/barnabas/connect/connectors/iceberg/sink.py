@@ -136,6 +136,8 @@ class IcebergSink(Sink[IcebergSettings]):
         if (value := field_at(value, self.settings.route_field)) is None:
             raise DataError(f"the record has no field {self.settings.route_field}, which chooses its table")
         text = scalar_text(value)
+        if self.settings.mirrors and _may_move(record, self.settings.route_field, text):
+            self._warn("a row stays in its old table too if its route field changes", self.settings.route_field)
         if not self.settings.dynamic:
             tables = [name for name, pattern in self._routes.items() if pattern.rewrite(text) is not None]
             if not tables:
@@ -158,6 +160,8 @@ class IcebergSink(Sink[IcebergSettings]):
             except DataError as error:
                 rejected.append((records.pop(0), error.with_traceback(None)))
         records = records and self._targets[name].unwritten(place, self.context.topic_id(place[0]).hex(), records)
+        if records and isinstance(target := self._targets[name], Mirror):
+            target.check_placement(records, self.context.partition_count(place[0]))
         ready = []
         for record in records:
             try:
@@ -219,3 +223,8 @@ class IcebergSink(Sink[IcebergSettings]):
             for target in self._targets.values():
                 target.commit()
             self._commit_at = inf
+
+
+def _may_move(record: SinkRecord, field: str, route: str) -> bool:
+    """Whether a later record of this key may choose another table."""
+    return not (route == record.topic or field.startswith(("source.", "__")) or field_at(record.key, field) is not None)

@@ -20,7 +20,7 @@ from barnabas.connect.connectors.exact import known_schema, with_true_row
 from barnabas.connect.connectors.iceberg import offsets
 from barnabas.connect.connectors.iceberg.columns import arrow_schema, other_names
 from barnabas.connect.connectors.iceberg.mirror import defaults
-from barnabas.connect.connectors.iceberg.mirror.edits import Edit, Edits, with_value
+from barnabas.connect.connectors.iceberg.mirror.edits import Edit, Edits, field_at, with_value
 from barnabas.connect.connectors.iceberg.mirror.expiry import expire
 from barnabas.connect.connectors.iceberg.mirror.files import optional
 from barnabas.connect.connectors.iceberg.mirror.outcome import Mark
@@ -34,6 +34,9 @@ _MARK: Final = ""
 """The column with the number of a waiting row's mark. No table has one of this name."""
 _KEY: Final = "barnabas.connect.id-columns"
 _UNORDERED: Final = "barnabas.connect.truncated-without-headers"
+_PARTITIONS: Final = "barnabas.connect.partitions:"
+_GROWN: Final = "the topic has got more partitions, so a key's changes from that time may be applied out of order"
+_NO_KEY: Final = "records without a key are in several partitions, so a row's changes may be applied out of order"
 _TRIES: Final = 5
 _BYTES_FOR_A_KEY: Final = 200
 """What a commit needs for each row, beside its values."""
@@ -63,6 +66,7 @@ class Mirror(Target):
         self._store: Final = Store(self._warn)
         self._prepared: Final[dict[int, Edit]] = {}
         self._last_said: object = None
+        self._partitions: Final[dict[str, str]] = {}
         self._owes_defaults = False
 
     def _read_columns(self) -> None:
@@ -82,6 +86,16 @@ class Mirror(Target):
     @property
     def size(self) -> int:
         return super().size + _BYTES_FOR_A_KEY * sum(it.rows.count for it in self._stretches.values() if it.rows)
+
+    def check_placement(self, records: Sequence[SinkRecord], partitions: int) -> None:
+        """Only one partition keeps the order of a key's changes."""
+        name = _PARTITIONS + (topic := records[0].original_topic)
+        if 0 < int(self._partitions.get(name) or self._table.properties.get(name, 0)) < partitions:
+            self._warn(_GROWN, f"{topic} ({partitions})")
+        if partitions:
+            self._partitions[name] = str(partitions)
+        if partitions > 1 and any(it.key is None and field_at(it.value, "op") != "t" for it in records):
+            self._warn(_NO_KEY, topic)
 
     def prepare(self, record: SinkRecord) -> None:
         edit = self._edits.of(record)
@@ -212,6 +226,7 @@ class Mirror(Target):
         marks = [known[number] for number in rows[_MARK].to_pylist()]
         [batch] = rows.drop_columns([_MARK]).combine_chunks().to_batches()
         waiting = Waiting(batch, TableSchema(*self._columns.fields), marks)
+        more = {**more, **self._partitions}
         if self._store.key:
             more = {**more, _KEY: ",".join(map(str, self._store.key))}
         if Mark("truncate", None) in marks:
