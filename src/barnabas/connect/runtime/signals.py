@@ -46,10 +46,10 @@ class SignalReader:
         """Until the topic grows, or is created anew."""
         names = await self._partitions(cluster)
         committed = await Admin(cluster).group_offsets(self._topic.settings.signal_kafka_group_id)
-        starts: dict[Place, Start] = {
-            place: self._next.get(name, committed[place].offset if place in committed else "earliest")
-            for place, name in names.items()
-        }
+        known = {place: each.offset for place, each in committed.items()}
+        known |= {place: self._next[name] for place, name in names.items() if name in self._next}
+        starts: dict[Place, Start] = dict.fromkeys(names, "earliest")
+        starts.update((place, offset) for place, offset in known.items() if place in names)
         async with self._topic.consumer.consumer(cluster) as consumer:
             await consumer.assign(starts)
             while True:
