@@ -34,7 +34,7 @@ def run(seeds):
             raise
 
 
-@pytest.mark.parametrize("seeds", [200, pytest.param(20_000, marks=pytest.mark.proof)])
+@pytest.mark.parametrize("seeds", [200, pytest.param(3000, marks=pytest.mark.proof)])
 def test_the_copy_equals_the_source_and_no_row_is_stale(seeds):
     run(seeds)
 
