@@ -19,7 +19,16 @@ from tests.support.console.running import running_console
 from tests.support.streams.reports import busy_instance, publish, shop
 
 FEW = f"few {MARKUP}"
-NO_LINK_LEADS_THERE = ("/do/", "/topics/{topic:name}/tiers", "/topics/{topic:name}/dead-letters", "/schema-ids/")
+NO_LINK_LEADS_THERE = (
+    "/do/",
+    "/topics/{topic:name}/tiers",
+    "/topics/{topic:name}/dead-letters",
+    "/schema-ids/",
+    "/sql/queries",
+    "/connector-classes",
+    "/connectors/",
+    "/mirrors/",
+)
 """These pages have links only in states that other tests bring about."""
 
 
