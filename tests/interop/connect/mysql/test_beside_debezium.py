@@ -57,4 +57,5 @@ def test_we_go_on_from_debeziums_offset_and_repeat_at_most_its_last_transaction(
     (offsets := Offsets()).set(PARTITION, stored())
     source.ask("DELETE", "")
     run(db, "INSERT INTO orders VALUES (4, 'ham')")
-    assert summary(drained(db, offsets=offsets).records) == [("c", 3), ("c", 4)]
+    assert summary((watcher := drained(db, offsets=offsets)).records) == [("c", 3), ("c", 4)]
+    assert watcher.offset["gtids"].count(":") <= 1, "the GTIDs have a hole"

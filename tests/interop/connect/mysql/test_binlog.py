@@ -7,7 +7,7 @@ from barnabas.connect.changes.headers import COLUMNS, EPOCH
 from tests.support.connect.debezium.in_a_driver import PARTITION, summary
 from tests.support.connect.mysql.cases import ORDERS
 from tests.support.connect.mysql.events import run
-from tests.support.connect.mysql.in_a_driver import drained
+from tests.support.connect.mysql.in_a_driver import Watcher, drained
 from tests.support.logs import capture_logs
 
 
@@ -187,3 +187,21 @@ def test_an_event_can_have_its_statement(after, flavor):
     switch = "binlog_annotate_row_events" if flavor == "mariadb" else "binlog_rows_query_log_events"
     [record] = after(f"SET {switch} = 1; {add(3)}", {"include.query": "true"})
     assert record.value["source"]["query"] == add(3)
+
+
+@pytest.mark.parametrize(
+    ("statement", "table"),
+    [
+        ("ALTER TABLE t RENAME COLUMN card TO pan", "t"),
+        ("ALTER TABLE t CHANGE card pan text", "t"),
+        ("RENAME TABLE t TO u", "u"),
+        ("CREATE TABLE _t_gho LIKE t", "_t_gho"),
+    ],
+)
+def test_a_hidden_column_does_not_come_out_under_another_name(db, statement, table):
+    run(db, "CREATE TABLE t (id int PRIMARY KEY, card text)")
+    with Watcher(db, {"column.exclude.list": f"{db.name}.t.card"}) as watcher:
+        watcher.drain()
+        run(db, f"{statement}; INSERT INTO {table} VALUES (1, 'secret')")
+        with pytest.raises(FatalError, match="hide it too"):
+            watcher.drain()

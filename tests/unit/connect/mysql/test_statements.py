@@ -20,7 +20,7 @@ T, U = ("db", "t"), ("db", "u")
         ("CREATE TABLE t (`select` int COMMENT ' SELECT ')", [Effect("CREATE", T)]),
         ("CREATE UNIQUE INDEX i ON t (a)", [Effect("ALTER", T)]),
         ("ALTER TABLE t RENAME TO u", [Effect("ALTER", U, True, T)]),
-        ("ALTER TABLE t RENAME COLUMN a TO b", [Effect("ALTER", T, changes_values=True)]),
+        ("ALTER TABLE t RENAME COLUMN a TO b", [Effect("ALTER", T, changes_values=True, renamed={"a": "b"})]),
         ("ALTER TABLE t DROP PARTITION p", [Effect("ALTER", T, True)]),
         ("ALTER TABLE t EXCHANGE PARTITION p WITH TABLE u", [Effect("ALTER", U, True), Effect("ALTER", T, True)]),
         ("CREATE TABLE t SELECT 1", [Effect("WRITE", T)]),

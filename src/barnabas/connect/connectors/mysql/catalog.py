@@ -88,6 +88,8 @@ class Catalog:
         )
 
     def _default(self, text: str, extra: str) -> str | None:
+        if "?" in text:  # it may stand for a character of four bytes
+            return "()"
         if not self.connection.is_mariadb:
             return f"({text})" if "DEFAULT_GENERATED" in extra else f"'{text}"
         if re.fullmatch(STRING, text):

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.capture.settings import matches
 from barnabas.connect.connectors.mysql.server import Server
+from barnabas.connect.connectors.mysql.settings import MysqlSettings
 from barnabas.connect.connectors.mysql.statements import Name, cascades
 from barnabas.runtime.logging import get_logger
 
@@ -14,6 +16,7 @@ _log: Final = get_logger("barnabas.connect.mysql")
 
 def warn_of_tables(server: Server) -> None:
     query, tables = server.connection.query, server.catalog.tables()
+    _log.warning("the connector cannot see writes with sql_log_bin=0, and a snapshot lacks tables without SELECT")
     if not tables:
         _log.warning("the settings include no table that the user may read")
     settings = server.connection.settings
@@ -37,6 +40,11 @@ def warn_of_tables(server: Server) -> None:
         for pattern in patterns:
             if not any(matches([pattern], column) for column in columns):
                 _log.warning("a pattern hides no column; it must match all of database.table.column", pattern=pattern)
+
+
+def check_still_hidden(settings: MysqlSettings, old: str, new: str) -> None:
+    if matches(patterns := settings.hiding_patterns(), old) and not matches(patterns, new):
+        raise FatalError(f"{new} has the values of the hidden column {old}; hide it too, or exclude its table")
 
 
 def warn_of_cascades(server: Server, table: Name, ddl: str) -> None:

@@ -34,7 +34,10 @@ class Scan:
         self._catalog: Final = catalog
         places = {column.name: index for index, column in enumerate(layout.columns)}
         key = {places[name]: layout.columns[places[name]] for name in layout.key}
-        self._key: Final = key if all(each.type in _ORDERED for each in key.values()) else {}
+        # The catalog has a question mark for each character of four bytes.
+        self._key: Final = (
+            key if all(each.type in _ORDERED and "?" not in "".join(each.labels) for each in key.values()) else {}
+        )
         self.order: Final = [each.name for each in self._key.values()]
         """Empty if no key lets a scan resume."""
         readings = [_reading(each, catalog) for each in layout.columns]

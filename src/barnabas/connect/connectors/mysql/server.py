@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import re
 import struct
 from collections.abc import Iterable, Iterator
 from typing import Final
@@ -28,6 +29,7 @@ _REPLICA: Final = """
 """
 """NONE is only about the first packet. Each file says whether it has checksums."""
 _UNTIL_THE_END, _WITH_ANNOTATIONS, _BY_GTID = 1, 2, 4
+_SHOWS_KEYS: Final = "show_gipk_in_create_table_and_information_schema"
 _DUMP_BY_GTID: Final = 30
 _DENIED: Final = (ER.SPECIFIC_ACCESS_DENIED_ERROR, ER.ACCESS_DENIED_ERROR)
 
@@ -37,6 +39,8 @@ class Server:
         self.connection: Final = connection
         self.catalog: Final = Catalog(connection)
         self.variables: Final = {row[0]: row[1] for row in connection.query("SHOW GLOBAL VARIABLES")}
+        if self.variables.get(_SHOWS_KEYS) == "OFF":
+            connection.query(f"SET {_SHOWS_KEYS} = ON")
         self.identity: Final = _identity(connection)
         self.has_gtids: Final = connection.is_mariadb or self.variables.get("gtid_mode") == "ON"
 
@@ -48,8 +52,9 @@ class Server:
             yield connection
 
     def unfitness(self) -> str | None:
-        if "binlog_row_metadata" not in self.variables:
-            return "the server is too old; change capture needs MySQL 8.0 or MariaDB 10.5"
+        shifts_signs = re.match(r"8\.0\.(1?\d|2[01])\b", self.variables["version"])  # a YEAR has no bit in a table map
+        if shifts_signs or "binlog_row_metadata" not in self.variables:
+            return "the server is too old; change capture needs MySQL 8.0.22 or MariaDB 10.5"
         wrong = [f"{name}={value}" for name, value in _NEEDED.items() if self.variables[name] != value]
         if self.variables.get("binlog_row_value_options"):
             wrong.append("binlog_row_value_options=''")

@@ -42,6 +42,8 @@ class Effect(Struct, frozen=True):
     """The new columns in lower case, and what fills them, in the form of `Stored.default`."""
     changes_values: bool = False
     """Whether older rows may have values now that no event will tell."""
+    renamed: dict[str, str] = {}
+    """The new names of columns, by their old ones."""
 
 
 def unquoted(string: str) -> str:
@@ -138,11 +140,16 @@ def _definitions(verb: str, words: _Words, outline: str) -> Iterator[Effect]:
 
 def _alteration(words: _Words, *, moves_rows: bool) -> Iterator[Effect]:
     table, former, added = words.table(), None, dict[str, str | None]()
-    redefines = False
+    redefines, renamed = False, dict[str, str]()
     for clause in words.clauses():
         redefines |= str(clause).startswith(("MODIFY ", "CHANGE ", "CONVERT TO ", "RENAME COLUMN "))
         verb = clause.next().upper()
-        if verb == "RENAME" and not clause.take("COLUMN", "INDEX", "KEY"):
+        if verb == "CHANGE" or (verb == "RENAME" and clause.take("COLUMN")):
+            clause.skip("COLUMN", *_CONDITION)
+            old, _ = clause.identifier(), clause.take("TO")
+            if (new := clause.identifier()) != old:
+                renamed[old] = new
+        elif verb == "RENAME" and not clause.take("INDEX", "KEY"):
             clause.take("TO", "AS")
             former, table = table, clause.table()
         elif verb == "ADD" and not clause.take(*_NO_COLUMNS):
@@ -152,7 +159,9 @@ def _alteration(words: _Words, *, moves_rows: bool) -> Iterator[Effect]:
                 added[name] = filling and "()" if may_exist else filling
         elif verb in ("EXCHANGE", "CONVERT") and clause.seek("TABLE"):
             yield Effect("ALTER", clause.table(), moves_rows=True)
-    yield Effect("ALTER", table, moves_rows or former is not None, former, added, redefines or "()" in added.values())
+    yield Effect(
+        "ALTER", table, moves_rows or former is not None, former, added, redefines or "()" in added.values(), renamed
+    )
 
 
 def _filling(column: _Words) -> str | None:

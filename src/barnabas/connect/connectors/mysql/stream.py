@@ -64,8 +64,9 @@ class Stream:
             ("none.0", 0, 0) if self._by_gtids else (start.file, start.pos, start.file_time)
         )
         self._gtids = MariadbGtids(start.gtids) if server.connection.is_mariadb else MysqlGtids(start.gtids)
-        self._has_all_gtids = bool(start.gtids)
-        self._known = server.storable(server.end()) if server.has_gtids and not start.gtids else None
+        # Debezium's position lies behind the GTID of a transaction that its set still lacks.
+        self._has_all_gtids = bool(start.gtids and (start.server or self._by_gtids))
+        self._known = server.storable(server.end()) if server.has_gtids and not self._has_all_gtids else None
         """A later position whose GTIDs are known, if those of the start are not."""
         self._unfinished: Final = dict(start.unfinished)
         self._open: tuple[str, Begin] | None = None

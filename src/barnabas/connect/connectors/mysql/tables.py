@@ -19,6 +19,7 @@ from barnabas.connect.connectors.capture.tables import Table
 from barnabas.connect.connectors.mysql.binlog.cells import Cell
 from barnabas.connect.connectors.mysql.binlog.rows import TableMap
 from barnabas.connect.connectors.mysql.catalog import Catalog
+from barnabas.connect.connectors.mysql.cautions import check_still_hidden
 from barnabas.connect.connectors.mysql.columns import DISGUISED, Layout, Stored
 from barnabas.connect.connectors.mysql.dialect import column_type, constant_text
 from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
@@ -28,6 +29,8 @@ from barnabas.runtime.logging import get_logger
 _INTERNAL: Final = re.compile(r"DB_ROW_HASH_\d+|!hidden!.*")
 """The columns that the servers add at the end for some indexes."""
 
+_SHADOW: Final = re.compile(r"_(.+)_(?:gho|del|new|old)")
+"""The copies that gh-ost and pt-online-schema-change make."""
 _log: Final = get_logger("barnabas.connect.mysql")
 
 
@@ -40,6 +43,8 @@ class _Notes(Struct, frozen=True):
     """The place in the binlog at which a column was added."""
     filled: int = 0
     """The last of those for a column that got values."""
+    origins: tuple[str, ...] = ()
+    """The table's earlier names."""
 
 
 class Mapped(Struct, frozen=True):
@@ -79,7 +84,11 @@ class Tables:
     def define(self, layout: Layout) -> Table:
         name = layout.database, layout.name
         notes = self._notes(name)
-        types = {each.name: each.type for each in layout.columns if each.type in ("binary", *DISGUISED)}
+        types = {each.name: each.type for each in layout.columns if each.type in ("binary", "vector", *DISGUISED)}
+        shadowed = _SHADOW.fullmatch(layout.name)
+        for origin in (*notes.origins, *([f"{layout.database}.{shadowed[1]}"] if shadowed else ())):
+            for each in layout.columns:
+                check_still_hidden(self._settings, f"{origin}.{each.name}", f"{layout}.{each.name}")
         self._keep(name, replace(notes, types=types, added={}))
         return self._envelopes.table(self._definition(layout, notes))
 
@@ -90,7 +99,10 @@ class Tables:
         notes = _Notes() if effect.verb == "DROP" else self._notes(effect.former or name)
         births = notes.births | dict.fromkeys(effect.added, place)
         filled = place if any(effect.added.values()) else notes.filled
-        self._keep(name, _Notes(notes.types, notes.added | effect.added, births, filled))
+        origins = (*notes.origins, ".".join(effect.former)) if effect.former else notes.origins
+        for old, new in effect.renamed.items():
+            check_still_hidden(self._settings, ".".join((*(effect.former or name), old)), ".".join((*name, new)))
+        self._keep(name, _Notes(notes.types, notes.added | effect.added, births, filled, tuple(sorted({*origins}))))
 
     def _definition(self, layout: Layout, notes: _Notes) -> Definition:
         def column(stored: Stored) -> Column:
@@ -135,6 +147,8 @@ class Tables:
                         column=f"{logged}.{each.name}",
                     )
                 kind = found[0] if found else kind
+            elif kind == "varbinary" and (now.type if now else known.get(each.name)) == "vector":
+                kind = "vector" if self.catalog.connection.is_mariadb else kind
             extras = {"default": now.default, "is_generated": now.is_generated} if now and now.type == kind else {}
             columns.append(replace(each, type=kind, **extras))
         return replace(logged, columns=tuple(columns), present=tuple(present))

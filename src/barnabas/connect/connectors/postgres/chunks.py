@@ -35,11 +35,10 @@ _ORDER: Final = """
 _LOG_END: Final = """
     SELECT (lsn - CASE WHEN mod(lsn, pg_size_bytes(current_setting('wal_segment_size'))) = 40 THEN 40
         WHEN mod(lsn, current_setting('wal_block_size')::int) = 24 THEN 24 ELSE 0 END)::int8
-    FROM (SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END
-        - '0/0' AS lsn) AS log
+    FROM (SELECT pg_current_wal_insert_lsn() - '0/0' AS lsn) AS log
 """
 """On an empty page the place to insert lies after the header, where no stream comes."""
-_UNFLUSHED: Final = "SELECT WHERE CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() - '0/0' < %s END"
+_UNFLUSHED: Final = "SELECT WHERE pg_current_wal_flush_lsn() - '0/0' < %s"
 _XIDS: Final = 2**32
 
 
@@ -83,6 +82,8 @@ class Chunks:
         return {str(each): each for each in published if self._settings.includes_table(each.schema, each.name)}
 
     def writers(self, table: str) -> frozenset[Hashable]:
+        if self._connection.query("SELECT WHERE pg_is_in_recovery()"):
+            raise Refused("a standby does not tell which transactions are open; capture from the primary")
         oid = self._find(table).oid
         return frozenset(self._connection.query(_WRITERS, oid, oid))
 
