@@ -17,6 +17,7 @@ connectors:
       skipped.operations: none  # send TRUNCATE too
       exactly.once.support: required
       topic.prefix: db
+      key.change.handling.mode: fail
       topic.creation.default.partitions: 2
       topic.creation.default.replication.factor: -1
       key.converter: org.apache.kafka.connect.json.JsonConverter

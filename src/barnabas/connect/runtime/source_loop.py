@@ -11,7 +11,7 @@ import trio
 
 from barnabas.client.background import Background
 from barnabas.client.errors import ClientError
-from barnabas.connect.api import Offsets, RetriableError, Source
+from barnabas.connect.api import FatalError, Offsets, RetriableError, Source
 from barnabas.connect.api.signals import SignalledSource
 from barnabas.connect.data import SourceRecord
 from barnabas.connect.runtime.attempt import Attempt
@@ -26,13 +26,19 @@ from barnabas.connect.runtime.delivery import (
     Written,
     transaction_interval,
 )
+from barnabas.connect.runtime.keys import KeySchemas
 from barnabas.connect.runtime.offsets.copies import Copier
 from barnabas.connect.runtime.offsets.table import OffsetStore, WriteOffsets, check_flat
 from barnabas.connect.runtime.offsets.topic import TopicStore
-from barnabas.connect.runtime.pipeline import Conversion, Failure, Stage, runs_of
+from barnabas.connect.runtime.pipeline import Conversion, Encoded, Failure, Stage, runs_of
 from barnabas.connect.runtime.positions import offsets_of, polled_records
 from barnabas.connect.runtime.signals import SignalReader
+from barnabas.runtime.logging import get_logger
 from barnabas.service.topics import create_if_missing
+
+_AFTER_NEW_KEYS: Final = "empty the topic and its copies, and run `barnabas connector snapshot`"
+
+_log: Final = get_logger("barnabas.connect")
 
 
 def transactional_id(group: str | None, connector: str, task: int) -> str:
@@ -69,7 +75,7 @@ async def run_source(attempt: Attempt, settings: SourceSettings, store: OffsetSt
         if await attempt.insist(attempt.plugin.start, offsets):
             if plan.signals is not None:
                 nursery.start_soon(SignalReader(attempt, plan.signals, attempt.plugin.inbox).run)
-            await SourceLoop(attempt, context, delivery).run()
+            await SourceLoop(attempt, context, delivery, offsets).run()
         if copier is not None:
             await copier.copy()
 
@@ -79,12 +85,14 @@ def _writer_of(store: OffsetStore) -> AbstractAsyncContextManager[WriteOffsets]:
 
 
 class SourceLoop:
-    def __init__(self, attempt: Attempt, context: SourceTaskContext, delivery: Delivery) -> None:
+    def __init__(self, attempt: Attempt, context: SourceTaskContext, delivery: Delivery, stored: Offsets) -> None:
         self._attempt: Final = attempt
         self._source: Final[Source[Any]] = attempt.plugin
         self._context: Final = context
         self._delivery: Final = delivery
         self._hears_of_records: Final = attempt.overrides("acknowledged", Source)
+        self._on_key_change: Final[str | None] = getattr(attempt.plugin, "on_key_change", None)
+        self._keys: Final = KeySchemas(stored)
         self._known_topics: Final[set[str]] = set()
         self._boundaries: Final[dict[int, Boundary]] = {}
         """Those that follow a record, by the record's identity."""
@@ -163,6 +171,7 @@ class SourceLoop:
         for partition, offset in offsets:
             check_flat(partition)
             check_flat(offset or {})
+        rekeyed = self._keys.keep(records, offsets) if self._on_key_change else ()
         conversion = self._attempt.pipeline.encoding(records)
         await self._convert(conversion)
         for failure in conversion.failures:
@@ -171,12 +180,32 @@ class SourceLoop:
         runs = list(runs_of(conversion.results))
         for topic in dict.fromkeys(run.topic for run in runs):
             await self._prepare(topic)
+        for topic in rekeyed:
+            await self._report_new_keys(topic, conversion.results)
         skipped = {id(failure.record) for failure in conversion.failures}
         heard = [record for record in records if id(record) not in skipped] if self._hears_of_records else ()
         batch = Batch(heard, runs, offsets, commits)
         if isinstance(self._source, SignalledSource):
             batch.is_awaited, self._source.inbox.has_answer = self._source.inbox.has_answer, False
         await self._delivery.write(batch)
+
+    async def _report_new_keys(self, origin: str, encoded: Sequence[Encoded]) -> None:
+        attempt = self._attempt
+        if self._on_key_change == "fail":
+            async with attempt.cluster(attempt.plan.producer, "adminclient") as cluster:
+                for topic in {each[0] for each in encoded if each[-1].topic == origin}:
+                    if len((await cluster.topic(topic, create=True)).partitions) > 1:
+                        raise FatalError(
+                            f"The key of {topic} has other columns or types now, so a row's events would change their "
+                            "partition and lose their order. Set key.change.handling.mode=warn until the task has "
+                            f"caught up. Then {_AFTER_NEW_KEYS}."
+                        )
+        _log.warning(
+            "a key has other columns or types now, so copies and compaction may keep outdated rows",
+            connector=attempt.plan.name,
+            topic=origin,
+            cure=_AFTER_NEW_KEYS,
+        )
 
     async def _convert(self, conversion: Conversion[SourceRecord, Any]) -> None:
         attempt = self._attempt

@@ -12,6 +12,7 @@ from tests.support.connect.debezium.events import CLASS, config_for
 from tests.support.connect.debezium.on_a_worker import RunningSource
 from tests.support.connect.java_worker import distributed_settings
 from tests.support.connect.workers import WorkerProcess, worker_in_thread
+from tests.support.waiting import eventually
 
 ROWS = 6000
 WITHOUT_SCHEMAS = dict.fromkeys(("key.converter.schemas.enable", "value.converter.schemas.enable"), "false")
@@ -51,6 +52,29 @@ def test_each_row_and_change_comes_once_though_the_worker_is_killed(bootstrap, p
     assert len(run_until(ROWS + 1)) < 2 * ROWS  # in the transaction
     events = [(event["op"], event["after"]["id"]) for event in run_until(2 * ROWS)]
     assert events == [(operation, n) for operation in "ru" for n in range(1, ROWS + 1)]
+
+
+def test_a_key_keeps_its_bytes_or_stops_the_task(bootstrap, postgres):
+    postgres.sql("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT generate_series(1, 64), 0")
+    settings = {"topic.creation.default.partitions": "2", "key.change.handling.mode": "fail"}
+    with worker_in_thread(distributed_settings(bootstrap, postgres.name)) as rest:
+        source = RunningSource(rest.url, bootstrap, postgres)
+
+        def keys(v):
+            return {key for _, key, value, _ in source.records() if json.loads(value)["payload"]["after"]["v"] == v}
+
+        source.start(settings)
+        source.wait_until_streaming()
+        source.wait_until(lambda: keys(0), "the rows are written")
+        source.stop()
+        postgres.sql("ALTER TABLE t ALTER id SET DEFAULT 7, ALTER id TYPE bigint; UPDATE t SET v = 1")
+        source.ask("PUT", "/resume")
+        source.wait_until(lambda: keys(1) == keys(0), "the first partition has the same keys again")
+        postgres.sql("ALTER TABLE t ALTER id TYPE text; UPDATE t SET v = 2")
+        eventually(lambda: "lose their order" in str(source.ask("GET", "/status")), "the task has failed", pause=0.1)
+        assert not keys(2)
+        source.start(settings | {"key.change.handling.mode": "warn"})
+        eventually(lambda: keys(2), "the task goes on", pause=0.1)
 
 
 @pytest.mark.proof

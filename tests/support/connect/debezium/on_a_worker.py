@@ -18,7 +18,7 @@ class RunningSource:
     def start(self, settings=None, *, offsets=None):
         """`offsets` are those that another worker's API gave."""
         config = config_for(self._database, settings, prefix=self._database.name) | {"connector.class": CLASS}
-        config |= {"topic.creation.default.partitions": "1", "topic.creation.default.replication.factor": "1"}
+        config = {"topic.creation.default.partitions": "1", "topic.creation.default.replication.factor": "1"} | config
         if offsets is None:
             self.ask("PUT", "/config", config)
             return

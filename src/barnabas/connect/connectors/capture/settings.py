@@ -94,6 +94,9 @@ class CaptureSettings(SignalSettings):
     include_unknown_datatypes: bool = setting(
         "Whether columns of other types come as the bytes of their text, or are left out.", default=False, group=TYPES
     )
+    key_change_handling_mode: Literal["fail", "warn"] = setting(
+        "What to do if DDL moves a table's keys to other partitions.", default="fail", group=EVENTS
+    )
     event_converting_failure_handling_mode: Literal["warn", "skip", "fail"] = setting(
         "A value that its form cannot hold becomes null, with or without a warning, or stops the task.",
         default="warn",

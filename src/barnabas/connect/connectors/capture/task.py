@@ -51,6 +51,11 @@ class CaptureSource(SignalledSource[S]):
                 State.from_offset(offset)
 
     @property
+    def on_key_change(self) -> str:
+        """With this, the worker keeps the schemas of keys."""
+        return self.settings.key_change_handling_mode
+
+    @property
     def _streams(self) -> bool:
         return self.settings.snapshot_mode != "initial_only"
 

@@ -31,6 +31,9 @@ class PostgresSettings(CaptureSettings):
     database_tcp_keepalive: bool = setting(
         "Whether to probe a silent server.", name="database.tcpKeepAlive", default=True, group=SERVER
     )
+    key_change_handling_mode: Literal["fail", "warn"] = setting(
+        "What to do if DDL moves a table's keys to other partitions.", default="warn", group=EVENTS
+    )
 
     plugin_name: Literal["pgoutput"] = setting("The server's output plugin.", default="pgoutput", group=_SLOT)
     slot_name: str = setting("The replication slot. Each connector needs its own.", default="debezium", group=_SLOT)
