@@ -30,6 +30,10 @@ class SqlError(Exception):
         return f"line {self.position.line}, column {self.position.column}: {self.message}"
 
 
+class Remark(EvaluationError):
+    """About a column. The query keeps the row."""
+
+
 class OutOfTime(EvaluationError):
     """Ends the outermost call that has a lambda, and not only the innermost."""
 

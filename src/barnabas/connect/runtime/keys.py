@@ -72,8 +72,8 @@ def _means_the_same(old: Schema, new: Schema) -> bool:
 def _holds(schema: Schema, value: Any) -> bool:
     if value is None:
         return schema.optional
-    if isinstance(value, int) and (limit := _LIMITS.get(schema.type)):
-        return -limit <= value < limit
+    if not schema.logical and (limit := _LIMITS.get(schema.type)):
+        return bool(-limit <= value < limit)
     if schema.logical and _PRECISION in schema.parameters:
         return not value or bool(value.adjusted() < int(schema.parameters[_PRECISION]) - schema.scale)
     return all(_holds(field, value.get(name)) for name, field in schema.fields.items())

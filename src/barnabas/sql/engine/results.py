@@ -62,6 +62,7 @@ class Rows:
         """How many records could not be read or processed."""
         self.first_trouble = ""
         """The place and the cause of the first of them."""
+        self.remarks: tuple[str, ...] = ()
         self.caution = ""
         """What its user should know before the first row."""
         self.held: dict[str, int] = {}

@@ -13,7 +13,7 @@ from barnabas.schemas import notes
 from barnabas.schemas.logical import named
 from barnabas.schemas.times import DAY, MICRO, MILLI, NANO
 from barnabas.sql.catalog import Source
-from barnabas.sql.errors import EvaluationError
+from barnabas.sql.errors import EvaluationError, Remark
 from barnabas.sql.execution.uses import PLACEHOLDER, Uses
 from barnabas.sql.formats import layouts
 from barnabas.sql.formats.conversions import converter, matching
@@ -24,11 +24,17 @@ from barnabas.sql.types import BYTES, DOUBLE, STRING, Field, SqlType
 from barnabas.streams.steps.batch import Batch, RawColumns
 from barnabas.streams.steps.step import Context, Step
 
+TRUNCATED_MARK: Final = "truncated"
+TRUNCATED: Final = (
+    "The captured table was truncated, but SQL keeps its earlier rows. "
+    "Empty the topic, run `barnabas connector snapshot`, and create the table again."
+)
 _BYTES: Final = PLACEHOLDER.encode()
 _PLACEHOLDERS: Final = (PLACEHOLDER, _BYTES, [PLACEHOLDER], [_BYTES], {PLACEHOLDER: PLACEHOLDER})
 _UNAVAILABLE: Final = "is a large value that the update has left out. Give the table REPLICA IDENTITY FULL"
 _FOR_KEYS: Final = "Capture the keys as AVRO"
 _PLACES_OF_ROWS: Final = (("PAYLOAD", "AFTER"), ("AFTER",), ("PAYLOAD",), ())
+_PLACES_OF_OPERATIONS: Final = (("PAYLOAD", "OP"), ("OP",))
 _MARKED_UNITS: Final = (DAY, MILLI, MICRO, NANO)
 _MOST_MARKS: Final = 64
 """A broker limits the metadata of an offset."""
@@ -60,6 +66,8 @@ class Review(Step):
         self._names: Final = [column.name for column in self._columns]
         self._has_schemas: Final = source.value_format.needs_registry
         self._types: Final = dict(layouts.types_in(self._columns))
+        operations = [path for path in self._types if tuple(map(str.upper, path)) in _PLACES_OF_OPERATIONS]
+        self._operations: Final = operations if source.kind == "TABLE" else []
         self._plain_keys: Final = {} if source.key_format.needs_registry else dict(layouts.types_in(source.key_columns))
         self._event_time: Final = source.timestamp and (source.timestamp.column,)
         self._used: Final = [path for path in self._types if uses.uses(path) or path == self._event_time]
@@ -80,6 +88,8 @@ class Review(Step):
         self._doubtful: dict[int, int] = {}
 
     def process(self, batch: Batch) -> None:
+        if self._operations and None in batch.keys:
+            batch = batch.where([not self._reports_truncation(batch, index) for index in range(len(batch))])
         if (raw := batch.source) is not self._raw:
             self._raw = raw
             self._doubtful = {it: at for at, it in enumerate(raw.offsets)} if raw and self._has_doubts(raw) else {}
@@ -88,15 +98,24 @@ class Review(Step):
             return
         rows, kept = list(batch.values), [True] * len(batch)
         for index, row in enumerate(rows):
-            at, reports = self._doubtful[batch.offsets[index]], list[str]()
+            at, reports = self._doubtful[batch.offsets[index]], list[EvaluationError]()
             try:
                 rows[index] = row and self._reviewed(row, raw.keys[at], raw.values[at], dict(raw.headers[at]), reports)
             except ValueError as error:
                 kept[index] = False
-                reports.append(f"the row is left out: {error}")
-            for text in reports:
-                self.context.failed(batch, index, EvaluationError(text))
+                reports.append(EvaluationError(f"the row is left out: {error}"))
+            for report in reports:
+                self.context.failed(batch, index, report)
         self.forward(batch.with_values(rows, batch.olds).where(kept))
+
+    def _reports_truncation(self, batch: Batch, index: int) -> bool:
+        """The event is in only one partition, so the other tasks could not follow it."""
+        row = batch.values[index]
+        if batch.keys[index] is not None or not row or all(self._at(row, path) != "t" for path in self._operations):
+            return False
+        self.context.marks[TRUNCATED_MARK] = 1
+        self.context.null(batch, index, TRUNCATED)
+        return True
 
     def _has_doubts(self, raw: RawColumns) -> bool:
         if self._remarks or self._has_sign(b"".join(filter(None, raw.values))):
@@ -110,7 +129,12 @@ class Review(Step):
         return bool(table.steps or table.refusals) or not self._said.issuperset(table.remarks.items())
 
     def _reviewed(
-        self, row: Row, key: bytes | None, data: bytes | None, headers: dict[str, bytes | None], reports: list[str]
+        self,
+        row: Row,
+        key: bytes | None,
+        data: bytes | None,
+        headers: dict[str, bytes | None],
+        reports: list[EvaluationError],
     ) -> Row:
         assert data is not None
         remarks = [it for head, found in [*self._remarks.items()] if data.startswith(head) for it in found.items()]
@@ -131,7 +155,11 @@ class Review(Step):
                 elif text is None or self._types[path] in (STRING, DOUBLE):
                     row = self._with(row, path, converter(self._types[path])(text))
                 else:
-                    reports.append(f"{'->'.join(path)} is NULL for a value such as NaN. Declare it as DOUBLE or STRING")
+                    reports.append(
+                        EvaluationError(
+                            f"{'->'.join(path)} is NULL for a value such as NaN. Declare it as DOUBLE or STRING"
+                        )
+                    )
         for path in missing:
             if self._uses.computes_on(path) or self._at(row, path) not in _PLACEHOLDERS:
                 raise ValueError(f"{'->'.join(path)} {_UNAVAILABLE}")
@@ -139,20 +167,22 @@ class Review(Step):
         for remark in remarks:
             if remark not in self._said and (remark[0] in self._used or remark[0] in self._plain_keys):
                 self._said.add(remark)
-                reports.append(f"{'->'.join(remark[0])} {remark[1]}")
+                reports.append(Remark(f"{'->'.join(remark[0])} {remark[1]}"))
         return row
 
     def _has_sign(self, data: bytes) -> bool:
         return any(sign in data for sign in self._signs)
 
     def _opened(
-        self, headers: dict[str, bytes | None], key: bytes | None, data: bytes, reports: list[str]
+        self, headers: dict[str, bytes | None], key: bytes | None, data: bytes, reports: list[EvaluationError]
     ) -> notes.Values | None:
         try:
             return self._seals.open(headers.items(), key, data)
         except notes.Locked as error:
             if notes.ROW in headers or not self._was_locked:
-                reports.append(f"the row's headers are not checked, and a value such as NaN may be lost: {error}")
+                reports.append(
+                    EvaluationError(f"the row's headers are not checked, and a value such as NaN may be lost: {error}")
+                )
             self._was_locked = True
             return notes.Values()
 

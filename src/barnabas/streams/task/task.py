@@ -123,6 +123,9 @@ class Task:
         """The highest timestamp that the task has processed, or -1."""
         return self._shared.checkpoint.stream_time
 
+    def has_mark(self, name: str) -> bool:
+        return name in self._shared.checkpoint.marks
+
     def add(self, columns: RawColumns) -> None:
         """Queue input records. Raises MisplacedKeys."""
         if self._census is not None:

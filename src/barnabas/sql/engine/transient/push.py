@@ -25,6 +25,7 @@ from barnabas.sql.engine.results import Row, Rows
 from barnabas.sql.engine.statements.changes import begins_at_end
 from barnabas.sql.engine.transient.pipeline import News, Pipeline, Turn
 from barnabas.sql.engine.transient.troubles import TopicWatch, outlast
+from barnabas.sql.errors import Remark
 from barnabas.sql.execution import build_push
 from barnabas.sql.planning import PushQuery
 from barnabas.sql.planning.pipeline import repartitioned
@@ -248,8 +249,11 @@ class _Push:
 
     def _counting(self, policy: Policy) -> Policy:
         def report(error: RecordError, record: ConsumerRecord | None) -> None:
-            self.rows.skipped += 1
-            self.rows.first_trouble = self.rows.first_trouble or str(error)
+            if isinstance(error.__cause__, Remark):
+                self.rows.remarks = tuple(dict.fromkeys((*self.rows.remarks, f"{error.__cause__}.")))
+            else:
+                self.rows.skipped += 1
+                self.rows.first_trouble = self.rows.first_trouble or str(error)
             if isinstance(policy, Reported) and self._request.session.user is None:
                 policy.function(error, record)
             elif isinstance(policy, Reported):
