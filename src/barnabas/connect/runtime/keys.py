@@ -6,7 +6,7 @@ it. A key that needs a newer one has never been written with an older one.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Iterator
 from typing import Any, Final
 
 from barnabas.connect.api import PRIVATE, Json, Offsets
@@ -48,6 +48,13 @@ class KeySchemas:
                 texts = {str(age): write_schema(each, _STYLE).decode() for age, each in enumerate(kept)}
                 offsets.set(_partition(topic), texts)
         return changed
+
+    def blind_spots(self, transforms: Collection[str]) -> Iterator[str]:
+        """The keys whose changes would go unnoticed. Takes the names of the transforms' classes."""
+        if self._stored and not any(str(each.get(PRIVATE)).startswith("keys of ") for each, _ in self._stored):
+            yield "those of each table, until its next event"
+        if "ValueToKey" in transforms:
+            yield "those that ValueToKey makes; use message.key.columns"
 
     def _recalled(self, topic: str) -> list[Schema]:
         texts = self._stored.get(_partition(topic)) or {}

@@ -93,6 +93,9 @@ class SourceLoop:
         self._hears_of_records: Final = attempt.overrides("acknowledged", Source)
         self._on_key_change: Final[str | None] = getattr(attempt.plugin, "on_key_change", None)
         self._keys: Final = KeySchemas(stored)
+        if self._on_key_change:
+            for keys in self._keys.blind_spots([step.transform.plugin.__name__ for step in attempt.plan.steps]):
+                _log.warning("DDL may move some keys to other partitions", connector=attempt.plan.name, keys=keys)
         self._known_topics: Final[set[str]] = set()
         self._boundaries: Final[dict[int, Boundary]] = {}
         """Those that follow a record, by the record's identity."""

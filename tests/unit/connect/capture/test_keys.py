@@ -67,3 +67,12 @@ def test_only_a_key_that_did_not_fit_takes_the_wider_schema(write, old, new, sma
 def test_another_meaning_is_told_once(write, key):
     write(decimal(3, 1), Decimal(1))
     assert [write(*key), write(*key)] == ["changed", key[0]]
+
+
+def test_an_offset_from_before_the_schemas_is_a_blind_spot():
+    keys = KeySchemas(stored := Offsets())
+    assert list(keys.blind_spots([])) == []
+    stored.set({"server": "shop"}, {"lsn": 1})
+    assert len(list(keys.blind_spots(["ValueToKey"]))) == 2
+    keys.keep([SourceRecord("t", None, 1, None, INT)], stored)
+    assert list(keys.blind_spots([])) == []
