@@ -6,7 +6,7 @@ import secrets
 import time
 from collections import Counter
 
-from sqlalchemy import NullPool, create_engine, inspect, make_url, text
+from sqlalchemy import NullPool, create_engine, make_url, text
 
 KINDS = {"postgresql": "postgresql", "postgres": "postgresql", "mysql": "mysql", "mariadb": "mysql"}
 DRIVERS = {"postgresql": ("postgresql+psycopg", 5432), "mysql": ("mysql+pymysql", 3306)}
@@ -17,6 +17,12 @@ POSTGRES_TABLES = """
     WHERE relkind = 'r' AND relpersistence = 'p' AND nspname NOT IN ('pg_catalog', 'information_schema')
 """
 """PostgreSQL would refuse updates of a published table that has no usable key."""
+MYSQL_TABLES = """
+    SELECT table_schema, table_name, CAST(table_name AS BINARY) IN (
+        SELECT CAST(table_name AS BINARY) FROM information_schema.statistics
+        WHERE table_schema = DATABASE() AND index_name = 'PRIMARY')
+    FROM information_schema.tables WHERE table_schema = DATABASE() AND table_type = 'BASE TABLE'
+"""
 
 
 class Database:
@@ -39,11 +45,8 @@ class Database:
     def tables(self, pattern: str) -> list[str]:
         """Those that match and can be mirrored, as schema.table."""
         with self.engine.connect() as connection:
-            if self.kind == "postgresql":
-                keyed = {f"{schema}.{name}": key for schema, name, key in connection.execute(text(POSTGRES_TABLES))}
-            else:
-                keys = inspect(connection).get_multi_pk_constraint().items()
-                keyed = {f"{self.engine.url.database}.{name}": key["constrained_columns"] for (_, name), key in keys}
+            found = connection.execute(text(POSTGRES_TABLES if self.kind == "postgresql" else MYSQL_TABLES))
+            keyed = {f"{schema}.{name}": key for schema, name, key in found}
         chosen, spellings = [], Counter(map(str.lower, keyed))
         for name in sorted(filter(re.compile(pattern).fullmatch, keyed)):
             if not keyed[name]:

@@ -30,6 +30,7 @@ def read_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("url", nargs="?", help="such as postgresql://user@host/db; without it, a small shop starts")
     parser.add_argument("--tables", default=".*", help="a regular expression for schema.table")
+    parser.add_argument("--round-fields", default="", help="the columns that may lose what Iceberg cannot hold")
     parser.add_argument("--dir", type=Path, default=Path(".barnabas/lake"), help="each run gets a new folder in it")
     parser.add_argument("--base-port", type=int, default=9092, help="as for barnabas dev")
     parser.add_argument("--brokers", type=int, default=3, help="as for barnabas dev")
@@ -74,6 +75,11 @@ def apply(file: Path, folder: Path, variables: dict[str, str]) -> None:
         raise ChildProcessError(f"barnabas apply {file.name} has failed")
 
 
+def brief(text: str) -> str:
+    """A traceback ends with its error."""
+    return text.strip().rpartition("\n")[2]
+
+
 def news(catalog: Catalog, worker: httpx.Client, tables: list[str]) -> Iterator[str]:
     for name in filter(catalog.table_exists, map(str.lower, tables)):
         if snapshot := catalog.load_table(name).current_snapshot():
@@ -86,7 +92,7 @@ def news(catalog: Catalog, worker: httpx.Client, tables: list[str]) -> Iterator[
     for name, connector in connectors.items():
         for job in (connector["status"]["connector"], *connector["status"]["tasks"]):
             if job["state"] == "FAILED":
-                yield f"the connector {name} has failed: {job['trace'].strip().splitlines()[-1]}"
+                yield f"the connector {name} has failed: {brief(job['trace'])}"
 
 
 def warnings(log: BinaryIO) -> Iterator[str]:
@@ -94,7 +100,9 @@ def warnings(log: BinaryIO) -> Iterator[str]:
     while (line := log.readline()).endswith(b"\n"):
         if line.startswith(b'{"') and (entry := json.loads(line))["level"] in ("warning", "error"):
             details = (
-                f"{name}={value}" for name, value in entry.items() if name not in ("event", "level", "node", "time")
+                f"{name}={brief(str(value))}"
+                for name, value in entry.items()
+                if name not in ("event", "level", "node", "time")
             )
             yield f"{entry['level']}: {entry['event']} ({', '.join(details)})"
     log.seek(-len(line), os.SEEK_CUR)
@@ -125,7 +133,8 @@ def main(stack: ExitStack) -> None:
         stack.callback(database.drop_slot)
     print(f"Starting to mirror {', '.join(tables)} ...", flush=True)
     addresses = stack.enter_context(cluster(folder, options))
-    apply(HERE / f"{database.kind}.yaml", folder, database.variables(tables) | {"LAKE": str(lake)})
+    variables = database.variables(tables) | {"LAKE": str(lake), "ROUND_FIELDS": options.round_fields}
+    apply(HERE / f"{database.kind}.yaml", folder, variables)
     print(f"console: {addresses['console.url']}\ncluster: {addresses['dir']}")
     print(f"catalog: {catalog.properties['uri']}", flush=True)
     worker = stack.enter_context(httpx.Client(base_url=addresses["connect.url"], trust_env=False))

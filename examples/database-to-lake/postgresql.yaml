@@ -18,7 +18,7 @@ connectors:
       exactly.once.support: required
       topic.prefix: db
       key.change.handling.mode: fail
-      topic.creation.default.partitions: 2
+      topic.creation.default.partitions: 1  # with more, an ALTER of the key's column can reorder a row's changes
       topic.creation.default.replication.factor: -1
       key.converter: org.apache.kafka.connect.json.JsonConverter
       value.converter: org.apache.kafka.connect.json.JsonConverter
@@ -46,6 +46,7 @@ connectors:
       iceberg.tables.upsert-mode-enabled: true
       iceberg.tables.auto-create-enabled: true
       iceberg.tables.evolve-schema-enabled: true
+      round.fields: ${env:ROUND_FIELDS}
       iceberg.catalog.type: jdbc
       iceberg.catalog.uri: jdbc:sqlite:${env:LAKE}/catalog.db
       iceberg.catalog.warehouse: file://${env:LAKE}

@@ -14,7 +14,7 @@ from tests.support.cli.dev_harness import COMMAND, Lines
 from tests.support.connect import mariadb_server, postgres_server
 from tests.support.waiting import SECONDS, eventually
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.proof]
 DEMO = Path(__file__).parents[3] / "examples" / "database-to-lake" / "demo.py"
 
 
@@ -79,7 +79,6 @@ def source(request):
             yield request.param, server, server.new_database()
 
 
-@pytest.mark.proof
 def test_the_lake_ends_equal_to_the_database_after_alters_and_kills(source, tmp_path):
     kind, server, database = source
     is_postgres, numbers = kind == "postgresql", itertools.count(1)
@@ -107,9 +106,12 @@ def test_the_lake_ends_equal_to_the_database_after_alters_and_kills(source, tmp_
     database.sql("CREATE TABLE visits (page text)")
     if is_postgres:
         database.sql("ALTER TABLE orders ALTER note SET STORAGE EXTERNAL")
+    else:
+        database.sql("CREATE TABLE people (id integer PRIMARY KEY, born date DEFAULT '2000-01-01', home geometry)")
+        database.sql("SET sql_mode = ''", "INSERT INTO people VALUES (1, '0000-00-00', NULL)")
     write()
     url = f"{kind}://{database.user}:{database.password}@127.0.0.1:{database.port}/{database.name}"
-    with running_demo(tmp_path, 3, url) as demo:
+    with running_demo(tmp_path, 3, url, "--round-fields=born") as demo:
         demo.output.wait_for("visits is left out")
         database.sql("DELETE FROM visits")
         write()
@@ -117,6 +119,11 @@ def test_the_lake_ends_equal_to_the_database_after_alters_and_kills(source, tmp_
         database.sql("ALTER TABLE orders ADD state varchar(9) NOT NULL DEFAULT 'new'")
         write()
         demo.dev("kill", "connect")
+        database.sql("UPDATE orders SET n = n + 1")
+        database.sql("ALTER TABLE orders " + ("ALTER id TYPE bigint" if is_postgres else "MODIFY id bigint"))
+        database.sql("UPDATE orders SET n = n + 1")
+        database.sql("ALTER TABLE orders ALTER id SET DEFAULT 0")
+        database.sql("UPDATE orders SET n = n + 1")
         write()
         demo.dev("start", "connect")
         catch_up()
@@ -135,5 +142,7 @@ def test_the_lake_ends_equal_to_the_database_after_alters_and_kills(source, tmp_
         write()
         catch_up(carts="id, NULL")
         demo.output.wait_for("warning: the source has dropped or renamed a column")
+        if not is_postgres:
+            eventually(lambda: demo.rows(f"{schema}.people") == [(1, None, None)], "the zero date is null", pause=0.5)
     if is_postgres:
         assert database.sql("SELECT 1 FROM pg_replication_slots UNION SELECT 1 FROM pg_publication") == []

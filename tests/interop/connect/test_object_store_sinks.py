@@ -88,6 +88,7 @@ def test_an_iceberg_catalog_may_lie_in_postgres(postgres, tmp_path):
         assert lake.numbers() == [0, 1]
 
 
+@pytest.mark.proof
 def test_a_mirror_follows_its_source_through_a_real_rest_catalog(seaweedfs, tmp_path):
     topic, catalog = Topic(), {"type": "rest", "uri": seaweedfs.new_catalog(), "warehouse": "s3://warehouse"}
     config = MIRROR | {"iceberg.tables.default-partition-by": "odd"}
