@@ -5,6 +5,8 @@ Each header is the text `v1 ` and then JSON. The prefix keeps header converters 
 
 from __future__ import annotations
 
+import re
+from datetime import date
 from functools import lru_cache
 from typing import Any, Final, Generic, Literal, TypeVar
 
@@ -18,6 +20,7 @@ T = TypeVar("T")
 PREFIX: Final = "__barnabas."
 _VERSION: Final = "v1 "
 _STRING: Final = Schema("string")
+_DAY: Final = re.compile(r"(\d{4}-\d\d-\d\d)( [\d:.+]+)?")
 _PARAMETERS: Final = ("scale", "connect.decimal.precision", "length")
 
 
@@ -69,6 +72,17 @@ class SourceColumn(Struct, frozen=True, array_like=True):
     """Whether the column was widened from that type, so that an older 0.1 is now 0.10000000149."""
     zone: str = ""
     """For a polled timestamp that has no zone: the one in which the source has read it as an instant."""
+    is_span: bool = False
+    """Whether a time may be negative or longer than a day, as in MySQL."""
+
+    def is_no_day(self, text: str | None) -> bool:
+        """Whether a text of `RowNotes` is one of MySQL's zero or impossible dates."""
+        if self.type in ("date", "timestamp", "timestamptz") and (found := _DAY.fullmatch(text or "")):
+            try:
+                date.fromisoformat(found[1])
+            except ValueError:
+                return True
+        return False
 
 
 class RowNotes(Struct, frozen=True, omit_defaults=True):

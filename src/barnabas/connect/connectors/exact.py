@@ -234,6 +234,10 @@ def with_true_row(
                 row[name] = corrected
             if isinstance(corrected, SourceText) and not takes_text:
                 raise DataError(f"column {name}: {corrected.refusal}, set store.kafka.headers=true, {OR_ROUND}")
+        elif name in row and (column := (COLUMNS.read(record) or {}).get(name)):
+            field = inner_schema(schema, name)
+            if column.is_no_day(text) and (field is None or field.optional):
+                row[name] = None  # a converter may have put the column's default there
     record = record.copy()
     record.value_schema = record.value_schema and known_schema(record)
     record.value = record.value | {"after": row} if is_event else row

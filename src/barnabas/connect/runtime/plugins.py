@@ -63,6 +63,11 @@ class Plugins:
         names = [each for each in names if get_close_matches(_stem(name), [_stem(each)], 1, 0.7)]
         nearest = " or ".join(halves or get_close_matches(name, names, 1, 0.8))
         nearest = nearest and f"; did you mean {nearest}?"
+        if name.endswith(".iceberg.connect.transforms.DebeziumTransform"):
+            nearest = (
+                ". The Iceberg sink needs no transform for Debezium's events: "
+                "remove it and iceberg.tables.cdc-field, and set iceberg.tables.upsert-mode-enabled=true"
+            )
         if kinds and set(kinds) <= set(CONNECTORS):
             nearest = f"{nearest or '.'} Java's workers can run other connectors beside ours: see {_JAVAS_WORKERS}"
         what = "Connector" if kinds == CONNECTORS else kinds[0].capitalize() if kinds else "a plugin"

@@ -153,6 +153,8 @@ def _offset(zone):
 def _time(cell):
     if isinstance(cell, Micros):
         return cell.count
+    if str(cell).startswith("PT"):  # MySQL's time is an interval in PostgreSQL
+        return _interval(cell)[1]
     sign, *clock, zone = _match(f"(-?){_CLOCK}{_ZONE}", cell)
     return int(sign + "1") * _clock(*clock) - _offset(zone)
 

@@ -275,3 +275,30 @@ def test_changes_that_may_be_out_of_order_or_in_two_tables_are_told(lake, topic)
     assert "without a key" in told(3, topic.record(None, {"id": 1}))
     routed = {"iceberg.tables.route-field": "city", f"iceberg.table.{TABLE}.route-regex": ".*"}
     assert "its old table" in told(3, topic.record({"id": 1}, {"id": 1, "city": "Oslo"}), routed)
+
+
+def test_deletes_reach_the_partitions_of_a_dropped_column(lake, topic):
+    with lake.driver(MIRROR | {"iceberg.tables.default-partition-by": "p"}) as driver:
+        commit(driver, *(topic.write(id, p=1, n=0) for id in range(5)))
+    lake.catalog.load_table(TABLE).update_spec().remove_field("p").commit()
+    lake.catalog.load_table(TABLE).update_schema().delete_column("p").commit()
+    with lake.driver(MIRROR) as driver:
+        commit(driver, topic.write(0, n=1))
+        assert rows_of(lake) == [(id, id == 0) for id in range(5)]
+        commit(driver, *(topic.delete(id) for id in (1, 2, 3)))
+    assert rows_of(lake) == [(0, 1), (4, 0)]
+
+
+def test_a_decimal_with_a_larger_scale_is_refused_until_it_has_a_new_column(lake, topic):
+    from pyiceberg.types import StringType
+
+    first, finer = topic.write(1, n=Decimal("1.5")), topic.write(2, n=Decimal("1.0123456789"))
+    with lake.driver(MIRROR) as driver:
+        commit(driver, first)
+        with pytest.raises(DataError, match=r"table shop\.orders: column n .*rename"):
+            commit(driver, finer)
+    lake.catalog.load_table(TABLE).update_schema().rename_column("n", "old").commit()
+    lake.catalog.load_table(TABLE).update_schema().add_column("n", StringType()).commit()
+    with lake.driver(MIRROR) as driver:
+        commit(driver, finer)
+    assert rows_of(lake) == [(1, Decimal("1.5"), None), (2, None, "1.0123456789")]

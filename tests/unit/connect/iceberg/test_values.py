@@ -225,3 +225,12 @@ def test_a_new_column_has_no_zone_if_the_sources_has_none(lake, is_new, kind, zo
     record.headers[0] = COLUMNS.header({"v": SourceColumn(kind, Form.of(Schema.timestamp()), zone=zone)})
     assert write(lake, *([] if is_new else [polled(0)]), record) == {}
     assert set(column(lake)) == {datetime(1970, 1, 1, 0, 0, 1, 2, UTC if has_zone or not is_new else None)}
+
+
+@pytest.mark.parametrize(("digits", "column"), [("38", "decimal(38, 2)"), ("39", "string"), ("64", "decimal(38, 2)")])
+def test_a_created_column_holds_the_digits_that_a_schema_states(digits, column):
+    from barnabas.connect.connectors.iceberg.columns import Types
+
+    assert (
+        str(Types(all_optional=True).of(Schema.decimal(2, parameters={"connect.decimal.precision": digits}))) == column
+    )

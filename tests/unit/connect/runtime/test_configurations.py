@@ -69,6 +69,11 @@ ROUTE = {
 REFUSED = [
     ({"name": "s"}, "connector.class", "Missing required"),
     (SINK | {"connector.class": "os.system"}, "connector.class", "Failed to find any class"),
+    (
+        SINK | {"transforms": "d", "transforms.d.type": "io.tabular.iceberg.connect.transforms.DebeziumTransform"},
+        "transforms.d.type",
+        "needs no transform",
+    ),
     (SINK | {"connector.class": "FileStreamSinc"}, "connector.class", "did you mean FileStreamSink?"),
     (SINK | {"formt": "csv"}, "formt", "did you mean format?"),
     (SINK | {"tasks.max": "0"}, "tasks.max", "at least 1"),

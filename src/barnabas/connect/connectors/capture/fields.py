@@ -85,7 +85,14 @@ class Field:
         encoding = mode if mode != "bytes" and has_bytes else ""
         is_text = has_bytes and (kind.item or kind).name != "bytea"
         return SourceColumn(
-            kind.label, Form.of(self.schema), "", encoding, self._earlier(), is_text, self._column.was_float32
+            kind.label,
+            Form.of(self.schema),
+            "",
+            encoding,
+            self._earlier(),
+            is_text,
+            self._column.was_float32,
+            is_span=kind.native == "time",
         )
 
     def _earlier(self) -> tuple[Any, str | None] | None:

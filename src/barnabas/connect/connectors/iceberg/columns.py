@@ -18,7 +18,7 @@ from pyiceberg.table.name_mapping import MappedField
 from pyiceberg.table.update.schema import UpdateSchema
 
 from barnabas.connect.changes.headers import COLUMNS
-from barnabas.connect.connectors.exact import known_schema
+from barnabas.connect.connectors.exact import known_schema, time_type
 from barnabas.connect.data import DECIMAL, DataError, Schema, SinkRecord
 from barnabas.connect.data.checks import may_be_null
 from barnabas.connect.data.logical import PRECISION, logical_type
@@ -45,6 +45,8 @@ _TYPES: Final[dict[str, types.IcebergType]] = {
 _WIDER: Final = {(types.IntegerType, "int64"), (types.FloatType, "float64")}
 _GUESSED: Final = "guessed from a value"
 _MOST_DIGITS: Final = 38
+_UNSTATED: Final = "64"
+"""Avro's converters give this precision to a decimal that has none."""
 _DEEPEST: Final = 50
 _BY_CLASS: Final[dict[type, Schema]] = {
     bool: Schema("boolean"),
@@ -66,6 +68,8 @@ def row_schema(record: SinkRecord) -> Schema:
     columns = (COLUMNS.read(record) or {}).items()
     if local := tuple(name for name, it in columns if it.zone.endswith("UTC") or it.type.rstrip("[]") == "timestamp"):
         known = without_zones(known, local)
+    if spans := tuple(name for name, it in columns if it.is_span):
+        known = _with_texts(known, spans)
     return guessed_schema(record.value, known) if record.value_schema is None else known
 
 
@@ -96,6 +100,18 @@ def without_zones(schema: Schema, names: tuple[str, ...]) -> Schema:
     fields = {name: local(field) if name in names else field for name, field in schema.fields.items()}
     rows = {name: without_zones(it, names) for name, it in fields.items() if name in ("before", "after") and it.fields}
     return schema.replace(fields=fields | rows)
+
+
+@lru_cache(1000)
+def _with_texts(schema: Schema, names: tuple[str, ...]) -> Schema:
+    """For a row or a change event. Iceberg's own type for these times holds only those of one day."""
+    fields = dict(schema.fields)
+    for name, field in schema.fields.items():
+        if name in names and time_type(field):
+            fields[name] = Schema("string", optional=may_be_null(field))
+        elif name in ("before", "after") and field.fields:
+            fields[name] = _with_texts(field, names)
+    return schema.replace(fields=fields)
 
 
 def _outline(value: Any, depth: int) -> Any:
@@ -139,9 +155,8 @@ class Types:
 
     def of(self, schema: Schema) -> types.IcebergType:
         if schema.logical == DECIMAL:
-            if schema.scale > _MOST_DIGITS:
-                return types.StringType()
-            return types.DecimalType(_digits(schema, max(schema.scale, 0)), max(schema.scale, 0))
+            digits = _digits(schema, scale := max(schema.scale, 0))
+            return types.StringType() if digits > _MOST_DIGITS else types.DecimalType(digits, scale)
         if (logical := logical_type(schema)) and logical.kind in _TYPES:
             return _TYPES[logical.kind]
         if schema.type == "struct":
@@ -162,7 +177,8 @@ class Types:
 def _digits(schema: Schema, scale: int) -> int:
     """How many a column with this scale needs for a decimal."""
     stated = schema.parameters.get(PRECISION, "")
-    return min(max(int(stated) - schema.scale + scale, scale, 1), _MOST_DIGITS) if stated.isdecimal() else _MOST_DIGITS
+    is_known = stated.isdecimal() and stated != _UNSTATED
+    return max(int(stated) - schema.scale + scale if is_known else _MOST_DIGITS, scale, 1)
 
 
 def arrow_schema(fields: Sequence[types.NestedField]) -> pyarrow.Schema:
@@ -231,7 +247,7 @@ def changes(
     elif schema.doc == _GUESSED:
         return
     elif isinstance(column, types.DecimalType) and schema.logical == DECIMAL:
-        if (digits := _digits(schema, column.scale)) > column.precision:
+        if (digits := min(_digits(schema, column.scale), _MOST_DIGITS)) > column.precision:
             yield partial(UpdateSchema.update_column, path=path, field_type=types.DecimalType(digits, column.scale))
     elif (type(column), schema.logical or schema.type) in _WIDER:
         yield partial(UpdateSchema.update_column, path=path, field_type=_TYPES[schema.type])

@@ -128,8 +128,8 @@ class RowMaker:
                 raise
             except (ValueError, TypeError, ArithmeticError) as error:
                 raise _Misfit(
-                    f"column {path} ({column}): {error}; rename the column, and add one of another type with its name. "
-                    "round.fields allows rounding numbers and times"
+                    f"column {path} ({column}): {error}; rename the column, and add one of another type with its name, "
+                    "such as string. For an id column, fill a new table. round.fields allows rounding numbers and times"
                 ) from None
 
         return fit_or_null

@@ -91,7 +91,7 @@ class IcebergSink(Sink[IcebergSettings]):
             ready = {name: self._prepare(name, place, own, rejected) for name, own in routed.items()}
         for name, fitting in ready.items():
             if fitting:
-                rejected += self._targets[name].add(place, fitting)
+                rejected += [(it, _in_table(name, error)) for it, error in self._targets[name].add(place, fitting)]
                 self._commit_at = min(self._commit_at, self.now() + self.settings.commit_interval_ms / 1000)
         for record, error in {record.offset: (record, error) for record, error in rejected}.values():
             self.context.report(record, error)
@@ -158,7 +158,7 @@ class IcebergSink(Sink[IcebergSettings]):
                 else:
                     self._targets[name] = Target(table, self.settings)
             except DataError as error:
-                rejected.append((records.pop(0), error.with_traceback(None)))
+                rejected.append((records.pop(0), _in_table(name, error)))
         records = records and self._targets[name].unwritten(place, self.context.topic_id(place[0]).hex(), records)
         if records and isinstance(target := self._targets[name], Mirror):
             target.check_placement(records, self.context.partition_count(place[0]))
@@ -168,7 +168,7 @@ class IcebergSink(Sink[IcebergSettings]):
                 self._targets[name].prepare(record)
                 ready.append(record)
             except DataError as error:
-                rejected.append((record, error.with_traceback(None)))
+                rejected.append((record, _in_table(name, error)))
         return ready
 
     def _table(self, name: str, first: SinkRecord) -> Table | None:
@@ -223,6 +223,10 @@ class IcebergSink(Sink[IcebergSettings]):
             for target in self._targets.values():
                 target.commit()
             self._commit_at = inf
+
+
+def _in_table(name: str, error: Exception) -> DataError:
+    return DataError(f"table {name}: {error}")
 
 
 def _may_move(record: SinkRecord, field: str, route: str) -> bool:

@@ -57,6 +57,10 @@ class _Plan(NamedTuple):
     """The fields that have no column, and so far needed none."""
 
 
+class _Null(ValueError):
+    """The column would have to take a null."""
+
+
 class _Misfit(Exception):
     def __init__(self, name: str, column: Column, error: Exception) -> None:
         self.name, self.column, self.error = name, column, error
@@ -129,7 +133,7 @@ class Tables:
         except ValueError as error:
             raise _Misfit(name, column, error) from None
         if value is None and column.is_required and (field.source or column.type.family == "instant"):
-            raise _Misfit(name, column, ValueError("is NOT NULL"))  # MariaDB would put the time into a TIMESTAMP
+            raise _Misfit(name, column, _Null("is NOT NULL"))  # MariaDB would put the time into a TIMESTAMP
         if (column.type.item or column.type).family == "float32":
             if (field.item() if column.type.item else field).is_float32:
                 self._had_float32.add((change.table, column.name))
@@ -354,7 +358,7 @@ class Tables:
         """Give the column a wider type, or let it take nulls. Raises DataError unless it has changed."""
         column, field, before = misfit.column, change.fields[misfit.name], self._layouts[change.table]
         problem = f"the column {column.name} ({column.type.declared}) of {change.table} {misfit.error}"
-        if field.value is None and field.text is None:
+        if isinstance(misfit.error, _Null):
             wider, cure = None, "let it take nulls"
             can_alter = field.source is not None and self._database.dialect != "sqlite"
         else:

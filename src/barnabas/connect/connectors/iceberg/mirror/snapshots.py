@@ -19,6 +19,8 @@ from pyiceberg.manifest import (
     ManifestWriterV2,
     write_manifest_list,
 )
+from pyiceberg.partitioning import PartitionSpec
+from pyiceberg.schema import Schema
 from pyiceberg.table import Table, update
 from pyiceberg.table.refs import MAIN_BRANCH, SnapshotRefType
 from pyiceberg.table.snapshots import Operation, Snapshot, SnapshotSummaryCollector, Summary, update_snapshot_summaries
@@ -133,27 +135,29 @@ class Snapshots:
                 yield _manifest(table, id, kind, new[kind], [e for it in merged for e in self._manifests[it]], removed)
 
     def _counts(self, table: Table, added: Sequence[DataFile], removed: Set[str]) -> dict[str, str]:
-        collector, schema, specs, parent = (
-            SnapshotSummaryCollector(),
-            table.schema(),
-            table.specs(),
-            table.current_snapshot(),
-        )
+        collector, specs, parent = SnapshotSummaryCollector(), table.specs(), table.current_snapshot()
+        schemas = {id: _schema_for(table, spec) for id, spec in specs.items()}
         for file in added:
-            collector.add_file(file, schema, specs[file.spec_id])
+            collector.add_file(file, schemas[file.spec_id], specs[file.spec_id])
         for file in (self.live[path] for path in removed):
-            collector.remove_file(file, schema, specs[file.spec_id])
+            collector.remove_file(file, schemas[file.spec_id], specs[file.spec_id])
         summary = Summary(Operation.OVERWRITE, **collector.build())  # pyiceberg adds up no totals for a replace
         return update_snapshot_summaries(summary, parent.summary if parent else None).additional_properties
+
+
+def _schema_for(table: Table, spec: PartitionSpec) -> Schema:
+    """The newest that has the spec's columns, which may have been dropped since."""
+    schemas = table.schema(), *reversed(table.metadata.schemas)
+    return max(schemas, key=lambda it: sum(it.find_column_name(own.source_id) is not None for own in spec.fields))
 
 
 def _manifest(
     table: Table, id: int, kind: tuple[bool, int], added: list[DataFile], older: list[ManifestEntry], removed: Set[str]
 ) -> ManifestFile:
-    has_deletes, spec = kind
+    has_deletes, spec = kind[0], table.specs()[kind[1]]
     output = table.io.new_output(table.location_provider().new_metadata_location(f"{uuid4()}-m0.avro"))
     make = _DeletesWriter if has_deletes else ManifestWriterV2
-    with make(table.specs()[spec], table.schema(), output, id, "deflate") as writer:
+    with make(spec, _schema_for(table, spec), output, id, "deflate") as writer:
         for file in added:
             writer.add(ManifestEntry.from_args(status=ManifestEntryStatus.ADDED, data_file=file))
         for entry in older:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 from base64 import b64decode, urlsafe_b64decode
 from collections.abc import Callable, Mapping
 from datetime import date, time
@@ -17,7 +18,7 @@ from barnabas.connect.changes.headers import SourceColumn
 from barnabas.connect.changes.literals import array_items
 from barnabas.connect.data import Schema
 from barnabas.connect.data.logical import logical_type, meaning
-from barnabas.schemas.times import Infinity, Interval, Temporal
+from barnabas.schemas.times import SECOND, Infinity, Interval, Temporal
 
 _DECODERS: Final[Mapping[str, Callable[[str], bytes]]] = {
     "hex": bytes.fromhex,
@@ -132,6 +133,9 @@ def _parsed(source_type: str, text: str) -> Any:
             return Interval.parse(text)
         case "bit" | "varbit":
             return Bits(text)
+        case "time" if span := re.fullmatch(r"(-?)(\d+)(:.*)", text):
+            nanos = int(span[2]) * 3600 * SECOND + Temporal.parse("time", f"00{span[3]}").nanos
+            return Temporal("time", -nanos if span[1] else nanos)
         case "time" | "timetz":
             return Temporal.parse("time" if source_type == "time" else "zoned_time", text)
     return text

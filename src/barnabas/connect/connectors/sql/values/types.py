@@ -150,6 +150,8 @@ def created_type(field: Field, dialect: Dialect) -> str:
     if dialect == "postgresql":
         if field.source_type.removesuffix("[]") in _AS_IN_THE_SOURCE:
             return field.source_type
+        if field.source is not None and field.source.is_span and field.kind == "time":
+            return "interval"
         if field.source_type == "bit":
             return "bit varying"
         if field.source_type.endswith("[]"):

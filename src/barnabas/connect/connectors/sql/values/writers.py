@@ -24,7 +24,7 @@ from barnabas.connect.connectors.sql.values.spellings import float_text, item_te
 from barnabas.connect.connectors.sql.values.types import READABLE_TEXTS, TEXTS, ColumnType, created_type
 from barnabas.connect.data.logical import to_base
 from barnabas.connect.data.text import nearest_float32, parse_number
-from barnabas.schemas.times import Infinity, Interval, Temporal
+from barnabas.schemas.times import DAY, Infinity, Interval, Temporal
 
 _FLOAT32: Final = struct.Struct("f")
 _NOT_FINITE: Final = ("NaN", "Infinity", "-Infinity")
@@ -75,7 +75,7 @@ class Writer:
             raise ValueError(_OUT_OF_RANGE) from None
         except (TypeError, RecursionError):
             raise ValueError(_OTHER_KIND) from None
-        if self._dialect != "postgresql":
+        if value is None or self._dialect != "postgresql":
             return value
         if "\0" in (text := rf"\x{value.hex()}" if isinstance(value, bytes) else str(value)):
             raise ValueError("cannot hold the character NUL")
@@ -322,6 +322,10 @@ class Writer:
     # Times
 
     def _moment(self, value: Any, field: Field) -> Any:
+        if field.source is not None and field.source.is_no_day(field.text):
+            if not self._may_round:
+                raise Rounded("would have null for a zero or impossible date")
+            return None
         is_text = isinstance(field.value, str) and (value is field.value or (field.is_bare and field.kind == "instant"))
         if is_text and self._dialect == "postgresql" and (self._kind.family != "instant" or value is field.value):
             if self._may_round:
@@ -352,7 +356,10 @@ class Writer:
     def _clock(self, value: Any, field: Field) -> str:
         if self._may_round and isinstance(value, str):
             return value
-        return clocks.clock(value, self._kind, may_round=self._may_round).text()
+        found = clocks.clock(value, self._kind, may_round=self._may_round)
+        if self._dialect == "postgresql" and not 0 <= found.nanos <= DAY:
+            raise ValueError("cannot hold a time outside a day, as an interval can")
+        return found.text()
 
     def _interval(self, value: Any, field: Field) -> str:
         return clocks.interval(value, self._kind, may_round=self._may_round)
