@@ -30,7 +30,6 @@ def read_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("url", nargs="?", help="such as postgresql://user@host/db; without it, a small shop starts")
     parser.add_argument("--tables", default=".*", help="a regular expression for schema.table")
-    parser.add_argument("--round-fields", default="", help="the columns that may lose what Iceberg cannot hold")
     parser.add_argument("--dir", type=Path, default=Path(".barnabas/lake"), help="each run gets a new folder in it")
     parser.add_argument("--base-port", type=int, default=9092, help="as for barnabas dev")
     parser.add_argument("--brokers", type=int, default=3, help="as for barnabas dev")
@@ -133,8 +132,7 @@ def main(stack: ExitStack) -> None:
         stack.callback(database.drop_slot)
     print(f"Starting to mirror {', '.join(tables)} ...", flush=True)
     addresses = stack.enter_context(cluster(folder, options))
-    variables = database.variables(tables) | {"LAKE": str(lake), "ROUND_FIELDS": options.round_fields}
-    apply(HERE / f"{database.kind}.yaml", folder, variables)
+    apply(HERE / f"{database.kind}.yaml", folder, database.variables(tables) | {"LAKE": str(lake)})
     print(f"console: {addresses['console.url']}\ncluster: {addresses['dir']}")
     print(f"catalog: {catalog.properties['uri']}", flush=True)
     worker = stack.enter_context(httpx.Client(base_url=addresses["connect.url"], trust_env=False))

@@ -41,7 +41,7 @@ connectors:
       iceberg.tables.upsert-mode-enabled: true
       iceberg.tables.auto-create-enabled: true
       iceberg.tables.evolve-schema-enabled: true
-      round.fields: ${env:ROUND_FIELDS}
+      round.fields: []  # the columns that may lose what Iceberg cannot hold
       iceberg.catalog.type: jdbc
       iceberg.catalog.uri: jdbc:sqlite:${env:LAKE}/catalog.db
       iceberg.catalog.warehouse: file://${env:LAKE}

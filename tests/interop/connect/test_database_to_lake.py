@@ -106,12 +106,9 @@ def test_the_lake_ends_equal_to_the_database_after_alters_and_kills(source, tmp_
     database.sql("CREATE TABLE visits (page text)")
     if is_postgres:
         database.sql("ALTER TABLE orders ALTER note SET STORAGE EXTERNAL")
-    else:
-        database.sql("CREATE TABLE people (id integer PRIMARY KEY, born date DEFAULT '2000-01-01', home geometry)")
-        database.sql("SET sql_mode = ''", "INSERT INTO people VALUES (1, '0000-00-00', NULL)")
     write()
     url = f"{kind}://{database.user}:{database.password}@127.0.0.1:{database.port}/{database.name}"
-    with running_demo(tmp_path, 3, url, "--round-fields=born") as demo:
+    with running_demo(tmp_path, 3, url) as demo:
         demo.output.wait_for("visits is left out")
         database.sql("DELETE FROM visits")
         write()
@@ -142,7 +139,5 @@ def test_the_lake_ends_equal_to_the_database_after_alters_and_kills(source, tmp_
         write()
         catch_up(carts="id, NULL")
         demo.output.wait_for("warning: the source has dropped or renamed a column")
-        if not is_postgres:
-            eventually(lambda: demo.rows(f"{schema}.people") == [(1, None, None)], "the zero date is null", pause=0.5)
     if is_postgres:
         assert database.sql("SELECT 1 FROM pg_replication_slots UNION SELECT 1 FROM pg_publication") == []
