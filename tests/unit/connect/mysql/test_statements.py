@@ -52,3 +52,7 @@ def test_effects(statement, expected):
 )
 def test_only_a_plain_constant_tells_what_older_rows_have(clauses, added):
     assert effects(f"ALTER TABLE t {clauses}", "db")[0].added == added
+
+
+def test_a_number_fills_bits():
+    assert effects("ALTER TABLE t ADD c bit(16) DEFAULT 258", "db")[0].added == {"c": "'b'100000010'"}

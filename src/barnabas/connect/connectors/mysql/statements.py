@@ -175,6 +175,8 @@ def _filling(column: _Words) -> str | None:
     if truth := column.take("TRUE", "FALSE"):
         return "'1" if truth == "TRUE" else "'0"
     value, following = column.next(), column.next()
+    if outline.startswith("BIT ") and value.isdecimal():
+        value = f"b'{int(value):b}'"
     # The meaning of a backslash depends on the session.
     if re.fullmatch(r"b?'[^\\]*'|-?(0|[1-9]\d*)(\.\d+)?", value) and re.fullmatch(r"\w*|[);]", following):
         return "'" + (unquoted(value) if value[0] == "'" else value)
