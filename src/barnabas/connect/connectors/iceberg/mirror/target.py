@@ -90,7 +90,7 @@ class Mirror(Target):
     def check_placement(self, records: Sequence[SinkRecord], partitions: int) -> None:
         """Only one partition keeps the order of a key's changes."""
         name = _PARTITIONS + (topic := records[0].original_topic)
-        if 0 < int(self._partitions.get(name) or self._table.properties.get(name, 0)) < partitions:
+        if 0 < int(self._partitions.get(name) or self._table.properties.get(name, "0")) < partitions:
             self._warn(_GROWN, f"{topic} ({partitions})")
         if partitions:
             self._partitions[name] = str(partitions)
