@@ -166,6 +166,8 @@ class Operator:
                     away.rename(self.second_disk)
         else:
             with self.topic(3, 1), self.stopped(self.json("quorum describe")["leader"]):
+                # If it has fetched from its successor while it stopped, it counts as behind only after ten seconds.
+                eventually(lambda: "error   controller" in self.run("doctor --between 0").stdout, pause=1)
                 yield
 
 

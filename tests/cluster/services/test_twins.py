@@ -67,6 +67,8 @@ FORM = dict.fromkeys(("topic", "connector", "name", "group", "application", "lin
     **dict.fromkeys(("password", "again"), "unused"),
     **dict.fromkeys(("operation", "operations"), "read"),
     "before": "all",
+    "json": '{"name": "hidden", "connector.class": "HttpSink", "topics": "hidden"}',
+    "script": "on",
     "setting": "retention.ms",
     "permission": "allow",
     "role": "both",
@@ -120,6 +122,8 @@ def bodies_of(service, path, site, *, only_reading):
         offsets = [{"partition": {"kafka_topic": "hidden", "kafka_partition": 0}, "offset": None}]
         if path.endswith("offsets"):
             return [{"offsets": offsets}]
+        if path.endswith("signals"):
+            return [{"id": "a", "type": "log"}]
         config = site.sink | {"topics": "hidden"}
         return [{"name": "copy", "config": config}] if path == "/connectors" else [config, config | {"name": "hidden"}]
     if path == "/ksql":

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import trio
 
-from barnabas.broker.groups.lag import share_lags
+from barnabas.broker.groups.lag import Position, share_positions
 from barnabas.metadata import features
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.delete_groups import DeleteGroupsRequest
@@ -92,7 +92,9 @@ async def test_lag_and_records_in_flight_follow_the_work_and_a_reset_brings_reco
         await member.fetch()
         assert await member.acknowledge((2, 3, ACCEPT), (7, 7, ACCEPT)) == ErrorCode.NONE
         assert await seen() == (4, 5, [5])
-        assert await share_lags(parts.groups, parts.cache, parts.share_offsets) == {("g", "jobs"): 5}
+        assert await share_positions(parts.groups, parts.cache, parts.share_offsets) == [
+            Position("g", ("jobs", 0), 4, 5)
+        ]
         await member.fetch(epoch=-1)
         await ask(cluster, reset("g", {"jobs": {0: 0}}))
         assert acquired(await (await queue.member("b")).fetch()) == [(0, 9, 1)]
