@@ -81,6 +81,16 @@ def tools(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Tools]:
 @pytest.fixture(scope="session")
 def kafka_of_one() -> Iterator[ApacheKafka]:
     """A controller and a broker of Apache Kafka that nobody stops."""
+    yield from _kafka_of_one()
+
+
+@pytest.fixture(scope="module")
+def own_kafka() -> Iterator[ApacheKafka]:
+    """The same without what other files leave behind, which the doctor would judge."""
+    yield from _kafka_of_one()
+
+
+def _kafka_of_one() -> Iterator[ApacheKafka]:
     if (lacking := apache_kafka.missing()) is not None:
         pytest.skip(lacking)
     state_topic = (

@@ -15,9 +15,7 @@ CHECKS = checks()
 
 
 @pytest.mark.parametrize("name", CHECKS)
-def test_commands(
-    kafka_of_one: ApacheKafka, capfdbinary: pytest.CaptureFixture[bytes], tmp_path: Path, name: str
-) -> None:
-    [broker] = kafka_of_one.layout.of("broker")
+def test_commands(own_kafka: ApacheKafka, capfdbinary: pytest.CaptureFixture[bytes], tmp_path: Path, name: str) -> None:
+    [broker] = own_kafka.layout.of("broker")
     run = partial(run_command, capfdbinary, tmp_path / "stdin")
-    CHECKS[name](CommandLine(kafka_of_one.bootstrap, broker.directory, run))
+    CHECKS[name](CommandLine(own_kafka.bootstrap, broker.directory, run))

@@ -47,7 +47,7 @@ class CommandLine:
         On a busy machine it may say before that no broker has answered yet.
         """
         result = self._run(*self._arguments(arguments), stdin=stdin)
-        assert result.code == code, result.err
+        assert result.code == code, result
         errors = [line for line in result.err.splitlines(keepends=True) if "; trying for " not in line]
         assert len(errors) == (0 if code == 0 else 1), result.err
         return result.out if code == 0 else errors[0]
