@@ -67,6 +67,23 @@ class _History:
         names = {f"topic-{number}" for number in range(self._topics)}
         for node in self._cluster.nodes:
             await until(partial(self._knows, node, names), _PATIENCE, f"{node} does not know all topics")
+        await self._restart_leader()
+
+    async def _restart_leader(self) -> None:
+        """A forgotten vote seldom gives two leaders, because a restarted candidate takes its epoch from the clock."""
+
+        def has_committed() -> bool:
+            node = self._cluster.active_controller()
+            return node is not None and quorum_of(node).high_watermark is not None
+
+        await until(has_committed, _PATIENCE, "no controller is active")
+        leader = self._cluster.active_controller()
+        epoch = quorum_of(leader).epoch
+        await leader.kill()
+        leader.start()
+        await until(self._is_agreed, _PATIENCE, f"no agreement on the voters after the restart of {leader}")
+        if quorum_of(leader)._node._persisted.epoch < epoch:
+            raise Violation(f"{leader} has forgotten its vote in epoch {epoch}")
 
     async def _change(self) -> None:
         voters = self._known()

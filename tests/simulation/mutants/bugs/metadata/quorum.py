@@ -39,11 +39,9 @@ MUTANTS: Final = (
     Mutant(
         "votes are not written down",
         (Patch(MetadataLog, "write_election_state", nothing),),
-        promise="leads the quorum in epoch .*, in which .* led",
-        seed=10,
-        kinds=("process crash", "everything restarts", "slow disks"),
-        pause=0.15,
-        length=0.3,
+        promise="has forgotten its vote",
+        seed=1,
+        alone=alone.controllers,
     ),
     Mutant(
         "voters change before the last change is committed",
@@ -56,7 +54,7 @@ MUTANTS: Final = (
         "snapshots of the metadata have the first voters",
         (wrapped(VoterHistory, "at", _first_voters),),
         promise="no agreement on the voters",
-        seed=2,
+        seed=19,
         alone=alone.controllers,
     ),
     Mutant(
