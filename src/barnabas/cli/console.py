@@ -33,6 +33,9 @@ def console(
     mask: Annotated[
         list[str] | None, typer.Option(metavar="TOPIC:FIELD", help="Mask a field in these topics: 'pay*:card'.")
     ] = None,
+    reviewed: Annotated[
+        list[str] | None, typer.Option(metavar="PATTERN", help="With --mask, show these topics' records too.")
+    ] = None,
     config: Annotated[Path | None, typer.Option(metavar="FILE", help="The console's properties file.")] = None,
     override: Annotated[
         list[str] | None, typer.Option(metavar="NAME=VALUE", help="A setting, as in that file.")
@@ -82,6 +85,8 @@ def console(
             given[properties.HIDDEN] = ",".join([given.get(properties.HIDDEN, ""), *hide_records])
         if mask:
             given[properties.MASKED] = ",".join([given.get(properties.MASKED, ""), *mask])
+        if reviewed:
+            given[properties.REVIEWED] = ",".join([given.get(properties.REVIEWED, ""), *reviewed])
         clusters = []
         if properties.BOOTSTRAP not in given or profiles or registry or connect or sql or asked != Asked():
             clusters = [_cluster(replace(asked, profile=name), registry, connect, sql) for name in profiles or [None]]

@@ -17,6 +17,7 @@ from barnabas.console.oidc import settings as oidc
 from barnabas.console.settings import HIDDEN as HIDDEN
 from barnabas.console.settings import MASKED as MASKED
 from barnabas.console.settings import READ_ONLY as READ_ONLY
+from barnabas.console.settings import REVIEWED as REVIEWED
 from barnabas.console.settings import ClusterSettings, ConsoleSettings, name_for
 from barnabas.operations.records.mask_rules import TOPIC_GLOB, Rule
 from barnabas.runtime.settings.settings import SettingsError, unknown_setting
@@ -81,10 +82,13 @@ def read_settings(given: Mapping[str, str], clusters: Sequence[ClusterSettings] 
         **reader.declared(ConsoleSettings),
     )
     reader.mistakes.extend(
-        f"{HIDDEN}: no topic can match {pattern}. It is not a regular expression: * is any text, and ? one character"
-        for pattern in settings.hidden_records
+        f"{name}: no topic can match {pattern}. It is not a regular expression: * is any text, and ? one character"
+        for name, patterns in ((HIDDEN, settings.hidden_records), (REVIEWED, settings.reviewed_topics))
+        for pattern in patterns
         if not TOPIC_GLOB.fullmatch(pattern)
     )
+    if settings.reviewed_topics and not settings.masked_fields:
+        reader.mistakes.append(f"{REVIEWED} needs a rule in {MASKED}. Without one, all topics are shown")
     for rule in settings.masked_fields:
         try:
             Rule.parse(rule)

@@ -19,6 +19,7 @@ _OWN: Final = "barnabas.console."
 READ_ONLY: Final = f"{_OWN}read.only"
 HIDDEN: Final = f"{_OWN}hidden.records"
 MASKED: Final = f"{_OWN}masked.fields"
+REVIEWED: Final = f"{_OWN}reviewed.topics"
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +56,7 @@ class ConsoleSettings:
     read_only: bool = setting("Refuses all changes.", name=READ_ONLY, default=False)
     hidden_records: tuple[str, ...] = setting("The topics whose records nobody sees.", name=HIDDEN, default=())
     masked_fields: tuple[str, ...] = setting("The fields whose values nobody sees.", name=MASKED, default=())
+    reviewed_topics: tuple[str, ...] = setting("The topics with no unmasked secret.", name=REVIEWED, default=())
     session_idle: float = setting("Ends an idle session.", name=f"{_OWN}session.idle.ms", default=3600.0, minimum=1000)
     session_lifetime: float = setting("Ends any session.", name=f"{_OWN}session.max.ms", default=43200.0, minimum=1000)
     login_check: float = setting(

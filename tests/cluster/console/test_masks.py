@@ -34,6 +34,7 @@ def has_secret(text):
 @pytest.fixture(scope="module")
 def shy(kafka):
     settings = {"masked_fields": ("paid-*:note",), "max_decoded_bytes": 1000, "registry": kafka.schema_registry}
+    settings["reviewed_topics"] = ("paid-*", "letters-*", "other-*", "shop-*")
     with running_console(kafka.bootstrap, **settings) as url, Browser(url) as browser:
         yield browser
 
@@ -126,9 +127,35 @@ def test_a_replay_keeps_both_the_bytes_and_the_mask(shy, kafka):
 def test_the_copies_of_streams_and_sql_are_hidden(shy, kafka):
     for ending in ("changelog", "repartition", "ksql_processing_log"):
         shy.get(f"/topics/shop-sums-{ending}/records", 403)
-    topic = new_topic(kafka.bootstrap)
+    topic = new_topic(kafka.bootstrap, name="other")
     entry = f'{{"level":"ERROR","logger":"processing.Q","message":"{SECRET}"}}'
     report = {"key": "instance/a", "value": json.dumps({"reported_at": 1, "error": SECRET})}
     write(kafka.bootstrap, topic, [entry, report, dead_letter("shop-sums-repartition", "KeyError", SECRET, SECRET)])
     assert [url for url, text in crawl(shy, topic) if has_secret(text)] == []
     assert "configures no connectors" in shy.get("/do/connector-edit", 403, connector="any").text
+
+
+def test_a_copy_under_another_name_is_withheld(kafka):
+    paid, *copies = (new_topic(kafka.bootstrap, name=name) for name in ("paid", "paid-copy", "copy"))
+    write(kafka.bootstrap, paid, [JSON])
+    rules = (f"{paid}:note", "paid-*:note", "*:note")
+    with running_console(kafka.bootstrap, masked_fields=rules) as url, Browser(url) as browser:
+        assert "Oslo" in browser.get(f"/topics/{paid}/records").text
+        for topic in copies:
+            write(kafka.bootstrap, topic, [json.dumps({"N": SECRET})] * 2)
+            path = f"{browser.base}/topics/{topic}"
+            assert f"{path}/records" in browser.get(path).links
+            for rest in ("", "?text=q", "/0/0", "/0/0/value", "/download?as=csv", "/tail", "/tail/events?after=0-0"):
+                assert "reviewed.topics" in browser.get(f"{path}/records{rest}", 403).text
+            browser.get(f"{path}/dead-letters", 403)
+            browser.preview("dead-letters-replay", 403, topic=topic, to=paid)
+            browser.preview("record-produce", 403, topic=topic, copy="0-0")
+            assert not has_secret(browser.preview("topic-trim", topic=topic, before="offset", value="1").html)
+
+
+def test_the_dead_letters_of_an_unreviewed_topic_are_withheld(shy, kafka):
+    letters, copy, other = (new_topic(kafka.bootstrap, name=name) for name in ("letters", "copy", "other"))
+    of_spring = {"value": SECRET, "headers": [("kafka_dlt-original-topic", copy.encode())]}
+    write(kafka.bootstrap, letters, [dead_letter(copy, "KeyError", SECRET, SECRET), of_spring])
+    assert [url for url, text in crawl(shy, letters) if has_secret(text)] == []
+    assert "their own topic" in shy.preview("dead-letters-replay", 400, topic=letters, to=other).text

@@ -18,7 +18,7 @@ def test_a_sample_is_written_and_shown_masked(site, chromium):
     topic = new_topic(site.bootstrap, name="paid")
     register(site.registry, f"{topic}-key", '"string"')
     register(site.registry, f"{topic}-value", ORDER)
-    settings = {"registry": site.registry, "masked_fields": ("paid-*:note",)}
+    settings = {"registry": site.registry, "masked_fields": (f"{topic}:note",)}
     with running_console(site.bootstrap, **settings) as url, Tab(chromium, url) as tab:
         tab.go(f"/do/record-produce?topic={topic}")
         tab.check("produce-sample")

@@ -24,7 +24,7 @@ from barnabas.console.frame.plans import Plan, command_text
 from barnabas.console.frame.problems import EXPECTED, Problem, explain
 from barnabas.console.frame.state import Console, Message, Session
 from barnabas.console.frame.times import ZONE_COOKIE, exact_text, zone_named
-from barnabas.console.settings import ClusterSettings
+from barnabas.console.settings import REVIEWED, ClusterSettings
 from barnabas.operations.records.mask_rules import Masks, is_state_topic
 from barnabas.service.access.permissions import Permission
 from barnabas.service.own_topics import is_service_topic
@@ -104,7 +104,7 @@ class Visit:
 
     @cached_property
     def masks(self) -> Masks:
-        return Masks(self.console.settings.masked_fields)
+        return Masks(self.console.settings.masked_fields, self.console.settings.reviewed_topics)
 
     def _why_hidden(self, topic: str) -> str | None:
         if is_service_topic(topic):
@@ -113,6 +113,8 @@ class Visit:
             return "Its operator has hidden them with --hide-records"
         if self.masks.rules and is_state_topic(topic):
             return "They may have masked fields under other names"
+        if self.masks.needs_review(topic):
+            return f"They may have copies of masked fields, so the operator must first list the topic in {REVIEWED}"
         return None
 
     def shows_records(self, topic: str) -> bool:

@@ -66,8 +66,19 @@ class Rule(NamedTuple):
 class Masks:
     """All rules of a console."""
 
-    def __init__(self, texts: Iterable[str]) -> None:
+    def __init__(self, texts: Iterable[str], reviewed: Iterable[str] = ()) -> None:
         self.rules: Final = [Rule.parse(text) for text in texts]
+        self._reviewed: Final = tuple(reviewed)
+
+    def needs_review(self, topic: str) -> bool:
+        """Whether the operator has yet to say that the rules are enough for this topic.
+
+        Any program can copy a field under another name, and no lineage knows them all. A rule's pattern may match
+        that copy by chance, so only a rule with the topic's full name counts.
+        """
+        if not self.rules or any(rule.topics == topic for rule in self.rules):
+            return False
+        return not any(fnmatchcase(topic, pattern) for pattern in self._reviewed)
 
     def of(self, *topics: str) -> list[Rule]:
         return [rule for rule in self.rules if any(fnmatchcase(topic, rule.topics) for topic in topics)]

@@ -66,7 +66,8 @@ class Masking:
         sources += [
             data.decode(errors="replace") for name, data in entry.headers if data and _NAMES_A_SOURCE.search(name)
         ]
-        if entry.problem is not None or _quotes_records(entry) or any(map(is_state_topic, sources)):
+        may_be_renamed = any(is_state_topic(each) or self._masks.needs_review(each) for each in sources)
+        if entry.problem is not None or _quotes_records(entry) or may_be_renamed:
             problem = entry.problem or "This record is hidden, because it may quote a masked field."
             headers, is_hidden = without_contents(entry.headers), entry.is_hidden or entry.problem is None
             return replace(entry, key=None, value=None, headers=headers, problem=problem, is_hidden=is_hidden)

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from barnabas.console.properties import BOOTSTRAP, MASKED, read_settings
+from barnabas.console.properties import BOOTSTRAP, MASKED, REVIEWED, read_settings
 from barnabas.operations.records import masking
 from barnabas.operations.records.limits import Limits
 from barnabas.operations.records.mask_rules import MASK, Masks, masked_json
@@ -111,3 +111,11 @@ async def test_a_slice_that_grows_too_much_ends_early(monkeypatch):
 def test_a_rule_that_would_mask_nothing_stops_the_start(rule):
     with pytest.raises(SettingsError, match="TOPIC:PART:FIELD"):
         read_settings({BOOTSTRAP: "127.0.0.1:1", MASKED: f"t:card,{rule}"})
+
+
+@pytest.mark.parametrize(
+    ("given", "why"), [({REVIEWED: "t"}, "needs a rule"), ({MASKED: "t:a", REVIEWED: "^t"}, "no topic can match")]
+)
+def test_a_review_without_effect_stops_the_start(given, why):
+    with pytest.raises(SettingsError, match=why):
+        read_settings({BOOTSTRAP: "127.0.0.1:1", **given})
