@@ -68,9 +68,11 @@ def span_of(place: tuple[str, int], committed: int | None, start: int, end: int)
 def unread_in(span: Span, counts: Counts, unfinished: int | None = None) -> Unread:
     """The lag in a partition. `unfinished` is the brokers' figure for a share group, which finishes out of order."""
     unread = counts.get(span) or Unread(span.length, span.first, is_exact=not span.length)
-    if unfinished is None or unfinished >= unread.records:
+    if unfinished is None or unfinished >= span.length:
         return unread
-    return Unread(unfinished, unread.oldest, unread.in_doubt and unfinished > 0, unread.is_exact or not unfinished)
+    # The brokers' figure may include markers, and the count may include finished records.
+    records, has_only_records = min(unfinished, unread.records), unread.is_exact and unread.records == span.length
+    return Unread(records, unread.oldest, unread.in_doubt and records > 0, has_only_records or not records)
 
 
 def is_short(span: Span) -> bool:

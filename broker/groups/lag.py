@@ -175,13 +175,13 @@ def add_lag_metrics(metrics: Metrics, of_consumers: GroupLags, of_share_groups: 
     """Show the lags on the page."""
     metrics.gauge(
         "barnabas_group_lag",
-        "Records of a topic that a group has not committed yet, up to 10 s ago; the largest ones",
+        "Upper limit of a topic's records that a group has not committed yet, up to 10 s ago; the largest ones",
         of_consumers.read,
         ("group", "topic"),
     )
     metrics.gauge(
         "barnabas_share_group_lag",
-        "Records of a topic that a share group has neither acknowledged nor archived, up to 10 s ago; the largest ones",
+        "Upper limit of a topic's records that a share group has not finished, up to 10 s ago; the largest ones",
         of_share_groups.read,
         ("group", "topic"),
     )

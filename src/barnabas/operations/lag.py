@@ -27,16 +27,22 @@ _FETCH_SECONDS: Final = 5.0
 
 
 class Total(NamedTuple):
-    """A sum of lags. `is_partial`: it lacks a partition. `in_doubt`: it may consist of markers."""
+    """A sum of lags. `is_partial`: it lacks a partition. `in_doubt`: it may consist of markers.
+
+    `may_be_less`: some offsets were taken for records unseen.
+    """
 
     records: int
     is_partial: bool = False
     in_doubt: bool = False
+    may_be_less: bool = False
 
     def __str__(self) -> str:
-        if self.is_partial:
-            return f"at least {self.records}" if self.records and not self.in_doubt else "unknown"
-        return f"at most {self.records}" if self.in_doubt else str(self.records)
+        if not self.is_partial:
+            return f"at most {self.records}" if self.may_be_less else str(self.records)
+        if self.in_doubt or not self.records:
+            return "unknown"
+        return f"at most {self.records} + unknown" if self.may_be_less else f"at least {self.records}"
 
 
 def total_of(lags: Iterable[Unread | None]) -> Total:
@@ -44,7 +50,8 @@ def total_of(lags: Iterable[Unread | None]) -> Total:
     found = list(lags)
     behind = [each for each in found if each and each.records]
     in_doubt = bool(behind) and all(each.in_doubt for each in behind)
-    return Total(sum(each.records for each in behind), None in found, in_doubt)
+    may_be_less = not all(each.is_exact for each in behind)
+    return Total(sum(each.records for each in behind), None in found, in_doubt, may_be_less)
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +75,10 @@ class Lag:
         return None if self.unread is None else self.unread.records
 
     @property
+    def may_be_less(self) -> bool:
+        return self.unread is not None and not self.unread.is_exact
+
+    @property
     def offsets_behind(self) -> int | None:
         """What Kafka's tools call lag."""
         if self.unfinished is not None:
@@ -89,7 +100,7 @@ class Lags:
     @property
     def caution(self) -> str:
         """A sentence, unless each record was counted."""
-        rough = sum(not each.unread.is_exact for each in self.partitions if each.unread)
+        rough = sum(each.may_be_less for each in self.partitions)
         text = f"In {counted(rough, 'partition')} the lag is an upper limit: it may include markers or removed records."
         return text if rough else ""
 

@@ -117,7 +117,7 @@ def _source(found: Mapping[str, Any]) -> Iterator[Block]:
             for each in topic["offsets"]
         ]
         yield f"Offsets of the group {group['groupId']}:"
-        yield _table(offsets, topic="Topic", partition="Partition", consumerOffset="Offset", lag="Lag")
+        yield _table(offsets, topic="Topic", partition="Partition", consumerOffset="Offset", lag="Offset lag")
 
 
 def _progress(found: Mapping[str, Any]) -> Iterator[Block]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 from barnabas.client.admin import Acl
 from tests.support.cli.command_harness import run_here
 from tests.support.client.suite import unique
@@ -37,3 +39,21 @@ def test_a_user_who_may_not_read_sees_a_bound_and_no_age(secure_kafka):
         assert console.until("/groups", "may be caught up").rows()[0][5:7] == ["at most 1", "–"]
         assert console.get(f"/groups/{name}").rows(-1)[0][4] == "at most 1"
         assert console.get("/topics").rows()[0][-1] == "at most 1"
+
+
+def test_a_lag_that_was_not_counted_is_an_upper_limit_everywhere(kafka):
+    def told(*words):
+        return run_here(*words, "--bootstrap", kafka.bootstrap).stdout
+
+    with Scenes(kafka.bootstrap) as scenes:
+        scenes.commit(group := unique("far"), topic := scenes.topic("long", on=[None], records=1201), 1)
+    assert "total lag: at most 1200\n" in told("group", "lag", group)
+    found = json.loads(told("group", "lag", group, "--json"))
+    [row] = (each for each in json.loads(told("top", "--interval", "0", "--json"))["groups"] if each["name"] == group)
+    assert [each["may_be_less"] for each in (found, *found["partitions"], row)] == [True] * 3
+    with running_console(kafka.bootstrap) as url, Browser(url) as console:
+        console.until("/groups", "at most 1,200")
+        for path in ("/", "/topics", "/flow", f"/topics/{topic}/groups", f"/groups/{group}"):
+            console.until(path, "at most 1,200")
+        console.until("/", "Lag of all groups at most")
+        assert console.get(f"/groups/{group}").rows(-1)[0][4] == "at most 1,200"

@@ -210,7 +210,15 @@ def test_a_share_group_shows_with_its_records_in_flight_also_in_top(running: Clu
         top = [sys.executable, "-m", "barnabas.cli", "top", "--json", "--interval=0", "--bootstrap", running.bootstrap]
         shown = json.loads(subprocess.check_output(top))["share_groups"]
     assert shown == [
-        {"name": "queue", "lag": 6, "change": None, "in_flight": 2, "is_partial": False, "in_doubt": False}
+        {
+            "name": "queue",
+            "lag": 6,
+            "change": None,
+            "in_flight": 2,
+            "is_partial": False,
+            "in_doubt": False,
+            "may_be_less": False,
+        }
     ]
 
 

@@ -10,6 +10,8 @@ from barnabas.client.blocking import Admin, Producer
 from barnabas.streams import App
 from barnabas.streams.status import Deployment
 from tests.support.cli.command_harness import run_here
+from tests.support.console.lags import topic_with_markers
+from tests.support.console.scenes import Scenes
 from tests.support.waiting import eventually
 
 
@@ -90,3 +92,14 @@ def test_something_that_is_no_application_is_refused(kafka, streams, verb, name,
     done = streams(verb, name)
     assert (done.returncode, text in done.stderr) == (1, True)
     assert topics(kafka, "order") == ["order-status"]
+
+
+def test_an_application_that_has_read_everything_is_not_behind_by_markers(kafka, streams, tmp_path):
+    def lags():
+        return {each["name"]: each["lag"] for each in json.loads(streams("list", "--json").stdout)}
+
+    app = App("marked", kafka.bootstrap, state_dir=tmp_path, status_interval=0.2)
+    with Scenes(kafka.bootstrap) as scenes:
+        app.stream(topic_with_markers(scenes)).to(scenes.topic("copy", records=0))
+    with app.running():
+        eventually(lambda: lags().get("marked") == 0, pause=0.2)

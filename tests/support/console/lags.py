@@ -19,7 +19,7 @@ def topic_with_markers(scenes):
     with Producer(scenes.bootstrap, transactional_id=topic, **scenes.security) as producer:
         for end in (producer.commit_transaction, producer.commit_transaction, producer.abort_transaction):
             producer.begin_transaction()
-            producer.send(topic, b"x")
+            producer.send(topic, b"1")
             producer.flush()
             end()
     eventually(lambda: scenes.admin.list_offsets({(topic, 0): "latest"})[topic, 0].offset == 6, "the last marker")

@@ -55,3 +55,13 @@ async def test_ten_thousand_topics_cost_few_requests_and_only_once():
     heavy = Leader(batch(0, 1, size=16_000))
     await count_records(spans, heavy.fetch, {})
     assert (leader.requests, heavy.requests) == (50, 2)
+
+
+def test_a_queue_with_both_markers_and_finished_records_has_only_an_upper_limit():
+    def lag(records, unfinished):
+        span = Span("t", 0, 0, 10)
+        found = unread_in(span, {span: Unread(records, 0, is_exact=True)}, unfinished)
+        return found.records, found.is_exact
+
+    assert [lag(5, 8), lag(8, 5)] == [(5, False), (5, False)]
+    assert [lag(5, 10), lag(10, 5), lag(0, 5), lag(5, 0)] == [(5, True), (5, True), (0, True), (0, True)]

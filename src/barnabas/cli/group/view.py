@@ -70,7 +70,7 @@ def show_lags(lags: Lags, *, as_json: bool) -> None:
     if as_json:
         partitions = [_lag_json(lag) for lag in lags.partitions]
         sums = {"total": total.records, "is_partial": total.is_partial, "in_doubt": total.in_doubt}
-        sums["is_exact"] = not (lags.caution or total.is_partial)
+        sums["may_be_less"] = total.may_be_less
         show_json({**sums, "partitions": partitions, "errors": [error_json(error) for error in lags.errors]})
     elif lags.partitions or not lags.errors:
         columns = ("group", "topic", "partition", "committed", "end", "lag", "member")
@@ -94,5 +94,6 @@ def _lag_json(lag: Lag) -> dict[str, Any]:
         "committed": lag.committed,
         "end": lag.end,
         "lag": lag.lag,
+        "may_be_less": lag.may_be_less,
         "member_id": lag.member,
     }

@@ -85,4 +85,5 @@ def _facts(queue: Queue) -> dict[str, Any]:
         )
         for (topic, number), each in queue.offsets.items()
     ]
-    return group_facts(queue.group) | {"lag": queue.total.records, "partitions": partitions}
+    total = queue.total
+    return group_facts(queue.group) | {"lag": total.records, "may_be_less": total.may_be_less, "partitions": partitions}

@@ -23,7 +23,7 @@ def show_list(found: Sequence[Overview], *, as_json: bool) -> None:
         show_json([{field: msgspec.to_builtins(getattr(it, field)) for field in _LISTED} for it in found])
         return
     show_table(
-        ["application", "state", "instances", "records/s", "lag", "reads"],
+        ["application", "state", "instances", "records/s", "offset lag", "reads"],
         [[it.name, it.state, len(it.instances), round(it.rate), _lag(it.lag), ", ".join(it.inputs)] for it in found],
     )
 
@@ -34,7 +34,8 @@ def show_application(found: Overview, *, as_json: bool) -> None:
         show_json(msgspec.to_builtins(found))
         return
     guarantee = on_one_line(found.guarantee).replace("_", " ")
-    say(f"application {found.name}: {found.state}, {guarantee}, {found.rate:.0f} records/s, lag {_lag(found.lag)}")
+    pace = f"{found.rate:.0f} records/s, offset lag {_lag(found.lag)}"
+    say(f"application {found.name}: {found.state}, {guarantee}, {pace}")
     for warning in sorted({it.warning for it in found.instances if it.warning}):
         say(f"warning: {on_one_line(warning)}")
     _show_section(
@@ -45,7 +46,7 @@ def show_application(found: Overview, *, as_json: bool) -> None:
         ],
     )
     _show_section(
-        ["task", "role", "instance", "lag", "restored", "watermark", "waits for"],
+        ["task", "role", "instance", "offset lag", "restored", "watermark", "waits for"],
         [
             [
                 f"{it.sub_topology}-{it.partition}",
@@ -64,7 +65,7 @@ def show_application(found: Overview, *, as_json: bool) -> None:
         [[it.name, it.holds, it.changelog, it.partitions, _restored(it.restore)] for it in found.stores],
     )
     _show_section(
-        ["step", "kind", "after", "records/s", "received", "lag", "not processed"],
+        ["step", "kind", "after", "records/s", "received", "offset lag", "not processed"],
         [
             [it.name, it.kind, ", ".join(it.parents), round(it.rate), it.received, it.lag, it.faults]
             for it in found.steps

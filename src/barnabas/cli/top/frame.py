@@ -44,13 +44,14 @@ class TopicRow:
 
 @dataclass(frozen=True, slots=True)
 class GroupRow:
-    """A group; `change` of its lag in records a second. `Total` explains the last two fields."""
+    """A group; `change` of its lag in records a second. `Total` explains the last three fields."""
 
     name: str
     lag: int
     change: float | None
     is_partial: bool = False
     in_doubt: bool = False
+    may_be_less: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +64,7 @@ class ShareGroupRow:
     in_flight: int | None
     is_partial: bool = False
     in_doubt: bool = False
+    may_be_less: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,7 +168,7 @@ def _groups(now: Snapshot, earlier: Snapshot | None) -> list[GroupRow]:
         total, change = now.total(group), None
         if earlier is not None and now.follows(earlier, group):
             change = (total.records - earlier.lag(group)) / (now.taken - earlier.taken)
-        rows.append(GroupRow(group, total.records, change, total.is_partial, total.in_doubt))
+        rows.append(GroupRow(group, total.records, change, total.is_partial, total.in_doubt, total.may_be_less))
     return rows
 
 
@@ -176,5 +178,9 @@ def _share_groups(now: Snapshot, earlier: Snapshot | None) -> list[ShareGroupRow
         total, change = now.total(group), None
         if earlier is not None and now.follows(earlier, group):
             change = (progress.lag - earlier.share_groups[group].lag) / (now.taken - earlier.taken)
-        rows.append(ShareGroupRow(group, progress.lag, change, progress.in_flight, total.is_partial, total.in_doubt))
+        rows.append(
+            ShareGroupRow(
+                group, progress.lag, change, progress.in_flight, total.is_partial, total.in_doubt, total.may_be_less
+            )
+        )
     return rows

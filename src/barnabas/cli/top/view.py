@@ -102,7 +102,8 @@ def _groups(rows: Sequence[GroupRow | ShareGroupRow]) -> Table:
         growing = row.change is not None and row.change > 0
         change = Text("-" if row.change is None else f"{row.change:+.1f}", style="yellow" if growing else "")
         held = ["-" if row.in_flight is None else str(row.in_flight)] if isinstance(row, ShareGroupRow) else []
-        table.add_row(_name(row.name), str(Total(row.lag, row.is_partial, row.in_doubt)), change, *held)
+        lag = Total(row.lag, row.is_partial, row.in_doubt, row.may_be_less)
+        table.add_row(_name(row.name), str(lag), change, *held)
     return table
 
 

@@ -92,7 +92,7 @@ class PartitionRow(Struct, frozen=True, gc=False):
     lag: int | None
     missed: int
     member: GroupMember | None
-    in_doubt: bool
+    may_be_less: bool
 
 
 async def _common(visit: Visit, name: str) -> dict[str, Any]:
@@ -115,8 +115,8 @@ async def _lags(visit: Visit, group: GroupDescription) -> Lags | Problem:
 
 
 def _partition(lag: Lag, members: Mapping[str | None, GroupMember]) -> PartitionRow:
-    in_doubt = lag.unread is not None and lag.unread.in_doubt
-    return PartitionRow(*lag.place, lag.committed, lag.end, lag.lag, lag.missed, members.get(lag.member), in_doubt)
+    member = members.get(lag.member)
+    return PartitionRow(*lag.place, lag.committed, lag.end, lag.lag, lag.missed, member, lag.may_be_less)
 
 
 async def offsets(visit: Visit, group: str) -> Response:

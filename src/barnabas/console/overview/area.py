@@ -39,10 +39,8 @@ async def overview(visit: Visit) -> Response:
         link_of=partial(_link_of, visit),
         problems=checked.health.problems[:_MOST_FINDINGS],
         notes=checked.health.notes[:_MOST_FINDINGS],
-        charts=[
-            chart(sweep.history.rate.points(), "Throughput", unit="records/s"),
-            chart(sweep.history.lag.points(), lag_title, unit="records"),
-        ],
+        rate_chart=chart(sweep.history.rate.points(), "Throughput", unit="records/s"),
+        lag_chart=chart(sweep.history.lag.points(), lag_title, unit="records"),
         busiest=[row for row in picture.user_topics.ordered("rate", descending=True)[:_TOP] if row.rate],
         behind=[row for row in picture.groups.ordered("lag", descending=True)[:_TOP] if row.lag],
     )

@@ -19,6 +19,7 @@ class Reading(Struct, frozen=True, gc=False):
     """A group reads a topic. `seconds` is about the age of the oldest record that it has not read.
 
     `in_doubt`: the lag may consist of transaction markers, because the console could not fetch them.
+    `may_be_less`: the lag is an upper limit.
     """
 
     group: str
@@ -26,6 +27,7 @@ class Reading(Struct, frozen=True, gc=False):
     lag: int | None
     seconds: float | None
     in_doubt: bool = False
+    may_be_less: bool = False
 
 
 class TopicRow(Struct, frozen=True, gc=False):
@@ -52,6 +54,7 @@ class TopicRow(Struct, frozen=True, gc=False):
     is_partial: bool = False
     """The lag lacks a group."""
     in_doubt: bool = False
+    may_be_less: bool = False
 
 
 class GroupRow(Struct, frozen=True, gc=False):
@@ -75,6 +78,7 @@ class GroupRow(Struct, frozen=True, gc=False):
     readings: tuple[Reading, ...]
     stale: bool
     in_doubt: bool = False
+    may_be_less: bool = False
     facts: GroupFacts | None = None
 
 
@@ -110,6 +114,7 @@ class Totals(Struct, frozen=True, gc=False):
     """The number of groups that `lag` lacks."""
     unknown_ends: int = 0
     """The number of topics that have leaders, which did not tell all their offsets."""
+    may_be_less: bool = False
 
 
 Row = TypeVar("Row", TopicRow, GroupRow)

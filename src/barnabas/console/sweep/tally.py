@@ -114,6 +114,7 @@ class Tally:
             _sum(row.lag for row in groups.values()),
             sum(row.lag is None and _has_begun(survey.groups[name], survey) for name, row in groups.items()),
             sum(row.records is None and not row.offline for row in topics.values()),
+            any(row.may_be_less for row in groups.values()),
         )
         if record:
             yield from self._record(survey.taken, totals, topics, groups)
@@ -173,7 +174,8 @@ class Tally:
             return Reading(group.name, topic.name, None, None)
         total = total_of(lags.values())
         ages = [self._age(topic, index, lag.oldest) for index, lag in lags.items() if lag.records and not lag.in_doubt]
-        return Reading(group.name, topic.name, total.records, None if total.in_doubt else _oldest(ages), total.in_doubt)
+        age = None if total.in_doubt else _oldest(ages)
+        return Reading(group.name, topic.name, total.records, age, total.in_doubt, total.may_be_less)
 
     def _age(self, topic: TopicFacts, partition: int, offset: int) -> float | None:
         timeline = self._timelines.get((topic.name, partition))
@@ -211,6 +213,7 @@ class Tally:
             _worst_first(readings),
             group.stale,
             in_doubt,
+            lag is not None and any(each.may_be_less for each in begun),
             group,
         )
 
@@ -323,4 +326,5 @@ def _topic(topic: TopicFacts, rates: Sequence[float | None], readings: Sequence[
         rates,
         any(reading.lag is None for reading in readings),
         _in_doubt(readings),
+        any(reading.may_be_less for reading in readings),
     )

@@ -8,6 +8,7 @@ from typing import Final
 from barnabas.client.admin import TopicDescription
 from barnabas.client.metadata import NO_LEADER, PartitionView
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
+from barnabas.operations.snapshot import Snapshot
 from barnabas.operations.wording import counted, listed, named_brokers
 from barnabas.protocol.lag import unread_in
 
@@ -140,7 +141,6 @@ def _falling_behind(seen: Examination) -> Iterator[Finding]:
     before, now = seen.earlier, seen.snapshot
     if before is None:
         return
-    seconds = now.taken - before.taken
     for group in now.committed.keys() & before.committed.keys():
         lag, earlier = now.lag(group), before.lag(group)
         if lag - earlier < _LEAST_GROWTH or not now.follows(before, group):
@@ -154,11 +154,15 @@ def _falling_behind(seen: Examination) -> Iterator[Finding]:
             Severity.WARNING,
             "growing-lag",
             f"group {group}",
-            f"lag grew from {earlier} to {lag} in {seconds:.0f} s" + (", and nothing was committed" if stands else ""),
+            _growth(group, before, now) + (", and nothing was committed" if stands else ""),
             "it reads more slowly than producers write; retention may delete records before the group reads them",
             f"`barnabas group describe {group}` shows its members: "
             + ("check that they run and commit" if stands else "add more, up to one per partition, or speed them up"),
         )
+
+
+def _growth(group: str, before: Snapshot, now: Snapshot) -> str:
+    return f"lag grew from {before.total(group)} to {now.total(group)} in {now.taken - before.taken:.0f} s"
 
 
 def _queues_falling_behind(seen: Examination) -> Iterator[Finding]:
@@ -180,7 +184,7 @@ def _queues_falling_behind(seen: Examination) -> Iterator[Finding]:
             Severity.WARNING,
             "growing-lag",
             f"share group {group}",
-            f"lag grew from {earlier.lag} to {progress.lag} in {now.taken - before.taken:.0f} s{held}",
+            _growth(group, before, now) + held,
             "it works more slowly than producers write; retention may delete records before the group gets them",
             f"{advice}; `barnabas share describe {group}` shows more",
         )

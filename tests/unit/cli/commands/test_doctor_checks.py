@@ -96,7 +96,7 @@ def looks(before: Mapping[Place, int], now: Mapping[Place, int], ends: tuple[int
 
 def test_a_group_that_reads_more_slowly_than_is_written() -> None:
     [found] = partitions.check(looks({("t", 0): 10, ("t", 1): 50}, {("t", 0): 20, ("t", 1): 50}, (30, 60)))
-    assert str(found) == "warning growing-lag: group g: lag grew from 20 to 40 in 5 s"
+    assert str(found) == "warning growing-lag: group g: lag grew from at most 20 to at most 40 in 5 s"
     assert "add more, up to one per partition" in found.advice
 
 
@@ -111,17 +111,17 @@ def test_a_group_that_reads_more_slowly_than_is_written() -> None:
 def test_a_share_group_that_falls_behind(start, in_flight, has_members, problem, advice) -> None:
     def look(taken, start, lag):
         progress = ShareGroupProgress({("t", 0): start}, lag, in_flight, has_members)
-        return Snapshot(taken, brokers(), (), share_groups={"q": progress})
+        return Snapshot(taken, brokers(), (), {("t", 0): start + lag}, share_groups={"q": progress})
 
     [found] = partitions.check(Examination(look(7.0, start, 40), look(2.0, 0, 20)))
-    assert str(found) == f"warning growing-lag: share group q: lag grew from 20 to 40 in 5 s{problem}"
+    assert str(found) == f"warning growing-lag: share group q: lag grew from at most 20 to at most 40 in 5 s{problem}"
     assert found.advice.startswith(advice)
     assert not list(partitions.check(Examination(look(7.0, start, 20), look(2.0, 0, 20))))
 
 
 def test_a_group_that_commits_nothing() -> None:
     [found] = partitions.check(looks({("t", 0): 10}, {("t", 0): 10}, (30, 31)))
-    assert found.problem == "lag grew from 20 to 21 in 5 s, and nothing was committed"
+    assert found.problem == "lag grew from at most 20 to at most 21 in 5 s, and nothing was committed"
     assert "check that they run and commit" in found.advice
 
 

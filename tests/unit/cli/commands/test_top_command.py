@@ -18,6 +18,7 @@ from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
 from barnabas.operations.doctor.health import Health, not_checked
 from barnabas.operations.share_groups import ShareGroupProgress
 from barnabas.operations.snapshot import Snapshot
+from barnabas.protocol.lag import Unread
 from tests.support.cli.command_harness import FakeAdmin, Run, partition
 
 BROKERS = ClusterDescription(
@@ -39,7 +40,9 @@ def look(taken: float, *ends: int, committed: Mapping[str, int] | None = None) -
     """Ends of busy-0, busy-1 and quiet-0; what groups have committed of busy-0."""
     places: list[Place] = [("busy", 0), ("busy", 1), ("quiet", 0)]
     groups = {group: {("busy", 0): offset, ("busy", 1): ends[1]} for group, offset in (committed or {}).items()}
-    return Snapshot(taken, BROKERS, TOPICS, dict(zip(places, ends, strict=False)), groups)
+    found = Snapshot(taken, BROKERS, TOPICS, dict(zip(places, ends, strict=False)), groups)
+    spans = [span for group in groups for span in found.spans(group).values()]
+    return replace(found, counts={span: Unread(span.length, span.first, is_exact=True) for span in spans})
 
 
 BEFORE = look(10.0, 100, 50, 7, committed={"slow": 40, "fast": 100})
@@ -170,7 +173,9 @@ def test_a_picture_for_programs(run: Run, cluster: FakeTop) -> None:
     assert found["topics"] == [
         {"name": "t", "partitions": 1, "under_replicated": 0, "offline": 0, "records": 10, "rate": None}
     ]
-    assert found["groups"] == [{"name": "g", "lag": 5, "change": None, "is_partial": False, "in_doubt": True}]
+    assert found["groups"] == [
+        {"name": "g", "lag": 5, "change": None, "is_partial": False, "in_doubt": True, "may_be_less": True}
+    ]
     assert found["brokers"][0]["listener"] == "one:9092"
     assert run("top", "--json", "--interval", "0.01").json["rate"] > 0
 
