@@ -6,7 +6,7 @@ it. A key that needs a newer one has never been written with an older one.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable
 from typing import Any, Final
 
 from barnabas.connect.api import PRIVATE, Json, Offsets
@@ -24,6 +24,8 @@ class KeySchemas:
         self._stored: Final = stored
         self._kept: Final[dict[str, list[Schema]]] = {}
         self._checked: Final[dict[str, Schema]] = {}
+        self.unknown: Final[set[str]] = set()
+        """The topics for which no earlier task has stored a schema."""
 
     def keep(self, records: Iterable[SourceRecord], offsets: Offsets) -> set[str]:
         """Changes the records, and adds to their offsets. Returns the topics whose keys cannot keep their bytes."""
@@ -34,6 +36,8 @@ class KeySchemas:
                 continue
             if (kept := self._kept.get(topic)) is None:
                 kept = self._kept[topic] = self._recalled(topic)
+                if not kept:
+                    self.unknown.add(topic)
             if kept and kept[0] == schema:
                 continue
             if self._checked.get(topic) is not schema:
@@ -48,13 +52,6 @@ class KeySchemas:
                 texts = {str(age): write_schema(each, _STYLE).decode() for age, each in enumerate(kept)}
                 offsets.set(_partition(topic), texts)
         return changed
-
-    def blind_spots(self, transforms: Collection[str]) -> Iterator[str]:
-        """The keys whose changes would go unnoticed. Takes the names of the transforms' classes."""
-        if self._stored and not any(str(each.get(PRIVATE)).startswith("keys of ") for each, _ in self._stored):
-            yield "those of each table, until its next event"
-        if "ValueToKey" in transforms:
-            yield "those that ValueToKey makes; use message.key.columns"
 
     def _recalled(self, topic: str) -> list[Schema]:
         texts = self._stored.get(_partition(topic)) or {}

@@ -9,8 +9,10 @@ from typing import Any, Final
 
 import trio
 
+from barnabas.client.admin.admin import Admin
 from barnabas.client.background import Background
-from barnabas.client.errors import ClientError
+from barnabas.client.errors import BrokerError, ClientError
+from barnabas.client.offsets import OffsetSpec
 from barnabas.connect.api import FatalError, Offsets, RetriableError, Source
 from barnabas.connect.api.signals import SignalledSource
 from barnabas.connect.data import SourceRecord
@@ -33,6 +35,7 @@ from barnabas.connect.runtime.offsets.topic import TopicStore
 from barnabas.connect.runtime.pipeline import Conversion, Encoded, Failure, Stage, runs_of
 from barnabas.connect.runtime.positions import offsets_of, polled_records
 from barnabas.connect.runtime.signals import SignalReader
+from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.logging import get_logger
 from barnabas.service.topics import create_if_missing
 
@@ -84,6 +87,24 @@ def _writer_of(store: OffsetStore) -> AbstractAsyncContextManager[WriteOffsets]:
     return store.writer() if isinstance(store, TopicStore) else nullcontext(store.write)
 
 
+async def _has_records(admin: Admin, topic: str) -> bool:
+    found = (await admin.describe_topics([topic]))[topic]
+    if isinstance(found, BrokerError):
+        if found.code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+            return False
+        raise found
+
+    async def total(point: OffsetSpec) -> int:
+        offsets = 0
+        for each in (await admin.list_offsets({(topic, number): point for number in found.partitions})).values():
+            if isinstance(each, ClientError):
+                raise each.again()
+            offsets += each.offset
+        return offsets
+
+    return await total("earliest") < await total("latest")
+
+
 class SourceLoop:
     def __init__(self, attempt: Attempt, context: SourceTaskContext, delivery: Delivery, stored: Offsets) -> None:
         self._attempt: Final = attempt
@@ -93,9 +114,10 @@ class SourceLoop:
         self._hears_of_records: Final = attempt.overrides("acknowledged", Source)
         self._on_key_change: Final[str | None] = getattr(attempt.plugin, "on_key_change", None)
         self._keys: Final = KeySchemas(stored)
-        if self._on_key_change:
-            for keys in self._keys.blind_spots([step.transform.plugin.__name__ for step in attempt.plan.steps]):
-                _log.warning("DDL may move some keys to other partitions", connector=attempt.plan.name, keys=keys)
+        if self._on_key_change and any(step.transform.plugin.__name__ == "ValueToKey" for step in attempt.plan.steps):
+            keys = "those that ValueToKey makes; use message.key.columns"
+            _log.warning("DDL may move some keys to other partitions", connector=attempt.plan.name, keys=keys)
+        self._examined_topics: Final[set[str]] = set()
         self._known_topics: Final[set[str]] = set()
         self._boundaries: Final[dict[int, Boundary]] = {}
         """Those that follow a record, by the record's identity."""
@@ -181,6 +203,8 @@ class SourceLoop:
             self._attempt.note(failure, repr(failure.record))
             self._delivery.news.append(failure)
         runs = list(runs_of(conversion.results))
+        if self._keys.unknown and not self._examined_topics.issuperset(run.topic for run in runs):
+            await self._report_unknown_keys(conversion.results)
         for topic in dict.fromkeys(run.topic for run in runs):
             await self._prepare(topic)
         for topic in rekeyed:
@@ -191,6 +215,26 @@ class SourceLoop:
         if isinstance(self._source, SignalledSource):
             batch.is_awaited, self._source.inbox.has_answer = self._source.inbox.has_answer, False
         await self._delivery.write(batch)
+
+    async def _report_unknown_keys(self, encoded: Sequence[Encoded]) -> None:
+        """A source need not have the right to read its topics, so it cannot compare the keys."""
+        attempt = self._attempt
+        topics = {each[0] for each in encoded if each[-1].topic in self._keys.unknown} - self._examined_topics
+        if not topics:
+            return
+        self._examined_topics.update(topics)
+        async with attempt.cluster(attempt.plan.producer, "adminclient") as cluster:
+            for topic in sorted(topics):
+                try:
+                    if await _has_records(Admin(cluster), topic):
+                        _log.warning(
+                            "a topic's earlier keys are unknown, so DDL may have moved rows to other partitions",
+                            connector=attempt.plan.name,
+                            topic=topic,
+                            cure=f"if a key column has changed, {_AFTER_NEW_KEYS}",
+                        )
+                except ClientError as error:
+                    attempt.warn("a topic may have earlier keys, which DDL may have changed", error, topic=topic)
 
     async def _report_new_keys(self, origin: str, encoded: Sequence[Encoded]) -> None:
         attempt = self._attempt

@@ -69,10 +69,10 @@ def test_another_meaning_is_told_once(write, key):
     assert [write(*key), write(*key)] == ["changed", key[0]]
 
 
-def test_an_offset_from_before_the_schemas_is_a_blind_spot():
-    keys = KeySchemas(stored := Offsets())
-    assert list(keys.blind_spots([])) == []
+def test_an_offset_from_before_the_schemas_leaves_the_keys_unknown():
+    stored = Offsets()
     stored.set({"server": "shop"}, {"lsn": 1})
-    assert len(list(keys.blind_spots(["ValueToKey"]))) == 2
-    keys.keep([SourceRecord("t", None, 1, None, INT)], stored)
-    assert list(keys.blind_spots([])) == []
+    for unknown in {"t"}, set():
+        keys = KeySchemas(stored)
+        keys.keep([SourceRecord("t", None, 1, None, INT)], stored)
+        assert keys.unknown == unknown
