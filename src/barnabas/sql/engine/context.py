@@ -8,6 +8,7 @@ from barnabas.sql.catalog import Catalog
 from barnabas.sql.engine.commands.log import CommandLog
 from barnabas.sql.engine.open_queries import OpenQueries
 from barnabas.sql.engine.persistent.supervisor import Supervisor
+from barnabas.sql.engine.persistent.truncations import Truncations
 from barnabas.sql.engine.placement import Placement
 from barnabas.sql.engine.processing_log import ProcessingLog
 from barnabas.sql.engine.session import Session
@@ -25,6 +26,7 @@ class Context(msgspec.Struct, frozen=True, kw_only=True):
     users: Users
     commands: CommandLog
     supervisor: Supervisor
+    truncations: Truncations
     processing_log: ProcessingLog
     open_queries: OpenQueries
     placement: Placement

@@ -32,6 +32,7 @@ from barnabas.sql.engine.internal_listener import open_channel
 from barnabas.sql.engine.open_queries import OpenQueries
 from barnabas.sql.engine.persistent.cleanup import clean_up
 from barnabas.sql.engine.persistent.supervisor import Supervisor
+from barnabas.sql.engine.persistent.truncations import Truncations
 from barnabas.sql.engine.placement import Placement
 from barnabas.sql.engine.processing_log import ProcessingLog
 from barnabas.sql.engine.progress import wait_for_input
@@ -142,9 +143,12 @@ class Engine:
             prepared = known or await self._prepare(session, text, properties)
             if isinstance(prepared, Lookup):
                 with context.open_queries.place("pull"):
-                    if properties[WAITS_FOR_INPUT]:
-                        await wait_for_input(context, [prepared.reader.query.source.topic], properties)
-                    yield Pull(id, prepared.reader, prepared.keys, self._routing, properties).rows
+                    topics, waits = [prepared.reader.query.source.topic], properties[WAITS_FOR_INPUT]
+                    if waits:
+                        await wait_for_input(context, topics, properties)
+                    rows = Pull(id, prepared.reader, prepared.keys, self._routing, properties).rows
+                    rows.doubts.append(await context.truncations.doubt(topics, afresh=waits))
+                    yield rows
                 return
             statement, sql = prepared
             with context.open_queries.place("push"):
@@ -248,6 +252,7 @@ class Engine:
             users=Users(settings, environment, own),
             commands=commands,
             supervisor=supervisor,
+            truncations=Truncations(own, commands, supervisor),
             processing_log=processing_log,
             open_queries=OpenQueries(settings.properties),
             placement=Placement(own.cluster),
@@ -256,6 +261,7 @@ class Engine:
         nursery = await stack.enter_async_context(Background())
         await nursery.start(commands.follow)
         await nursery.start(processing_log.run)
+        nursery.start_soon(self.context.truncations.follow)
         if settings.is_server:
             supervisor.address = await open_channel(self.context, self._routing, nursery)
         else:

@@ -56,8 +56,8 @@ class Rows:
         """See `PushQuery`."""
         self.ending = LIMIT_REACHED if limit == 0 else ""
         """Why it has ended, once it has."""
-        self.doubt: Callable[[], str] = str
-        """Says why the rows so far may be wrong, if they may."""
+        self.doubts: Final[list[Callable[[], str]]] = []
+        """Each says why the rows so far may be wrong, if they may."""
         self.skipped = 0
         """How many records could not be read or processed."""
         self.first_trouble = ""

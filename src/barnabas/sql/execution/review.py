@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from base64 import b64encode
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import lru_cache
 from itertools import chain
 from typing import Any, Final, NamedTuple
@@ -16,6 +16,7 @@ from barnabas.sql.catalog import Source
 from barnabas.sql.errors import EvaluationError, Remark
 from barnabas.sql.execution.uses import PLACEHOLDER, Uses
 from barnabas.sql.formats import layouts
+from barnabas.sql.formats.codecs import Codec
 from barnabas.sql.formats.conversions import converter, matching
 from barnabas.sql.formats.format import Row
 from barnabas.sql.formats.layouts import Path
@@ -34,7 +35,6 @@ _PLACEHOLDERS: Final = (PLACEHOLDER, _BYTES, [PLACEHOLDER], [_BYTES], {PLACEHOLD
 _UNAVAILABLE: Final = "is a large value that the update has left out. Give the table REPLICA IDENTITY FULL"
 _FOR_KEYS: Final = "Capture the keys as AVRO"
 _PLACES_OF_ROWS: Final = (("PAYLOAD", "AFTER"), ("AFTER",), ("PAYLOAD",), ())
-_PLACES_OF_OPERATIONS: Final = (("PAYLOAD", "OP"), ("OP",))
 _MARKED_UNITS: Final = (DAY, MILLI, MICRO, NANO)
 _MOST_MARKS: Final = 64
 """A broker limits the metadata of an offset."""
@@ -56,23 +56,23 @@ class Review(Step):
         *,
         source: Source,
         uses: Uses,
-        remarks: Mapping[bytes, dict[Path, str]],
+        codec: Codec,
         seals: notes.Seals,
         first_units: layouts.Layout,
     ) -> None:
-        """`remarks` are those of the value's codec. The tasks of a process share `first_units`."""
+        """The `codec` has decoded the values. The tasks of a process share `first_units`."""
         super().__init__(context)
         self._columns: Final = source.value_columns
         self._names: Final = [column.name for column in self._columns]
         self._has_schemas: Final = source.value_format.needs_registry
         self._types: Final = dict(layouts.types_in(self._columns))
-        operations = [path for path in self._types if tuple(map(str.upper, path)) in _PLACES_OF_OPERATIONS]
-        self._operations: Final = operations if source.kind == "TABLE" else []
+        self._is_table: Final = source.kind == "TABLE"
+        self._codec: Final = codec
         self._plain_keys: Final = {} if source.key_format.needs_registry else dict(layouts.types_in(source.key_columns))
         self._event_time: Final = source.timestamp and (source.timestamp.column,)
         self._used: Final = [path for path in self._types if uses.uses(path) or path == self._event_time]
         self._uses: Final = uses
-        self._remarks: Final = remarks
+        self._remarks: Final = codec.remarks
         self._table: Final = lru_cache(64)(self._read_table)
         self._topic: Final = source.topic
         self._seals: Final = seals
@@ -85,14 +85,17 @@ class Review(Step):
                 first_units.setdefault(path, _MARKED_UNITS[number])
         self._said: Final[set[tuple[Path, str]]] = set()
         self._raw: RawColumns | None = None
+        self._values: dict[int, bytes | None] = {}
         self._doubtful: dict[int, int] = {}
 
     def process(self, batch: Batch) -> None:
-        if self._operations and None in batch.keys:
-            batch = batch.where([not self._reports_truncation(batch, index) for index in range(len(batch))])
         if (raw := batch.source) is not self._raw:
             self._raw = raw
             self._doubtful = {it: at for at, it in enumerate(raw.offsets)} if raw and self._has_doubts(raw) else {}
+            self._values = {}
+        if raw is not None and self._is_table and None in batch.keys:
+            self._values = self._values or dict(zip(raw.offsets, raw.values, strict=True))
+            batch = batch.where([not self._reports_truncation(batch, index) for index in range(len(batch))])
         if raw is None or not self._doubtful:
             self.forward(batch)
             return
@@ -110,8 +113,8 @@ class Review(Step):
 
     def _reports_truncation(self, batch: Batch, index: int) -> bool:
         """The event is in only one partition, so the other tasks could not follow it."""
-        row = batch.values[index]
-        if batch.keys[index] is not None or not row or all(self._at(row, path) != "t" for path in self._operations):
+        data = self._values[batch.offsets[index]]
+        if batch.keys[index] is not None or not data or not self._codec.is_truncation(data):
             return False
         self.context.marks[TRUNCATED_MARK] = 1
         self.context.null(batch, index, TRUNCATED)

@@ -214,5 +214,5 @@ def _read(graph: Graph, read: plans.Read, uses: Uses, registry: Registry | None,
     node = graph.add_source(
         nodes.Source(source.topic, key, value, timestamp, source.kind == "TABLE", is_timestamp_in_key=is_in_key)
     )
-    review = partial(Review, source=source, uses=uses, remarks=value.remarks, seals=seals, first_units={})
+    review = partial(Review, source=source, uses=uses, codec=value, seals=seals, first_units={})
     return Flow(graph, node, source.topic, None, None).then("filter", review, "review")

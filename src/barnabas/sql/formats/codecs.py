@@ -5,6 +5,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Collection, Sequence
 from decimal import Decimal
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final, Optional, TypedDict
 
 import msgspec
@@ -12,13 +13,15 @@ import msgspec
 from barnabas.sql.formats import delimited, json_rows
 from barnabas.sql.formats.format import Format, Functions, Row
 from barnabas.sql.formats.layouts import Path, Units
-from barnabas.sql.types import ArrayType, DecimalType, Field, MapType, SqlType, StructType, contains
+from barnabas.sql.types import STRING, ArrayType, DecimalType, Field, MapType, SqlType, StructType, contains
 from barnabas.streams.serdes.serde import Serde
 
 if TYPE_CHECKING:
     from barnabas.sql.formats.schemas import Registry
 
 _NUMBERS: Final = {"INTEGER": struct.Struct(">i"), "BIGINT": struct.Struct(">q"), "DOUBLE": struct.Struct(">d")}
+_OPERATION: Final = Field("OP", STRING)
+_IN_JSON: Final = _OPERATION, Field("PAYLOAD", StructType((_OPERATION,)))
 
 
 class Codec(Serde[Any]):
@@ -33,6 +36,14 @@ class Codec(Serde[Any]):
         self.columns: Final = tuple(columns)
         self.remarks: dict[bytes, dict[Path, str]] = {}
         """What a query should report of some columns, by the first bytes of the records that it has decoded."""
+        self.operation: Callable[[bytes], Row | None] = _operation_in_json
+
+    def is_truncation(self, data: bytes) -> bool:
+        """Whether a value that it has decoded is a change event with the `op` "t", whichever columns are declared."""
+        try:
+            return self.operation(data) == ("t",)
+        except ValueError:
+            return False  # it is no change event
 
     def for_store(self, *, is_key: bool) -> Serde[Any]:
         return store_codec(self.columns, is_key=is_key)
@@ -81,10 +92,21 @@ def codec(
     if format.name == "PROTOBUF_NOSR":
         return Codec(name, columns, registered.protobuf_without_registry(format, columns, wanted))
 
-    changes = evolution.Evolution(format, columns, is_key, units, {})
+    changes = evolution.Evolution(format, columns, is_key, units, {}, {})
     made = _RegistryCodec(name, columns, topic, lambda topic: registered.functions(registry, changes, wanted, topic))
     made.remarks = changes.remarks
+    made.operation = registered.second_decoder(changes, [_OPERATION])
     return made
+
+
+@cache
+def _envelope_decoder() -> Callable[[bytes], Row | None]:
+    return json_rows.decoder(_IN_JSON, False, [True, True])
+
+
+def _operation_in_json(data: bytes) -> Row | None:
+    operation, payload = _envelope_decoder()(data) or (None, None)
+    return (payload.get(_OPERATION.name) if payload else operation,)
 
 
 def _kafka(type: SqlType) -> Functions:

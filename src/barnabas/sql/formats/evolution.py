@@ -31,6 +31,8 @@ class Evolution:
     is_key: bool
     units: Units
     remarks: dict[bytes, dict[Path, str]]
+    seen: dict[int | str, WithReferences]
+    """The schemas of the records that were decoded."""
 
     def reading(self, written: WithReferences, read: Callable[[bytes], Row | None]) -> Callable[[bytes], Row | None]:
         """A key is never cut, because two would become one."""

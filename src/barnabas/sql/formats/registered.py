@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Sequence
-from functools import partial
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.client.errors import SchemaRegistryError
@@ -43,6 +43,21 @@ def functions(registry: Registry | None, evolution: Evolution, wanted: Sequence[
     return encode, _Reading(
         registry, evolution, _Shape(columns, wanted, is_bare), schemas.subject_of(topic, is_key)
     ).decode
+
+
+def second_decoder(evolution: Evolution, columns: Sequence[Field]) -> Callable[[bytes], Row | None]:
+    """Reads other columns of a value that was decoded before, so it needs no look-up."""
+    shape = _Shape(columns, [True] * len(columns), False)
+
+    @cache
+    def decoder(id: int | str) -> Callable[[bytes], Row | None]:
+        return shape.decoder(evolution.seen[id])
+
+    def decode(data: bytes) -> Row | None:
+        id, content = split(data, (), is_key=False)
+        return decoder(id)(content)
+
+    return decode
 
 
 def protobuf_without_registry(format: Format, columns: Sequence[Field], wanted: Sequence[bool]) -> Functions:
@@ -118,6 +133,7 @@ class _Reading:
                 raise ValueError(f"it is of type {written.schema.type}, but the format is {self._format}")
             await self._evolution.note(self._registry, self._subject, id, written)
             self._readers[id] = self._evolution.reading(written, await self._decoder(written))
+            self._evolution.seen[id] = written
         except ValueError as error:
             self._failures[id] = f"schema {id}: {error}"
             self._misses[id] = max(self._misses[id], 2)

@@ -1,32 +1,65 @@
 """What a query tells its user about a captured table."""
 
+from functools import partial
+
 import pytest
 
 from barnabas.client import Producer
 from barnabas.connect.changes.headers import COLUMNS, Form, SourceColumn
 from barnabas.schemas.notes import NO_SECRET, SEAL, Values
 from barnabas.sql.rest.values import trouble_text
-from tests.support.sql.engines import take
+from tests.support.sql.engines import take, until
+
+TABLE = "TABLE t (k STRING PRIMARY KEY, {}) WITH (kafka_topic='t', value_format='JSON');"
+
+
+async def send(barnabas, *events):
+    async with Producer(barnabas.bootstrap) as producer:
+        for key, operation in events:
+            await producer.send("t", b'{"op": "%b"}' % operation, key=key)
+
+
+async def warns(sql, query="SELECT k FROM t;"):
+    async with sql.query(query) as rows:
+        await take(rows)
+        return "was truncated" in trouble_text(rows)
 
 
 @pytest.mark.barnabas(topics={"t": 1})
-async def test_a_truncation_is_told_also_after_a_restart(server, barnabas):
-    async def check(sql):
+@pytest.mark.parametrize("column", ["op STRING", "after STRUCT<v INT>"])
+async def test_a_truncation_is_told_also_after_a_restart(server, barnabas, column):
+    await send(barnabas, (b"a", b"c"), (None, b"t"), (b"b", b"c"))
+    async with server() as sql:
+        await sql.run("CREATE SOURCE " + TABLE.format(column))
         await sql.until_rows("SELECT k FROM t;", [("a",), ("b",)])
-        async with sql.query("SELECT k FROM t;") as rows:
-            await take(rows)
-            assert "was truncated" in trouble_text(rows)
+        assert await warns(sql)
+    async with server() as sql:
+        assert await warns(sql)
 
-    async with Producer(barnabas.bootstrap) as producer:
-        for key, operation in (b"a", b"c"), (None, b"t"), (b"b", b"c"):
-            await producer.send("t", b'{"op": "%b"}' % operation, key=key)
+
+@pytest.mark.barnabas(topics={"t": 1})
+async def test_each_server_tells_of_a_truncation(server, barnabas, tmp_path):
+    await send(barnabas, (None, b"c"), (b"a", b"t"))
+    async with server() as one, server({"ksql.streams.state.dir": tmp_path / "two"}) as two:
+        await one.run("CREATE SOURCE " + TABLE.format("op STRING"))
+        await two.run("SHOW TABLES;")
+        for sql in one, two:
+            await sql.until_rows("SELECT k FROM t;", [("a",)])
+            assert not await warns(sql)
+        await send(barnabas, (None, b"t"))
+        for sql in one, two:
+            await until(partial(warns, sql, "SELECT op FROM t WHERE k = 'a';"))
+
+
+@pytest.mark.barnabas(topics={"t": 1})
+async def test_derived_tables_and_push_queries_tell_of_a_truncation(server, barnabas):
+    await send(barnabas, (None, b"c"), (b"a", b"c"), (None, b"t"), (b"b", b"c"))
     async with server() as sql:
-        await sql.run(
-            "CREATE SOURCE TABLE t (k STRING PRIMARY KEY, op STRING) WITH (kafka_topic='t', value_format='JSON');"
-        )
-        await check(sql)
-    async with server() as sql:
-        await check(sql)
+        await sql.run("SET 'auto.offset.reset'='earliest'; CREATE " + TABLE.format("op STRING"))
+        await sql.run("CREATE TABLE u AS SELECT * FROM t; CREATE TABLE v AS SELECT * FROM u;")
+        assert await warns(sql, "SELECT k FROM t EMIT CHANGES LIMIT 2;")
+        await until(partial(warns, sql, "SELECT k FROM v;"))
+        await until(partial(warns, sql, "SELECT k FROM v EMIT CHANGES LIMIT 2;"))
 
 
 @pytest.mark.barnabas(topics={"t": 1})

@@ -20,7 +20,7 @@ from barnabas.sql.formats.printing import Printer
 from barnabas.sql.formats.samples import infer_with_schemas
 from barnabas.streams.errors import SchemaNotLookedUp
 from tests.unit.sql.formats.columns import EVERY_ROW, EVERY_TYPE, columns
-from tests.unit.sql.formats.topics import AVRO, JSON_SR, PROTOBUF, record
+from tests.unit.sql.formats.topics import AVRO, JSON_SR, PROTOBUF, looked_up, record
 
 
 @pytest.mark.parametrize(
@@ -204,3 +204,18 @@ def test_an_undeclared_topic_is_read_and_printed_by_its_schema(topic):
         ("UNRECOGNISED", "0xff"),
         ("", "<null>"),
     ]
+
+
+@pytest.mark.parametrize("format", [AVRO, JSON_SR, PROTOBUF, Format("JSON")], ids=str)
+@pytest.mark.parametrize(("field", "value"), [("`op` STRING", "t"), ("op STRING", "c"), ("op INT", 1), ("x INT", 1)])
+def test_a_truncation_is_seen_without_its_column(topic, format, field, value):
+    data = topic.write(format, columns(f"n INT, {field}"), (1, value))
+    reading = codec(format, columns("n INT"), is_key=False, topic=topic.name, registry=topic.registry)
+    assert looked_up(reading.decode, data) == (1,)
+    assert reading.is_truncation(data) == (value == "t")
+
+
+def test_a_truncation_is_seen_beside_a_schema():
+    reading = codec(Format("JSON"), columns("n INT"), is_key=False)
+    assert reading.is_truncation(b'{"schema": {}, "payload": {"op": "t"}}')
+    assert not any(map(reading.is_truncation, (b'"t"', b"null", b"\xff", b'{"payload": 1}')))

@@ -23,7 +23,6 @@ from barnabas.sql.engine.results import COMPLETED, Row, Rows
 from barnabas.sql.engine.settings import Properties
 from barnabas.sql.engine.transient.routing import Routing, Search
 from barnabas.sql.execution import pull_rows
-from barnabas.sql.execution.review import TRUNCATED, TRUNCATED_MARK
 from barnabas.sql.formats import codec
 from barnabas.sql.language.expressions import Call, Like, walk
 from barnabas.sql.planning import PullQuery
@@ -107,7 +106,6 @@ class Pull:
         self._partition = 0
         self._is_done = keys is not None and not keys
         self.rows: Final = Rows(id, "pull", reader.columns, self._fetch, reader.query.limit)
-        self.rows.doubt = lambda: TRUNCATED if routing.has_mark(reader.search, TRUNCATED_MARK) else ""
 
     async def _fetch(self) -> list[Row] | None:
         if self._is_done:

@@ -27,6 +27,7 @@ from barnabas.sql.engine.transient.pipeline import News, Pipeline, Turn
 from barnabas.sql.engine.transient.troubles import TopicWatch, outlast
 from barnabas.sql.errors import Remark
 from barnabas.sql.execution import build_push
+from barnabas.sql.execution.review import TRUNCATED
 from barnabas.sql.planning import PushQuery
 from barnabas.sql.planning.pipeline import repartitioned
 from barnabas.streams.app import App
@@ -123,6 +124,7 @@ class _Push:
         places = {source.topic: await places_of(request.link, source.topic) for source in query.plan.sources}
         counts = {name: len(each) for name, each in places.items()}
         self._watch = TopicWatch(request.link, counts)
+        self.rows.doubts.append(await request.context.truncations.doubt(places, afresh=True))
         derived = request.context.commands.state.derived_inputs(query.plan)
         skipped = [] if query.stops_at_end else begins_at_end(request, query.plan)
         app = await self._worker.run(partial(self._app, query))
@@ -234,7 +236,7 @@ class _Push:
         now = request.context.environment.clock()
         topology = chained(app, derived)
         if (census := self._census(topology, partitions)) is not None:
-            self.rows.doubt = lambda: census.warning
+            self.rows.doubts.append(lambda: census.warning)
         return Pipeline(
             topology,
             app.policies,
@@ -251,6 +253,8 @@ class _Push:
         def report(error: RecordError, record: ConsumerRecord | None) -> None:
             if isinstance(error.__cause__, Remark):
                 self.rows.remarks = tuple(dict.fromkeys((*self.rows.remarks, f"{error.__cause__}.")))
+            elif TRUNCATED in str(error):
+                self.rows.remarks = tuple(dict.fromkeys((*self.rows.remarks, TRUNCATED)))
             else:
                 self.rows.skipped += 1
                 self.rows.first_trouble = self.rows.first_trouble or str(error)

@@ -69,13 +69,6 @@ class Routing:
     async def count_partitions(self, search: Search) -> int:
         return len(self._tasks(search))
 
-    def has_mark(self, search: Search, mark: str) -> bool:
-        """Whether one of the query's tasks on this server has set it."""
-        run = self._supervisor.runs.get(search.application)
-        session = run.instance.session if run is not None and run.instance is not None else None
-        jobs = () if session is None else list(session.roster.jobs.values())
-        return any(job.running is not None and job.running.task.has_mark(mark) for job in jobs)
-
     def look_up_here(self, search: Search) -> list[Found] | None:
         """The short way for one key of a table without windows. None if this server does not have the key."""
         run = self._supervisor.runs.get(search.application)
