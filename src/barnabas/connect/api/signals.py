@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Mapping
 from functools import cached_property
@@ -15,7 +16,7 @@ LONGEST_NAME: Final = 100
 LONGEST_SIGNAL: Final = 64 << 10
 
 
-class SignalSettings(Settings):
+class SignalSettings(Settings, ABC):
     signal_enabled_channels: list[Literal["source", "kafka"]] = setting(
         "Where to listen: the signal table, a topic, or both.", default=["source"], group=SIGNALS
     )
@@ -33,9 +34,9 @@ class SignalSettings(Settings):
     )
 
     @property
+    @abstractmethod
     def signal_key(self) -> str:
         """The key of the records that are meant for this connector."""
-        raise NotImplementedError
 
 
 class Posted(NamedTuple):

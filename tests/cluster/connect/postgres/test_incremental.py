@@ -80,7 +80,7 @@ def test_a_row_of_the_signal_table_counts_once_though_its_transaction_comes_agai
 def test_what_cannot_be_read_is_refused_and_the_task_goes_on(postgres):
     postgres.sql("""CREATE TABLE t (id int NOT NULL, v int, secret text NOT NULL); CREATE TABLE u (id int PRIMARY KEY);
         INSERT INTO t SELECT n / 3, n, 'hidden' FROM generate_series(0, 8) n""")
-    masks = {"column.mask.with.3.chars": "public.t.secret,public.u.id"}
+    masks = {"column.mask.with.3.chars": "public.t.secret,public.u.id", "signal.filters.trusted": "true"}
     with capture_logs(every_thread=True) as logs, Watcher(postgres, LATER | masks) as watcher:
         for options, reason in [
             ({}, "no key"),

@@ -81,7 +81,8 @@ def test_what_cannot_be_read_is_refused_and_the_task_goes_on(db):
         for options, reason in (
             ({}, "no key"),
             ({"surrogate": "large"}, "not fit"),
-            ({"surrogate": "v", "where": "colour"}, "colour"),
+            ({"surrogate": "v", "where": "colour = 1"}, "colour"),
+            ({"surrogate": "v", "where": "id IN (SELECT 1)"}, "signal.filters.trusted"),
         ):
             assert reason in finish(watcher, ask(watcher, **options)).problems[0]
         db.sql("ALTER TABLE t ADD more int")

@@ -43,10 +43,9 @@ class Envelopes(Generic[S_co]):
         self.set_clock(0)
 
     def table(self, definition: Definition, shared_value: Callable[[str], str | None] = lambda _: None) -> Table:
-        def is_hidden(column: str) -> bool:
-            return self.settings.is_masked(column) or not self.settings.includes("column", column)
-
-        return Table(self.history.recalled(definition, is_hidden, shared_value), self.settings, self.dialect)
+        return Table(
+            self.history.recalled(definition, self.settings.is_hidden, shared_value), self.settings, self.dialect
+        )
 
     def set_clock(self, now: int) -> None:
         """The following records say that they were made at this time."""

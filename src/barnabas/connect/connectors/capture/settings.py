@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import hashlib
+import math
 import re
 from collections.abc import Iterator, Sequence
 from typing import ClassVar, Final, Literal
 
-from barnabas.connect.api import SettingError, setting
+from barnabas.connect.api import FatalError, SettingError, setting
 from barnabas.connect.api.settings import Definition
 from barnabas.connect.api.signals import SIGNALS, SignalSettings
 from barnabas.java import regexes
@@ -45,6 +46,11 @@ class CaptureSettings(SignalSettings):
     )
 
     signal_data_collection: str = setting("The table of signals, as schema.table.", default="", group=SIGNALS)
+    signal_filters_trusted: bool = setting(
+        "Whether a signal's filter may be any SQL, which can reveal all that the login may read.",
+        default=False,
+        group=SIGNALS,
+    )
     incremental_snapshot_chunk_size: int = setting(
         "The rows that an incremental snapshot reads at a time.", default=1024, minimum=1, group=SIGNALS
     )
@@ -183,6 +189,26 @@ class CaptureSettings(SignalSettings):
 
     def is_masked(self, column: str) -> bool:
         return any(matches(_split(patterns), column) for _, _, patterns in self._masks())
+
+    def is_hidden(self, column: str) -> bool:
+        return self.is_masked(column) or not self.includes("column", column)
+
+    @property
+    def hides_columns(self) -> bool:
+        return bool(self.hiding_patterns() or self.column_include_list)
+
+    def check_still_hidden(self, old: str, new: str) -> None:
+        """Raises FatalError if a column's new name shows more of it."""
+        if self._clear_length(new) > self._clear_length(old):
+            raise FatalError(
+                f"{new} may have the values of the hidden column {old}; hide it too, under both names, or exclude "
+                "its table. To reveal the values, stop hiding the old name"
+            )
+
+    def _clear_length(self, column: str) -> float:
+        if not self.includes("column", column) or self.masked_length(column) is not None or self.hashing(column):
+            return 0
+        return math.inf if (length := self.truncated_length(column)) is None else length
 
     def hiding_patterns(self) -> list[str]:
         """Those of the columns to leave out, mask or cut."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.capture.settings import matches
 from barnabas.connect.connectors.mysql.server import Server
 from barnabas.connect.connectors.mysql.settings import MysqlSettings
@@ -43,8 +42,9 @@ def warn_of_tables(server: Server) -> None:
 
 
 def check_still_hidden(settings: MysqlSettings, old: str, new: str) -> None:
-    if matches(patterns := settings.hiding_patterns(), old) and not matches(patterns, new):
-        raise FatalError(f"{new} has the values of the hidden column {old}; hide it too, or exclude its table")
+    """An old name that column.include.list lacks does not count, because the list may have followed the rename."""
+    if matches(settings.hiding_patterns(), old):
+        settings.check_still_hidden(old, new)
 
 
 def warn_of_cascades(server: Server, table: Name, ddl: str) -> None:

@@ -16,6 +16,7 @@ from pymysql import err
 from pymysql.constants import ER
 
 from barnabas.connect.api import FatalError
+from barnabas.connect.connectors.capture.incremental.filters import where
 from barnabas.connect.connectors.capture.incremental.merge import Chunk
 from barnabas.connect.connectors.capture.incremental.ranges import next_range, ordering
 from barnabas.connect.connectors.capture.incremental.state import Job, Key, Refused
@@ -97,7 +98,7 @@ class Chunks:
                 order = ordering(definition, Scan(catalog, layout).order, job, self._settings)
                 if not (scan := Scan(catalog, replace(layout, key=tuple(order)), self._planned.uses)).order:
                     raise Refused(f"the type of {job.surrogate} is not fit for a surrogate key")
-                ranges, has_planned = _Ranges(connection, scan, job.condition or "true"), True
+                ranges, has_planned = _Ranges(connection, scan, where(definition, job, self._settings, quoted)), True
                 return Chunk(
                     view, definition, *next_range(ranges, job.cursor, self._settings.incremental_snapshot_chunk_size)
                 )

@@ -89,7 +89,7 @@ class MysqlSettings(CaptureSettings):
         super().check()
         if self.snapshot_mode == "never":
             raise SettingError("snapshot.mode", "use no_data, or give an offset to begin earlier in the binlog")
-        if self.include_query and (self.hiding_patterns() or self.column_include_list):
+        if self.include_query and self.hides_columns:
             raise SettingError("include.query", "statements would show the values of hidden columns")
         if self.database_ssl_truststore and not self.database_ssl_mode.startswith("verify"):
             raise SettingError("database.ssl.mode", "only verify_ca and verify_identity use the truststore")

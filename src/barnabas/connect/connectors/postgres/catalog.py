@@ -132,8 +132,8 @@ class Catalog:
         """The tables under whose names the stream reports changes."""
         return [Listed(*row) for row in self._query(_PUBLISHED, publication)]
 
-    def column_names(self, table: Listed) -> list[str]:
-        return [name for name, *_ in self._query(_COLUMNS, table.oid)]
+    def column_numbers(self, table: Listed) -> dict[str, int]:
+        return {name: number for name, *_, number, _, _ in self._query(_COLUMNS, table.oid)}
 
     def define(self, table: Listed) -> Definition:
         described = self._query(_COLUMNS, table.oid)

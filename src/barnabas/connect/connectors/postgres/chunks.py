@@ -12,6 +12,7 @@ from psycopg import errors, sql
 
 from barnabas.connect.changes.literals import copied_row
 from barnabas.connect.connectors.capture.definitions import Definition
+from barnabas.connect.connectors.capture.incremental.filters import where
 from barnabas.connect.connectors.capture.incremental.merge import Chunk
 from barnabas.connect.connectors.capture.incremental.ranges import next_range, ordering
 from barnabas.connect.connectors.capture.incremental.state import Job, Key, Refused
@@ -138,7 +139,8 @@ class Chunks:
             raise Refused("a surrogate key needs a type that is built in")
         if self._planned is None or self._planned.definition != definition or job.cursor is None:
             self._planned, self._adopted = Table(definition, self._settings, self._envelopes.dialect), None
-        return _Ranges(self._connection, self._entry, self._planned, list(order), job.condition)
+        condition = where(definition, job, self._settings, lambda name: sql.Identifier(name).as_string())
+        return _Ranges(self._connection, self._entry, self._planned, list(order), condition)
 
     def _flush(self, end: int) -> None:
         """A crash could undo a visible commit that is not flushed. An empty commit has a quiet server flush soon."""
@@ -156,7 +158,7 @@ class _Ranges:
         self._key: Final = [sql.Identifier(name) for name in order]
         columns = enumerate(table.definition.columns)
         self._columns: Final = [sql.Identifier(each.name) if table.uses(index) else sql.NULL for index, each in columns]
-        conditions = sql.SQL(f"({entry.row_filter or 'true'}) AND {condition or 'true'}")  # pyright: ignore
+        conditions = sql.SQL(f"({entry.row_filter or 'true'}) AND {condition}")  # pyright: ignore
         self._source: Final = sql.SQL("FROM {} WHERE {}").format(entry.in_sql, conditions)
         trial = sql.SQL("SELECT {} {} ORDER BY {} LIMIT 0; SELECT txid_current_snapshot()")
         self.snapshot = str(connection.run(trial.format(listed(self._columns), self._source, listed(self._key)))[0])

@@ -38,6 +38,10 @@ class Reselection:
             self._defined[oid] = self._catalog.define(entry)
         types = {column.name: column.type.label for column in self._defined[oid].columns}
         columns = [table.columns[index] for index in wanted]
+        formers = {column.number: column.name for column in table.columns}
+        taken = {each.name for each in self._defined[oid].columns if formers.get(each.number, each.name) != each.name}
+        if swapped := [each.name for each in columns if each.name in taken]:
+            raise Unreadable(f"the name {swapped[0]} belongs to another column by now")
         key = [(column.name, text) for column, text in zip(table.columns, row, strict=True) if column.name in table.key]
         query = sql.SQL("SELECT {} FROM {} WHERE {} AND ({})").format(
             listed([sql.Identifier(each.name) if each.name in types else sql.NULL for each in columns]),

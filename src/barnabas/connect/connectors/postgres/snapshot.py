@@ -31,6 +31,7 @@ from barnabas.connect.connectors.postgres.events.envelopes import Envelopes, loc
 from barnabas.connect.connectors.postgres.pgoutput import Change, parse_lsn
 from barnabas.connect.connectors.postgres.position import Progress
 from barnabas.connect.connectors.postgres.publication import wanted_tables
+from barnabas.connect.connectors.postgres.renames import Renames
 from barnabas.connect.connectors.postgres.slot import Exported
 from barnabas.connect.data import SourceRecord
 from barnabas.runtime.logging import get_logger
@@ -155,6 +156,7 @@ class Snapshot:
         for entry in self._unread.values():
             _log.info("the snapshot reads a table", table=str(entry))
             definition = self._catalog.define(entry)
+            Renames(self._settings, self._envelopes.history).check(entry.oid, definition)
             table, order = self._envelopes.table(definition), self._catalog.row_order(entry.oid)
             self._connection.run(self._copy(entry, table, order))
             while self._connection.is_copying:

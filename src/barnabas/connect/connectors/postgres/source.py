@@ -14,6 +14,7 @@ from psycopg import sql
 
 from barnabas.connect.api import ConnectError, FatalError, Offsets, SettingError
 from barnabas.connect.connectors.capture.task import CaptureSource, Stopping
+from barnabas.connect.connectors.postgres.catalog import Catalog
 from barnabas.connect.connectors.postgres.cautions import warn_of_gaps, warn_of_settings
 from barnabas.connect.connectors.postgres.chunks import Chunks
 from barnabas.connect.connectors.postgres.connection import Connection, is_passing
@@ -21,6 +22,7 @@ from barnabas.connect.connectors.postgres.coverage import Coverage
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
 from barnabas.connect.connectors.postgres.position import Position, Progress
 from barnabas.connect.connectors.postgres.publication import has_publication, publish
+from barnabas.connect.connectors.postgres.renames import Renames
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.connect.connectors.postgres.slot import (
     create_slot,
@@ -136,6 +138,7 @@ class PostgresSource(CaptureSource[PostgresSettings]):
         if progress is not None:
             with self._connect() as connection:
                 warn_of_settings(connection, self.settings)
+                Renames(self.settings, self._envelopes.history).learn(Catalog(connection))
                 yield from self._read(Snapshot(connection, self._envelopes, progress, None))
         while self._position is not None:
             self._idle()
@@ -168,6 +171,7 @@ class PostgresSource(CaptureSource[PostgresSettings]):
             if position is None:
                 self._coverage.look(connection, None)
             warn_of_settings(connection, self.settings)
+            Renames(self.settings, self._envelopes.history).learn(Catalog(connection))
             warn_of_gaps(connection, self.settings)
             if slot is None:
                 view = create_slot(replication, name, failover=self.settings.slot_failover)

@@ -86,7 +86,7 @@ def _jobs(signal: str, data: _Data, captured: Collection[str]) -> list[Job]:
         for table in _chosen([each.data_collection], tables, "in data-collections"):
             conditions[table].append(each.filter)
     surrogate = (data.surrogate_key or "").strip('"`')
-    return [Job(signal, table, " AND ".join(map(_enclosed, conditions[table])), surrogate) for table in tables]
+    return [Job(signal, table, " AND ".join(map(enclosed, conditions[table])), surrogate) for table in tables]
 
 
 def _chosen(patterns: Sequence[str], tables: Collection[str], which: str) -> list[str]:
@@ -103,7 +103,7 @@ def _chosen(patterns: Sequence[str], tables: Collection[str], which: str) -> lis
     return list(dict.fromkeys(chosen))
 
 
-def _enclosed(condition: str) -> str:
+def enclosed(condition: str) -> str:
     """A filter that left its brackets could add a statement, or put a hidden column in another's place."""
     bare = _QUOTED.sub(" ", condition)
     depths = list(accumulate(((each == "(") - (each == ")") for each in bare), initial=0))

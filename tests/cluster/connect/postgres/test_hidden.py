@@ -1,0 +1,113 @@
+"""Neither a filter nor a rename reveals a hidden column."""
+
+import pytest
+
+from barnabas.connect.api import FatalError, Offsets
+from barnabas.connect.connectors.capture.incremental.state import Job, State
+from tests.support.connect.debezium.in_a_driver import PARTITION, Watcher, summary
+from tests.support.connect.debezium.signals import LATER, ask, finish
+
+TABLE = "CREATE TABLE t (id int PRIMARY KEY, v text, secret text); INSERT INTO t VALUES (1, 'a', 'clear');"
+STARS = "column.mask.with.3.chars"
+MASK = {STARS: "public.t.secret"}
+RENAME = "ALTER TABLE t RENAME secret TO other;"
+SWAP = "ALTER TABLE t RENAME v TO x; ALTER TABLE t RENAME secret TO v; ALTER TABLE t RENAME x TO secret;"
+WRITE = "UPDATE t SET id = id;"
+
+
+def offsets_after_a_run(postgres, settings):
+    with Watcher(postgres, settings, offsets=(offsets := Offsets())) as watcher:
+        watcher.drain()
+    return offsets
+
+
+def assert_stops(watcher):
+    with pytest.raises(FatalError, match=r"hidden column public\.t\.secret; hide it"):
+        watcher.poll_until(lambda: "clear" in repr([each.value for each in watcher.records]))
+
+
+def test_a_filter_tests_only_visible_columns(postgres):
+    postgres.sql(f"{TABLE} CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)")
+    with Watcher(postgres, LATER | MASK) as watcher:
+        for table, where in ("t", "secret > 'b'"), ("u", "EXISTS (SELECT FROM t WHERE secret > 'b')"):
+            assert "signal.filters.trusted" in str(finish(watcher, ask(watcher, table, where=where)).problems)
+        assert not watcher.records
+        assert finish(watcher, ask(watcher, where="ID in (1, 2) and not (v like 'b%')")).rows == 1
+
+
+def test_a_filter_from_the_offsets_is_checked_too(postgres):
+    postgres.sql(TABLE)
+    offsets = offsets_after_a_run(postgres, LATER | MASK)
+    state = State((Job("a", "public.t", "secret > 'b'"),)).with_report("a", "execute-snapshot")
+    offsets.set(PARTITION, offsets.get(PARTITION) | state.to_offset())
+    with Watcher(postgres, LATER | MASK, offsets=offsets) as watcher:
+        assert finish(watcher, "a").problems
+    assert not watcher.records
+
+
+def test_a_hidden_primary_key_does_not_become_the_cursor(postgres):
+    postgres.sql("CREATE TABLE t (id int NOT NULL, secret text PRIMARY KEY); INSERT INTO t VALUES (1, 'clear')")
+    with Watcher(postgres, LATER | MASK | {"message.key.columns": "public.t:id"}) as watcher:
+        assert finish(watcher, ask(watcher)).problems
+        assert finish(watcher, ask(watcher, surrogate="id")).rows == 1
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        MASK,
+        {"column.mask.hash.v2.SHA-256.with.salt.s": "public.t.secret"},
+        {"column.truncate.to.1.chars": "public.t.secret"},
+        {"column.exclude.list": "public.t.secret"},
+        MASK | {"column.truncate.to.99.chars": "public.t.(secret|other)"},
+        {"column.include.list": "public.t.(id|other)"},
+    ],
+)
+def test_a_rename_stops_the_task(postgres, settings):
+    postgres.sql(TABLE)
+    with Watcher(postgres, settings) as watcher:
+        watcher.drain()
+        postgres.sql(RENAME + WRITE)
+        assert_stops(watcher)
+
+
+@pytest.mark.parametrize(
+    ("mode", "change"),
+    [
+        ("always", RENAME),
+        ("no_data", f"{RENAME} ALTER TABLE t ADD secret text; {WRITE}"),
+        ("no_data", f"{RENAME} {WRITE} ALTER TABLE t DROP other"),
+        ("no_data", SWAP + WRITE + SWAP),
+        ("no_data", "ALTER TABLE t RENAME TO u; UPDATE u SET id = id; DROP TABLE u"),
+        ("no_data", "CREATE SCHEMA s; ALTER TABLE t SET SCHEMA s; UPDATE s.t SET id = id"),
+        ("no_data", f"DROP TABLE t; {TABLE} {RENAME} {WRITE}"),
+    ],
+)
+def test_a_rename_while_the_worker_is_down_stops_the_task(postgres, mode, change):
+    postgres.sql(TABLE)
+    offsets = offsets_after_a_run(postgres, settings := MASK | {"snapshot.mode": mode})
+    postgres.sql(change)
+    with Watcher(postgres, settings, offsets=offsets) as watcher:
+        assert_stops(watcher)
+
+
+@pytest.mark.parametrize(("columns", "value"), [("public.t.(secret|other)", "***"), ("public.t.v", "clear")])
+def test_the_task_goes_on_once_both_names_are_treated_alike(postgres, columns, value):
+    postgres.sql(TABLE)
+    with Watcher(postgres, LATER | MASK, offsets=(offsets := Offsets())) as watcher:
+        watcher.drain()
+        postgres.sql(RENAME)
+        assert "hidden column" in str(finish(watcher, ask(watcher, where="other > 'x'")).problems)
+        postgres.sql(WRITE)
+        assert_stops(watcher)
+    with Watcher(postgres, LATER | {STARS: columns}, offsets=offsets) as watcher:
+        assert [each.value["after"]["other"] for each in watcher.drain()] == [value]
+
+
+def test_other_changes_of_columns_pass(postgres):
+    postgres.sql(TABLE)
+    offsets = offsets_after_a_run(postgres, LATER | MASK)
+    for change in "RENAME v TO w", "DROP w, ADD v text", "DROP secret, ADD more text", "ADD x int", "DROP x":
+        postgres.sql(f"{WRITE} ALTER TABLE t {change}")
+    with Watcher(postgres, LATER | MASK, offsets=offsets) as watcher:
+        assert summary(watcher.drain()) == [("u", 1)] * 5
