@@ -52,6 +52,15 @@ def test_a_hidden_primary_key_does_not_become_the_cursor(postgres):
         assert finish(watcher, ask(watcher, surrogate="id")).rows == 1
 
 
+def test_a_hidden_primary_key_stays_out_of_the_first_snapshots_offsets(postgres):
+    postgres.sql("CREATE TABLE t (id int NOT NULL, secret text PRIMARY KEY)")
+    postgres.sql("INSERT INTO t SELECT n, 'clear' || n FROM generate_series(1, 9) n")
+    with Watcher(postgres, MASK | {"message.key.columns": "public.t:id", "snapshot.fetch.size": "2"}) as watcher:
+        watcher.poll_until(lambda: watcher.records)
+        assert "clear" not in repr(watcher.offset)
+        watcher.poll_until(lambda: len(watcher.records) == 9)
+
+
 @pytest.mark.parametrize(
     "settings",
     [

@@ -222,3 +222,13 @@ def test_initial_only_resumes_and_ends(db):
     last = one_poll(db, one_poll(db, None, settings).offsets, settings)
     assert summary(last.records) == [("r", 2)]
     assert "snapshot" not in last.offset
+
+
+def test_a_hidden_primary_key_stays_out_of_the_offsets(db):
+    run(db, "CREATE TABLE t (id int NOT NULL, secret varchar(9) PRIMARY KEY)")
+    run(db, "INSERT INTO t VALUES " + ", ".join(f"({n}, 'clear{n}')" for n in range(20)))
+    hiding = {"column.mask.with.3.chars": f"{db.name}.t.secret", "message.key.columns": f"{db.name}.t:id"}
+    first = one_poll(db, None, SMALL | hiding)
+    assert "clear" not in repr(first.offset)
+    with Watcher(db, SMALL | hiding, offsets=first.offsets) as again:
+        assert {each.value["after"]["id"] for each in again.drain()} == set(range(20))

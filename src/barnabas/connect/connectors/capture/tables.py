@@ -152,3 +152,9 @@ class Table:
         self.envelope_schema = envelope_schema(
             name("Envelope"), Schema.struct(value, name=name("Value"), optional=True), self._dialect.source_schema
         )
+
+
+def is_secret_order(table: Definition, order: Sequence[str], settings: CaptureSettings) -> bool:
+    """A snapshot's place shows in the offsets, so it may hold only what the events' values or keys show."""
+    chosen = [each.name for each in table.columns if matches(settings.key_patterns(), f"{table}.{each.name}")]
+    return any(settings.is_hidden(f"{table}.{name}") for name in order if name not in (chosen or table.key))

@@ -15,7 +15,7 @@ from pymysql import err
 
 from barnabas.connect.connectors.capture.marks import mark_ends
 from barnabas.connect.connectors.capture.settings import matches
-from barnabas.connect.connectors.capture.tables import Table, Values
+from barnabas.connect.connectors.capture.tables import Table, Values, is_secret_order
 from barnabas.connect.connectors.mysql.columns import Layout, Row
 from barnabas.connect.connectors.mysql.connection import quoted
 from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
@@ -92,12 +92,17 @@ class Snapshot:
             else:
                 is_last = chunk.name != held.name
                 records, opening = opening + self._records(held, progress, ends_table=is_last), []
-                key = None if is_last else held.scan.key_of(held.scan.row(held.packets[-1]))
+                key = None if is_last else self._last_key(held)
                 progress = Progress(held.name, key, held.scan.layout.sorting)
                 yield records, progress
             held = chunk or held
         self._connection.query("COMMIT")  # releases the locks
         yield opening + ([] if held is None else self._records(held, progress, ends_table=True, ends_all=True)), None
+
+    def _last_key(self, chunk: _Chunk) -> dict[str, str]:
+        if is_secret_order(chunk.table.definition, chunk.scan.order, self._settings):
+            return {}
+        return chunk.scan.key_of(chunk.scan.row(chunk.packets[-1]))
 
     def _schemas(self) -> list[SourceRecord]:
         if not self._settings.include_schema_changes or self._start != Progress():

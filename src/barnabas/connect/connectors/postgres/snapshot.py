@@ -24,7 +24,7 @@ from barnabas.connect.changes.literals import copied_row
 from barnabas.connect.connectors.capture.definitions import Definition
 from barnabas.connect.connectors.capture.marks import mark_ends
 from barnabas.connect.connectors.capture.settings import matches
-from barnabas.connect.connectors.capture.tables import Table
+from barnabas.connect.connectors.capture.tables import Table, is_secret_order
 from barnabas.connect.connectors.postgres.catalog import Catalog, Listed
 from barnabas.connect.connectors.postgres.connection import Connection, listed
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes, located
@@ -158,6 +158,8 @@ class Snapshot:
             definition = self._catalog.define(entry)
             Renames(self._settings, self._envelopes.history).check(entry.oid, definition)
             table, order = self._envelopes.table(definition), self._catalog.row_order(entry.oid)
+            if is_secret_order(definition, order, self._settings):
+                order = []
             self._connection.run(self._copy(entry, table, order))
             while self._connection.is_copying:
                 lines = self._connection.receive(self._settings.snapshot_fetch_size, _PATIENCE)

@@ -7,8 +7,8 @@ from typing import Final, Protocol
 
 from barnabas.connect.connectors.capture.definitions import Definition
 from barnabas.connect.connectors.capture.incremental.state import Cursor, Job, Key, Refused
-from barnabas.connect.connectors.capture.settings import CaptureSettings, matches
-from barnabas.connect.connectors.capture.tables import Texts
+from barnabas.connect.connectors.capture.settings import CaptureSettings
+from barnabas.connect.connectors.capture.tables import Texts, is_secret_order
 
 _MOST_TIES: Final = 10_000
 
@@ -42,10 +42,7 @@ def next_range(ranges: Ranges, cursor: Cursor | None, size: int) -> tuple[Sequen
 def ordering(table: Definition, key: Sequence[str], job: Job, settings: CaptureSettings) -> Sequence[str]:
     """The table's own `key` wins, because a row that moves in its order always gets a whole event."""
     required = {column.name for column in table.columns if column.is_required}
-    chosen = [each.name for each in table.columns if matches(settings.key_patterns(), f"{table}.{each.name}")]
-    # The cursor shows in the offsets, so it may hold only what the events show.
-    is_secret = any(settings.is_hidden(f"{table}.{name}") for name in key if name not in (chosen or table.key))
-    if key and required.issuperset(key) and not is_secret:
+    if key and required.issuperset(key) and not is_secret_order(table, key, settings):
         return key
     if not job.surrogate:
         raise Refused("it has no key with visible columns to sort by; add a primary key, or name a surrogate-key")
