@@ -17,7 +17,7 @@ PARTS = {"pipeline": with_default_intervals, "idle": idle_queries}
 
 
 def _measure(name: str, contender: contenders.Contender) -> Figures:
-    """The start of release 83a94840 sometimes fails on a topic that it has just created."""
+    """The start of release 0.3 sometimes fails on a topic that it has just created."""
     try:
         return PARTS[name](contender)
     except ChildProcessError as error:

@@ -53,7 +53,7 @@ async def find_tail(ask: Ask, remote: RemoteLogs, partition: Partition, leader_e
 def may_lack_marker(partition: Partition) -> bool:
     """Whether this follower may have a transaction open whose marker went with its leader's log.
 
-    A leader of release 83a94840 wrote no new marker then, so the follower would wait for ever.
+    A leader of release 0.3 wrote no new marker then, so the follower would wait for ever.
     """
     log, is_in_sync = partition.log, partition.broker_id in partition.follower.isr
     return log.config.remote_storage_enable and log.producers.unstable.first_open is not None and not is_in_sync

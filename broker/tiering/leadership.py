@@ -177,7 +177,7 @@ class Leadership:
     async def _until_recorded(self) -> None:
         context, url = self._resources.context, self._remote.bucket.url
         if self._known().url == url or not context.image().features.has_release(Release.FOURTH):
-            return  # the controllers of 83a94840 record no bucket
+            return  # the controllers of 0.3 record no bucket
         with trio.move_on_after(_RECORDING_SECONDS):
             await context.cache.wait_until(lambda _: self._known().url == url)
         self._check()

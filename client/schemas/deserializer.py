@@ -54,7 +54,7 @@ class SchemaDeserializer(RecordDeserializer[T], Generic[T]):
         schema: for Avro, the schema to read with, if it differs from the record's schema. It fills in defaults.
         json_values: return values for `json.dumps`. Dates, for example, are text.
         bare_bytes: if the whole Avro schema is a decimal, whether a first byte that could be a length is data
-            ("plain"), or the length that the serializer wrote up to 83a94840 ("with_length").
+            ("plain"), or the length that the serializer wrote up to 0.3 ("with_length").
         """
         self._registry: Final = SchemaRegistry(registry) if isinstance(registry, str) else registry
         self._type: Final = type

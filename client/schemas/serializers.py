@@ -72,7 +72,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
             (orders-Order).
         json_values: values are as `json.loads` returns them. Dates, for example, are text.
         bare_bytes: if the whole Avro schema is a decimal, "plain" writes just what Confluent's serializers do,
-            and "with_length" what this one did up to 83a94840. Such a schema needs one of them.
+            and "with_length" what this one did up to 0.3. Such a schema needs one of them.
         """
         if subject_name_strategy not in ("topic", "record", "topic_record"):
             raise ConfigurationError(

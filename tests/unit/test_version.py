@@ -30,7 +30,22 @@ def test_it_grows_with_each_commit() -> None:
     archive = ["git", "archive", "--format=tar", "HEAD", ".git_archival.txt"]
     for command in (describe, archive):
         said = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout.decode(errors="replace")
-        assert re.search(r"\b0\.1\.0-1\d{9}-g[0-9a-f]{7,}\s", said)
+        assert re.search(r"\b\d+\.\d+\.0-1\d{9}-g[0-9a-f]{7,}\s", said)
+
+
+@pytest.mark.parametrize(
+    ("file", "before"),
+    [
+        ("pyproject.toml", 'fallback_version = "'),
+        ("pyproject.toml", "--format="),
+        (".git_archival.txt", "describe-name: "),
+        ("deploy/kubernetes/Chart.yaml", "version: "),
+        ("deploy/kubernetes/Chart.yaml", 'appVersion: "'),
+    ],
+)
+def test_it_begins_with_the_newest_release_of_the_changelog(file, before):
+    newest = re.search(r"^## (.*)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)[1]
+    assert f"{before}{newest}.0" in (ROOT / file).read_text()
 
 
 def test_nobody_pays_for_it_at_start() -> None:

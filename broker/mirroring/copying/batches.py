@@ -90,7 +90,7 @@ def _checked(records: memoryview, position: int, magic: int, offset: int) -> Rec
 
 
 def check_restored(coming: RecordBatch, last_epoch: int | None, first_open: int | None) -> None:
-    """Raises CannotCopy if a restore by release 83a94840 has left a transaction without a marker before this batch.
+    """Raises CannotCopy if a restore by release 0.3 has left a transaction without a marker before this batch.
 
     A later marker of the same producer id would decide it in the copy. The leap of the epoch shows the restore.
     """

@@ -67,7 +67,7 @@ class Release(IntEnum):
     """The releases that store something which the one before cannot read, at the same `metadata.version`."""
 
     THIRD = 3
-    """83a94840: tiered topics and mirror links."""
+    """0.3: tiered topics and mirror links."""
     FOURTH = 4
 
 

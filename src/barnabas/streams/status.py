@@ -6,7 +6,7 @@ The topic is compacted and has one partition. Its values are JSON:
     shape/<hash>       a type or class that a store or a repartition topic holds. Edits are checked against it too.
     misplaced          why the keys of some inputs have stopped it. Later starts stop too.
     instance/<name>    one process. It writes this every few seconds, and a tombstone when it ends.
-    instance/          the fence: offsets may have stairs. 83a94840 would repeat records, and cannot start past this.
+    instance/          the fence: offsets may have stairs. 0.3 would repeat records, and cannot start past this.
 
 Readers ignore keys and fields that they do not know. An instance's name is also its client id in the group `<app>`.
 """
@@ -35,7 +35,7 @@ MISPLACED_KEY: Final = b"misplaced"
 _INSTANCE_PREFIX: Final = b"instance/"
 FENCE_KEY: Final = _INSTANCE_PREFIX
 FENCE: Final = b'{"state":"a later release has run it. To go back, use its `barnabas streams allow-rollback`"}'
-"""83a94840 quotes an unknown state in its error."""
+"""Release 0.3 quotes an unknown state in its error."""
 _LAST_SECOND: Final = 253_402_300_799
 _MISSED_REPORTS: Final = 3
 
@@ -155,7 +155,7 @@ class Status(msgspec.Struct):
     misplaced: Misplaced | None = None
     is_fenced: bool = False
     trespassers: set[str] = set()
-    """Instances of 83a94840 that have reported running tasks since the last fence. They were frozen or cut off."""
+    """Instances of 0.3 that have reported running tasks since the last fence. They were frozen or cut off."""
 
     def watch_fence(self, records: Iterable[tuple[bytes | None, bytes | None]]) -> None:
         """It needs every record, in order, but decodes none."""
@@ -186,7 +186,7 @@ class Status(msgspec.Struct):
 
 
 def _is_old_work(report: bytes) -> bool:
-    """Only a running task has lags, and only the reports of 83a94840 lack a warning."""
+    """Only a running task has lags, and only the reports of 0.3 lack a warning."""
     return b'"lags":' in report and b'"warning":' not in report
 
 

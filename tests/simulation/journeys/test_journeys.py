@@ -18,7 +18,7 @@ LOSSES = {
     "a reversal empties a tiered partition": (713, "failover, reverse"),
     "refused dead letters are dropped": (19, "refused letters"),
 }
-"""What the nodes of 83a94840 do in these seeds, and the steps that lead to it."""
+"""What the nodes of 0.3 do in these seeds, and the steps that lead to it."""
 
 
 def run(seed, plan):

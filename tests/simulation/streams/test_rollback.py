@@ -1,4 +1,4 @@
-"""Release 83a94840 cannot read stairs, so it must never get a task that may have some."""
+"""Release 0.3 cannot read stairs, so it must never get a task that may have some."""
 
 import msgspec
 import pytest

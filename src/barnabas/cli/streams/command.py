@@ -37,7 +37,7 @@ def describe(application: _Application, as_json: AsJson = False, *, access: Acce
 
 @app.command("allow-rollback")
 def allow_its_rollback(application: _Application, as_json: AsJson = False, *, access: Access) -> None:
-    """Let release 83a94840 start a stopped application or SQL query again, unless it would repeat records."""
+    """Let release 0.3 start a stopped application or SQL query again, unless it would repeat records."""
     from barnabas.streams.operations.rollback import allow_rollback  # noqa: PLC0415 - the help does not need tasks
 
     with_admin(access, lambda admin: allow_rollback(admin, application))

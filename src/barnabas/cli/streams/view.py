@@ -92,7 +92,7 @@ def show_rollback(name: str, *, as_json: bool) -> None:
     if as_json:
         show_json({"name": name})
     else:
-        say(f"release 83a94840 may start {name}, until a later one runs it again")
+        say(f"release 0.3 may start {name}, until a later one runs it again")
 
 
 def _show_section(columns: Sequence[str], rows: Sequence[Sequence[object]]) -> None:

@@ -115,7 +115,7 @@ def _is_from_namesake(claim: Object) -> bool:
 
 
 async def _has_foreign_settings(context: Context, kafka: Kafka) -> bool:
-    """Whether a node's file names the nodes of another namespace. The pods of release 83a94840 start with it."""
+    """Whether a node's file names the nodes of another namespace. The pods of release 0.3 start with it."""
     files = await context.api.list(CONFIG_MAP, kafka.namespace, names.labels(kafka.name))
     host = rf"\.{re.escape(names.nodes_service(kafka.name))}\.([\w-]+)\.svc:{names.CONTROLLER_PORT}"
     return any(home != kafka.namespace for each in files for home in re.findall(host, str(each.get("data"))))

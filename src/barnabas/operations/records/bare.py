@@ -32,5 +32,5 @@ class Bare:
             if isinstance(value, dict) and [*value] == [form]:
                 return format.encode_json(value[form])
         raise ValueError(
-            'write {"plain": VALUE}, or {"with_length": VALUE} if Barnabas\' client up to 83a94840 reads the topic'
+            'write {"plain": VALUE}, or {"with_length": VALUE} if Barnabas\' client up to 0.3 reads the topic'
         )

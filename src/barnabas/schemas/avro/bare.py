@@ -1,6 +1,6 @@
 """A key or value whose whole schema is `bytes`. In a topic it has no length in front, as Confluent's clients have it.
 
-Barnabas' client up to 83a94840 wrote the length if the type had a property, as a decimal has. Nothing marks such a
+Barnabas' client up to 0.3 wrote the length if the type had a property, as a decimal has. Nothing marks such a
 record. So bytes that begin with the length of the rest have two meanings, and the user must choose. That
 client also misreads bytes without a length, and all others misread those with one, so a writer must always choose.
 """
@@ -16,7 +16,7 @@ from barnabas.schemas.avro.types import AvroType
 
 Form = Literal["plain", "with_length"]
 FORMS: Final[tuple[Form, ...]] = ("plain", "with_length")
-_CHOICE: Final = '"with_length" if Barnabas\' client up to 83a94840 has written or reads the topic, or else to "plain"'
+_CHOICE: Final = '"with_length" if Barnabas\' client up to 0.3 has written or reads the topic, or else to "plain"'
 
 
 def is_in_doubt(type: AvroType) -> bool:

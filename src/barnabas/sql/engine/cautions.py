@@ -36,7 +36,7 @@ def about_bare_bytes(source: Source) -> Iterator[str]:
         if format.bare_bytes == "unknown":
             yield (
                 f"Some {side.lower()}s of this schema have two readings, and queries will refuse those. Declare "
-                f"{side}_AVRO_BARE_BYTES='plain', or 'with_length' if Barnabas' client up to 83a94840 has written them."
+                f"{side}_AVRO_BARE_BYTES='plain', or 'with_length' if Barnabas' client up to 0.3 has written them."
             )
 
 

@@ -141,7 +141,7 @@ class LogFiles:
         if start <= self.ordered_start.doubted:
             return min(start, self.ordered_start.offset)
         if self.local_starts and self.local_starts.offsets[-1] < start:
-            return start  # recovery never moves the start of such a log, so 83a94840 has ordered it without a file
+            return start  # recovery never moves the start of such a log, so 0.3 has ordered it without a file
         return min(start, self.ordered_start.offset) if start == self._segments[0].base_offset else start
 
     @property

@@ -3,7 +3,7 @@
 Each member describes its own tasks, so the leader need not run the same code. While an edit is rolled out, the members
 whose tasks differ from those of the youngest member get no work.
 
-Release 83a94840 cannot read stairs. Its members count as the youngest, so they keep the work until the last has left.
+Release 0.3 cannot read stairs. Its members count as the youngest, so they keep the work until the last has left.
 From then on the words are *sealed*: a member of that release that still joins cannot parse them, and stops.
 """
 
@@ -21,7 +21,7 @@ Span: TypeAlias = tuple[int, int]
 """The first offset of a log, and its end."""
 SEAL: Final = b"!"
 SENIORITY: Final = 1e10
-"""Seconds that are taken off `started_at`, which is thus positive only in offers of 83a94840."""
+"""Seconds that are taken off `started_at`, which is thus positive only in offers of 0.3."""
 
 
 class Part(msgspec.Struct, frozen=True):
@@ -43,7 +43,7 @@ class Layout(msgspec.Struct, frozen=True):
 
     @property
     def is_exclusive(self) -> bool:
-        """Whether it has a part without tasks, which stands for something that 83a94840 would misread."""
+        """Whether it has a part without tasks, which stands for something that 0.3 would misread."""
         return any(not any(part.inputs.values()) for part in self.parts.values())
 
     def inputs(self, task: TaskId) -> list[Place]:

@@ -1,4 +1,4 @@
-"""Takes away the fence that keeps release 83a94840 from starting an application."""
+"""Takes away the fence that keeps release 0.3 from starting an application."""
 
 from __future__ import annotations
 
@@ -30,6 +30,6 @@ async def _check(admin: Admin, application: str) -> None:
     with_stairs = {topic for (topic, _), at in offsets.items() if at.offset in Checkpoint.of(at.metadata).stairs}
     if topics := with_stairs & description.topics.keys():
         raise OperationError(
-            f"83a94840 would repeat records of {', '.join(sorted(topics))}, which are half sorted. "
+            f"release 0.3 would repeat records of {', '.join(sorted(topics))}, which are half sorted. "
             f"Stop the producers of its inputs, run {application} until its lag is 0, and stop it again"
         )

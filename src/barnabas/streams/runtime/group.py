@@ -163,7 +163,7 @@ class Group(Assignor):
         if self._cluster.client_id in self.answer.outdated:
             log.warning(
                 "this instance gets no tasks, because one with other steps or partitions has started since, "
-                "or one of release 83a94840 still runs"
+                "or one of release 0.3 still runs"
             )
         elif (share := self.share) != before:
             log.info(

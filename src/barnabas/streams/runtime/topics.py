@@ -90,7 +90,7 @@ async def prepare_topics(cluster: Cluster, program: Program, producer: Producer)
     filled = await _filled(cluster, holders_of(topology).values())
     status = await read_status(cluster, topology.application) or Status()
     for name in sorted(status.trespassers):
-        log.warning("%s, of release 83a94840, came back after the upgrade, and may have repeated records", name)
+        log.warning("%s, of release 0.3, came back after the upgrade, and may have repeated records", name)
     before = status.deployment.description.topics if status.deployment else {}
     last = {name: topic.partitions for name, topic in before.items() if topic.partitions}
     counts = topology.partition_counts({name: len(view.partitions) for name, view in views.items()}, last)
@@ -114,7 +114,7 @@ async def prepare_topics(cluster: Cluster, program: Program, producer: Producer)
     if status.deployment is not None:
         read = {topic for part in layout.parts.values() for topic in part.inputs}
         _refuse(topology, await losses(cluster, status.deployment, views, read, topology.repartitions))
-        if program.has_users_classes and not status.deployment.first_counts:  # 83a94840 did not write them
+        if program.has_users_classes and not status.deployment.first_counts:  # 0.3 did not write them
             await shapes.adopt(filled)
     ids = {name: identify(view, status.deployment, cluster.rng) for name, view in views.items() if name in counts}
     earliest = counts | last | (status.deployment.first_counts if status.deployment else {})
@@ -233,7 +233,7 @@ def _edited(last: Deployment | None, new: Deployment) -> tuple[str, ...]:
         )
     if not last.filters and any(new.filters.values()):
         log.warning(
-            "release 83a94840 has not noted the tables' functions. If you have just edited one, reset the application"
+            "release 0.3 has not noted the tables' functions. If you have just edited one, reset the application"
         )
     changed = sorted(result for result, now in new.filters.items() if last.filters.get(result, now) != now)
     for result in changed:

@@ -58,7 +58,7 @@ def warn_of_filled(topic: str, keys: list[Any]) -> None:
         for kind in suspects.intersection(_classes_in(keys)):
             _WARNED.add(kind)
             log.warning(
-                "keys of %s hold a %s, which is written with the defaults that its JSON lacked. Release 83a94840 left "
+                "keys of %s hold a %s, which is written with the defaults that its JSON lacked. Release 0.3 left "
                 "them out, so such a key may have other bytes and another partition now. "
                 "To keep them, declare the key's type in to(key=...)",
                 topic,

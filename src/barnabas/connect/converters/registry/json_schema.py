@@ -144,7 +144,7 @@ def _null_remover(node: Node, refuses: bool, path: str = "") -> Shaper | None:
                 if refuses:
                     raise DataError(
                         f"{path}{name}: the key's JSON Schema allows no null here, and each spelling is another key; "
-                        "set key.nulls=keep if Connect up to 83a94840 has written the topic, or else key.nulls=omit"
+                        "set key.nulls=keep if Connect up to 0.3 has written the topic, or else key.nulls=omit"
                     )
                 del value[name]
                 if node.fields[name].source.get("default") is not None:
