@@ -21,7 +21,7 @@ KINDS := hosts restored upgrades permissions clients streams connect sql replays
 PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts lowest newest)
 
 .PHONY: run demo lake help test test-long test-proofs interop hosts lint format check simulate mutants fuzz copies proofs
-.PHONY: bench docs messages recordings lock kubernetes-programs azurite mysql-server clean $(PROOFS) $(KINDS:%=simulate-%)
+.PHONY: bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(PROOFS) $(KINDS:%=simulate-%)
 
 run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port 19092"
 	$(BIN)/barnabas dev --console $(OPTIONS)
@@ -131,6 +131,12 @@ bench: $(VENV)/installed-dev ## compare the speed with that of a warm Apache Kaf
 	$(BIN)/python -m bench $(if $(ONLY),--only $(ONLY)) $(if $(AGAINST),--against $(AGAINST)) --json $(BENCH_JSON) \
 		$(if $(SECONDS),--seconds $(SECONDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SMALL),--small)
 	$(if $(PUBLISH),$(BIN)/python -m bench --publish $(BENCH_JSON))
+
+figures: ## measure all the manual's tables on this commit, and write them; takes two hours
+	$(MAKE) bench ONLY=published MINUTES=120 JSON=.barnabas/figures.json
+	$(BIN)/python -m bench --secure --nodes 1 --only loads java --minutes 60 --json .barnabas/figures-secure.json
+	$(BIN)/python -m bench --publish .barnabas/figures.json
+	$(BIN)/python -m bench --publish .barnabas/figures-secure.json
 
 docs: $(VENV)/installed-docs ## write the manual's generated pages, and build its site into build/site
 	$(BIN)/python -m docgen

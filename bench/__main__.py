@@ -1,6 +1,6 @@
 """Compares Barnabas with a warm Apache Kafka, prints the tables, and saves the figures after each step.
 
-python -m bench                          everything that the README and the manual show
+python -m bench                          the broker and the Python clients
 python -m bench --only NAME ...          some loads or benchmarks
 python -m bench --against COMMIT         with another commit of Barnabas as a contender
 python -m bench --render FILE            measure nothing: print the tables of an earlier run
@@ -38,11 +38,13 @@ from bench.servers.contenders import PURE, ROOT, Contender
 from bench.workloads.catalog import JAVA_LOADS, LIBRDKAFKA_LOADS, LOADS, Load
 
 DEFAULT = ("start", *LIBRDKAFKA_LOADS, "kill", CLIENT_TABLE)
+PARTS = (QUEUE_TABLE, TIERED_TABLE, STREAMS_TABLE, SQL_TABLE, CONNECT_TABLE, MIRROR_TABLE, PLATFORM_TABLE)
 GROUPS = {
     "latency": ("one-at-a-time", "small-fetches"),
     "produce": ("100b", "1kb", "1kb-lz4"),
     "loads": LIBRDKAFKA_LOADS,
     "java": JAVA_LOADS,
+    "published": (*DEFAULT, *PARTS, "console", "pipeline"),
 }
 OVER_TLS = ("start", *LOADS, "kill", "idle", "connections", "partitions", "more-brokers", "memory")
 """Only their clients learn from `--tls` how to connect."""
@@ -73,8 +75,7 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         "python -m bench", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parts = (QUEUE_TABLE, TIERED_TABLE, STREAMS_TABLE, SQL_TABLE, CONNECT_TABLE, MIRROR_TABLE, PLATFORM_TABLE)
-    names = (*DEFAULT, *JAVA_LOADS, *GROUPS, *parts, *scenarios())
+    names = (*DEFAULT, *JAVA_LOADS, *GROUPS, *PARTS, *scenarios())
     add = parser.add_argument
     add("--only", nargs="+", choices=names, default=DEFAULT, metavar="NAME", help=", ".join(names))
     add("--nodes", type=int, choices=(1, 3), help="run all chosen loads on this many nodes, and on no other cluster")

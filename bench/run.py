@@ -85,8 +85,9 @@ class Run:
         size = streams.SMALL if self.small else streams.FULL
         if STREAMS_TABLE in names:
             with self._step(STREAMS_TABLE):
-                streams.compare(real, self.results, size)
-        if SQL_TABLE in names:
+                compare = sql.compare_with_streams if SQL_TABLE in names else streams.compare
+                compare(real, self.results, size)
+        elif SQL_TABLE in names:
             with self._step(SQL_TABLE):
                 sql.compare(compiled, partial(self.results.column, SQL_TABLE), size)
         if connect.CONNECT_TABLE in names:

@@ -13,7 +13,7 @@ from bench.servers.contenders import BARNABAS, KAFKA, ROOT
 PAGES = (ROOT / "README.md", ROOT / "docs" / "reference" / "performance.md")
 """All their tables come from one run."""
 PARTS = ROOT / "docs" / "reference" / "performance-of-parts.md"
-"""Each of its tables may come from a run of its own, and names the machine."""
+"""A table names the machine, unless one run has measured all tables."""
 _BLOCK = re.compile(r"<!-- bench: (\S+) -->\n.*?<!-- /bench -->", re.DOTALL)
 
 
@@ -46,9 +46,12 @@ def publish(results: Results, pages: tuple[Path, ...] = PAGES, parts: Path = PAR
         raise Incomplete(f"these steps failed: {', '.join(results.failures)}; repeat them with --add")
     blocks = tables.blocks(results)
     shown = parts.read_text(encoding="utf-8")
-    alone = {name: f"{blocks[name]}\n\n{blocks['setting']}" for name in _BLOCK.findall(shown) if name in blocks}
-    texts = {parts: _replaced(shown, alone)}
+    alone = {name: blocks[name] for name in _BLOCK.findall(shown) if name in blocks}
+    texts: dict[Path, str] = {}
     if (results.loads and not results.secure) or not alone:
-        texts |= {page: filled(page.read_text(encoding="utf-8"), blocks) for page in pages}
+        texts = {page: filled(page.read_text(encoding="utf-8"), blocks) for page in pages}
+    if not texts or {*_BLOCK.findall(shown)} - {*alone, "secure"}:
+        alone = {name: f"{table}\n\n{blocks['setting']}" for name, table in alone.items()}
+    texts[parts] = _replaced(shown, alone)
     for page, text in texts.items():
         page.write_text(text, encoding="utf-8")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import platform
 import statistics
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -14,6 +15,20 @@ from bench.warmup import WarmUp, Window
 
 Figures = dict[str, float]
 """One contender's figures, by the title of their row. A title ends with its unit."""
+UNSTEADY = "†"
+
+
+def note_warm_up(figures: Figures, warmed: WarmUp, words: str = "") -> None:
+    """If its time ran out, the tables mark the contender's figures whose titles have these words."""
+    print(f"  {'steady' if warmed.steady else 'NOT steady'} after {warmed.seconds:.0f} s: {words}", file=sys.stderr)
+    if warmed.steady:
+        figures.pop(UNSTEADY + words, None)
+    else:
+        figures[UNSTEADY + words] = warmed.seconds
+
+
+def is_unsteady(figures: Figures, title: str) -> bool:
+    return any(note.startswith(UNSTEADY) and note.removeprefix(UNSTEADY) in title for note in figures)
 
 
 class Outcome(msgspec.Struct):

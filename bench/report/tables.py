@@ -7,9 +7,9 @@ import textwrap
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from bench.report.results import Figures, Outcome, Results
+from bench.report.results import UNSTEADY, Figures, Outcome, Results, is_unsteady
 from bench.servers.contenders import BARNABAS, KAFKA, LIMIT, PURE
-from bench.workloads.catalog import LOADS, PARITY, Load
+from bench.workloads.catalog import LOADS, Load
 
 NODE_TABLE, CLIENT_TABLE = "nodes", "python-clients"
 OUR_CLIENT, RIVAL_CLIENT = "barnabas.client", "aiokafka"
@@ -18,7 +18,6 @@ MIRROR_TABLE, MIRROR_MAKER = "mirror", "MirrorMaker 2"
 SQL_TABLE, SQL_SERVER, BY_HAND = "sql", "SQL", "by hand"
 START = "cold start of one node until a record is acknowledged, s"
 FAILOVER = "a producer's pause after `kill -9` of its leader, three cold nodes, s"
-UNSTEADY = "†"
 SHAPES = {1: "One broker", 3: "Three replicas"}
 
 
@@ -33,7 +32,6 @@ class Row:
     """By contender."""
     more_is_better: bool = False
     unsteady: frozenset[str] = frozenset()
-    goal: float | None = None
 
     def cell(self, name: str) -> str:
         return number(self.values[name]) + UNSTEADY * (name in self.unsteady) if name in self.values else ""
@@ -70,16 +68,8 @@ def comparison(corner: str, rows: Sequence[Row], ours: str = BARNABAS, rivals: S
     names = list(dict.fromkeys(name for row in rows for name in row.values))
     commits = [name for name in names if name not in (BARNABAS, PURE, LIMIT, *rivals)] if ours == BARNABAS else []
     pairs = [(each, rival) for rival in rivals for each in (ours, PURE)] + [(ours, commit) for commit in commits]
-    head = [corner, *names, *(f"{'ours' if a == ours else a} ÷ {b}" for a, b in pairs), "goal"]
-    lines = [
-        [
-            row.title,
-            *map(row.cell, names),
-            *(row.ratio(a, b) for a, b in pairs),
-            f"{row.goal:.2f}" if row.goal and rivals[0] in row.values else "",
-        ]
-        for row in rows
-    ]
+    head = [corner, *names, *(f"{'ours' if a == ours else a} ÷ {b}" for a, b in pairs)]
+    lines = [[row.title, *map(row.cell, names), *(row.ratio(a, b) for a, b in pairs)] for row in rows]
     return markdown(head, lines)
 
 
@@ -94,15 +84,14 @@ def _row(
     figure: Callable[[Outcome], float | None],
     *,
     more_is_better: bool = False,
-    goal: float | None = None,
 ) -> Row:
     values = {name: value for name, outcome in outcomes.items() if (value := figure(outcome)) is not None}
     unsteady = frozenset(name for name, outcome in outcomes.items() if not outcome.steady)
-    return Row(title, values, more_is_better, unsteady, goal)
+    return Row(title, values, more_is_better, unsteady)
 
 
-def _cpu_row(load: Load, outcomes: Mapping[str, Outcome], goal: float | None = None) -> Row:
-    return _row(f"{load.title}, {load.cost_unit}", outcomes, lambda each: each.cost * load.cost_scale, goal=goal)
+def _cpu_row(load: Load, outcomes: Mapping[str, Outcome]) -> Row:
+    return _row(f"{load.title}, {load.cost_unit}", outcomes, lambda each: each.cost * load.cost_scale)
 
 
 def _rate_row(load: Load, outcomes: Mapping[str, Outcome]) -> Row:
@@ -110,8 +99,7 @@ def _rate_row(load: Load, outcomes: Mapping[str, Outcome]) -> Row:
 
 
 def cpu(results: Results, nodes: int) -> str:
-    is_plain = nodes == 1 and not results.secure
-    rows = [_cpu_row(load, outcomes, load.goal if is_plain else PARITY) for load, outcomes in _measured(results, nodes)]
+    rows = [_cpu_row(load, outcomes) for load, outcomes in _measured(results, nodes)]
     return comparison("server CPU", rows)
 
 
@@ -143,12 +131,13 @@ def warm_ups(results: Results) -> str:
 
 
 def _figure_rows(columns: Mapping[str, Figures]) -> list[Row]:
-    titles = dict.fromkeys(title for figures in columns.values() for title in figures)
+    titles = dict.fromkeys(title for figures in columns.values() for title in figures if UNSTEADY not in title)
     return [
         Row(
             title,
             {name: figures[title] for name, figures in columns.items() if title in figures},
             more_is_better=title.endswith(("/s", "a second")),
+            unsteady=frozenset(name for name, figures in columns.items() if is_unsteady(figures, title)),
         )
         for title in titles
     ]

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from bench.report.results import Figures
+from bench.report.results import Figures, note_warm_up
 from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import BARNABAS, KAFKA, Contender
 from bench.servers.processes import compiler_cpu_of, cpu_of, peak_rss_of, rss_of
@@ -201,14 +201,14 @@ def mariadb_stream(worker: Worker) -> Iterator[Turn]:
 
 
 LOADS = {
-    "file source, 100 B": (file_source, 20.0),
-    "file sink, 100 B": (file_sink, 20.0),
-    "PostgreSQL's snapshot": (snapshot, 60.0),
-    "PostgreSQL's stream": (stream, 50.0),
-    "MariaDB's snapshot": (mariadb_snapshot, 60.0),
-    "MariaDB's stream": (mariadb_stream, 50.0),
+    "file source, 100 B": (file_source, 10.0),
+    "file sink, 100 B": (file_sink, 10.0),
+    "PostgreSQL's snapshot": (snapshot, 30.0),
+    "PostgreSQL's stream": (stream, 25.0),
+    "MariaDB's snapshot": (mariadb_snapshot, 30.0),
+    "MariaDB's stream": (mariadb_stream, 25.0),
 }
-"""Each load, and the most seconds for which Java's worker warms up under it."""
+"""Each load, and the fewest seconds for which Java's worker warms up under it."""
 
 
 def compare(contenders: list[Contender], column: Callable[[str], Figures]) -> None:
@@ -228,8 +228,8 @@ def compare(contenders: list[Contender], column: Callable[[str], Figures]) -> No
             column(name)["a worker's start: CPU, s"] = cpu_of(pid)
             time.sleep(2)
             column(name)["memory of an idle worker, MB"] = rss_of(pid)
-        for title, (load, most_warm_seconds) in LOADS.items():
-            for name, cost in _costs(title, workers, load, most_warm_seconds).items():
+        for title, (load, least_warm_seconds) in LOADS.items():
+            for name, cost in _costs(title, workers, load, least_warm_seconds, column).items():
                 column(name)[f"{title}: CPU a record, µs"] = cost * 1e6
         for worker in workers:
             column(worker.name)["the most memory under these loads, MB"] = peak_rss_of(worker.pid)
@@ -253,16 +253,15 @@ def _costs(
     title: str,
     workers: list[Worker],
     load: Callable[[Worker], contextlib.AbstractContextManager[Turn]],
-    most_warm_seconds: float,
+    least_warm_seconds: float,
+    column: Callable[[str], Figures],
 ) -> dict[str, float]:
     """Each worker's seconds of CPU for one record: the median of its turns."""
     with contextlib.ExitStack() as stack:
         turns = {each.name: partial(_window, each, stack.enter_context(load(each))) for each in workers}
         for name, turn in turns.items():
             if name == KAFKA:
-                warmed = warm_up(turn, most_warm_seconds / 2, most_warm_seconds, paced=True)
-                state = "steady" if warmed.steady else "NOT steady"
-                print(f"  {title}, {name}: {state} after {warmed.seconds:.0f} s", file=sys.stderr, flush=True)
+                note_warm_up(column(name), warm_up(turn, least_warm_seconds, paced=True), title)
             else:
                 turn()
         windows = [(name, turns[name]()) for name in rounds(list(turns))]

@@ -22,7 +22,7 @@ from barnabas.client.admin_types import TopicDescription
 from barnabas.client.blocking import Admin
 from barnabas.client.errors import ClientError
 from barnabas.testing.ports import claimed
-from bench.report.results import Figures
+from bench.report.results import Figures, note_warm_up
 from bench.report.tables import MIRROR_MAKER
 from bench.servers.cluster import HOST, PAUSABLE, Cluster, started
 from bench.servers.contenders import BARNABAS, KAFKA, Contender
@@ -40,7 +40,7 @@ RECORDS, FEW_RECORDS = 500_000, 30_000
 """In a turn."""
 PARTITIONS: Final = 6
 ROUND_TRIP: Final = 0.05
-MOST_WARM_SECONDS: Final = 80.0
+LEAST_WARM_SECONDS: Final = 40.0
 _LOOK_SECONDS: Final = 0.02
 _NODE: Final = {**PAUSABLE, "log.retention.check.interval.ms": "2000", "offsets.topic.num.partitions": "1"}
 _RELAYED, _DISTANT = "through a relay", "with 50 ms of delay"
@@ -123,8 +123,7 @@ def compare(contenders: list[Contender], column: Callable[[str], Figures], *, sm
             java = stack.enter_context(_with_mirror_maker(new_copy("java")))
             turns[MIRROR_MAKER] = java.turn
             if not small:
-                warmed = warm_up(java.turn, MOST_WARM_SECONDS / 2, MOST_WARM_SECONDS, paced=True)
-                print(f"  {MIRROR_MAKER}: {'steady' if warmed.steady else 'NOT steady'}", file=sys.stderr, flush=True)
+                note_warm_up(column(MIRROR_MAKER), warm_up(java.turn, LEAST_WARM_SECONDS, paced=True), "a gigabyte")
         near.turn()
         far.turn()
         windows = [(name, turns[name]()) for name in rounds(list(turns))]

@@ -20,11 +20,11 @@ from barnabas.protocol.messages.incremental_alter_configs import (
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.records.builder import build_batch
 from bench import turns
-from bench.report.results import Figures
+from bench.report.results import Figures, note_warm_up
 from bench.scenarios.warm import SOON_DELETED
 from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import Contender
-from bench.warmup import Window, measure, warm_up
+from bench.warmup import MOST_SECONDS, Window, measure, warm_up
 from bench.workloads import topics
 from bench.workloads.clients import ClientFailure
 from bench.workloads.share_consumers import PARTITIONS, VALUES, Pool, holding_a_record, share_consumer
@@ -35,7 +35,6 @@ CONSUMERS: Final = 10
 BATCHES: Final = 1000
 """In each partition: the usual backlog is 450,000 records."""
 KILLS: Final = 3
-MOST_WARM_SECONDS: Final = 90.0
 RATE: Final = f"{CONSUMERS} share consumers, 100 B: records a second"
 COST: Final = "server CPU for a million records, s"
 _GROUP_RESOURCE: Final = 32
@@ -74,10 +73,8 @@ class _Queue:
 
         topics.wait_until(all_have_joined, "all share consumers to get records")
         least = self.cluster.contender.least_warm_seconds
-        warmed = warm_up(self.window, least, MOST_WARM_SECONDS if least else turns.MOST_WITHOUT_JIT)
-        state = "steady" if warmed.steady else "still not steady"
-        print(f"  {self.cluster.name}: {state} after {warmed.seconds:.0f} s", file=sys.stderr, flush=True)
-        self.figures[f"{state} after, s"] = warmed.seconds
+        warmed = warm_up(self.window, least, MOST_SECONDS if least else turns.MOST_WITHOUT_JIT)
+        note_warm_up(self.figures, warmed)
 
     def most_memory(self, batches: int) -> float:
         """MB of the largest node, while this backlog is drained."""

@@ -24,7 +24,7 @@ from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
 from bench import turns
-from bench.report.results import Figures
+from bench.report.results import Figures, note_warm_up
 from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import KAFKA, Contender
 from bench.warmup import Window, measure, warm_up
@@ -39,7 +39,6 @@ RECORD_BYTES: Final = 1000
 OLD_RECORDS: Final = 1_000_000
 UPLOADED_RECORDS: Final = 400_000
 CONSUMERS: Final = 50
-MOST_WARM_SECONDS: Final = 60.0
 PRODUCING_SECONDS: Final = 2.0
 _CACHE_BYTES: Final = 256 << 20
 _SETTINGS: Final = {**SETTINGS, "offsets.topic.num.partitions": "1"}
@@ -180,11 +179,12 @@ class _Node:
                     raise topics.TooSlow(f"{len(left)} consumers did not get their records")
         return most - self._idle_rss
 
-    def warm(self, title: str, window: Callable[[], Window]) -> None:
+    def warm(self, window: Callable[[], Window], *rows: str) -> None:
         least = self.cluster.contender.least_warm_seconds
         if least:
-            warmed = warm_up(window, least, MOST_WARM_SECONDS)
-            self.figures[f"{title}: {'steady' if warmed.steady else 'still not steady'} after, s"] = warmed.seconds
+            warmed = warm_up(window, least)
+            for words in rows:
+                note_warm_up(self.figures, warmed, words)
         else:
             window()
 
@@ -210,7 +210,7 @@ def compare(contenders: Sequence[Contender], column: Callable[[str], Figures]) -
 def _compare_reads(nodes: Sequence[_Node]) -> None:
     for node in nodes:
         node.keep_old_records()
-        node.warm("reading", partial(node.read, "remote"))
+        node.warm(partial(node.read, "remote"), "one consumer", "CPU to read")
     requests = {node: node.requests for node in nodes}
     passes = [(node, node.read("local"), node.read("remote")) for node in turns.rounds(nodes)]
     for node in nodes:
@@ -228,7 +228,7 @@ def _compare_reads(nodes: Sequence[_Node]) -> None:
 
 def _compare_uploads(nodes: Sequence[_Node]) -> None:
     for node in nodes:
-        node.warm("uploading", node.upload)
+        node.warm(node.upload, "upload")
     windows = [(node, node.upload()) for node in turns.rounds(nodes)]
     for node in nodes:
         costs = (window.cost for uploader, window in windows if uploader is node)

@@ -1,13 +1,14 @@
-"""Warms a scenario's cluster, and notes among its figures how long that took."""
+"""Warms a scenario's cluster, and notes among its figures if it did not get steady."""
 
 from __future__ import annotations
 
 import statistics
+import sys
 from collections.abc import Callable
 from functools import partial
 
 from bench import turns
-from bench.report.results import Figures
+from bench.report.results import Figures, note_warm_up
 from bench.servers.cluster import Cluster
 from bench.warmup import MOST_SECONDS, WarmUp, measure, warm_up
 from bench.workloads.catalog import Load
@@ -42,4 +43,7 @@ def steady_rate(driver: Driver, figures: Figures, title: str) -> float:
 
 
 def _note(figures: Figures, title: str, warmed: WarmUp) -> None:
-    figures[f"{title}: {'steady' if warmed.steady else 'still not steady'} after, s"] = warmed.seconds
+    """A scenario's rows share one cluster, so any warm-up that was cut short marks them all."""
+    print(f"  warmed up: {title}", file=sys.stderr)
+    if not warmed.steady:
+        note_warm_up(figures, warmed)

@@ -12,10 +12,10 @@ from functools import partial
 from typing import Final
 
 from bench import turns
-from bench.report.results import Figures
-from bench.report.tables import BY_HAND, SQL_SERVER
+from bench.report.results import UNSTEADY, Figures, Results
+from bench.report.tables import BY_HAND, JAVA_STREAMS, SQL_SERVER, SQL_TABLE, STREAMS_TABLE
 from bench.servers.cluster import Cluster, started
-from bench.servers.contenders import KAFKA, Contender
+from bench.servers.contenders import BARNABAS, KAFKA, Contender
 from bench.servers.processes import rss_of
 from bench.sql.server import QUERIES, SqlTrial
 from bench.streams import comparison as streams
@@ -33,18 +33,39 @@ _IDLE_SECONDS: Final = 10.0
 def compare(contenders: Sequence[Contender], column: Callable[[str], Figures], size: streams.Size) -> None:
     """The first contender is the broker and the server."""
     ours = contenders[0]
-    server = _server_of(ours)
     others = [dataclasses.replace(libraries.barnabas(ours), name=BY_HAND)]
     others += [libraries.kafka_streams() for each in contenders if each.name == KAFKA]
     with started(ours, 1, streams.BROKER_SETTINGS) as cluster:
         for work in streams.WORKS:
-            if work.kind in QUERIES:
-                query = SqlTrial(cluster, server, work.kind, streams.COMMIT_MS)
-                query.settings["ksql.streams.statestore.cache.max.bytes"] = 48 << 20  # as the others have
+            if queries := _queries(ours, cluster, work):
                 trials = [Trial(cluster, each, work.kind, streams.COMMIT_MS) for each in others]
-                streams.compare_cpu([query, *trials], work, size, column)
-        with _serving(cluster, server) as trial:
-            column(SQL_SERVER).update(_pull_queries(trial) | _idling(trial))
+                streams.compare_cpu(queries + trials, work, size, column)
+    column(SQL_SERVER).update(_alone(ours))
+
+
+def compare_with_streams(contenders: Sequence[Contender], results: Results, size: streams.Size) -> None:
+    """Fills both tables from the same turns, so that they agree."""
+    streams.compare(contenders, results, size, partial(_queries, contenders[0]))
+    measured = results.figures[STREAMS_TABLE]
+    queries = measured.pop(SQL_SERVER)
+    results.figures[SQL_TABLE] = {SQL_SERVER: queries | _alone(contenders[0])}
+    for name, source in ((BY_HAND, BARNABAS), (JAVA_STREAMS, JAVA_STREAMS)):
+        for title, figure in measured.get(source, {}).items():
+            if title in queries or UNSTEADY in title:
+                results.column(SQL_TABLE, name)[title] = figure
+
+
+def _queries(ours: Contender, cluster: Cluster, work: streams.Work) -> list[Trial]:
+    if work.kind not in QUERIES:
+        return []
+    query = SqlTrial(cluster, _server_of(ours), work.kind, streams.COMMIT_MS)
+    query.settings["ksql.streams.statestore.cache.max.bytes"] = 48 << 20  # as the others have
+    return [query]
+
+
+def _alone(ours: Contender) -> Figures:
+    with started(ours, 1, streams.BROKER_SETTINGS) as cluster, _serving(cluster, _server_of(ours)) as trial:
+        return _pull_queries(trial) | _idling(trial)
 
 
 def idle_queries(contender: Contender) -> Figures:

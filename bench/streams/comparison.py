@@ -15,7 +15,7 @@ import msgspec
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from bench import turns
-from bench.report.results import Figures, Results
+from bench.report.results import Figures, Results, note_warm_up
 from bench.report.tables import JAVA_STREAMS, QUIX, STREAMS_TABLE
 from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import BARNABAS, JVM_WARM_SECONDS, KAFKA, PURE, Contender
@@ -23,7 +23,7 @@ from bench.streams import libraries, orders
 from bench.streams.libraries import Library
 from bench.streams.trial import PARTITIONS, Trial
 from bench.streams.with_barnabas import Sale
-from bench.warmup import warm_up
+from bench.warmup import MOST_SECONDS, warm_up
 from bench.workloads import topics
 from bench.workloads.driver import SETTINGS
 
@@ -66,12 +66,14 @@ class Size:
     paced_records: int
 
 
-FULL: Final = Size(turns.ROUNDS, 6, 22.0, 1_000_000, 1500)
+FULL: Final = Size(turns.ROUNDS, 6, MOST_SECONDS, 1_000_000, 1500)
 SMALL: Final = Size(1, 2, 0.0, 200_000, 400)
 """Shows that the benchmark works. Its JVMs are not warm."""
+Guests = Callable[[Cluster, Work], list[Trial]]
+"""Others that take turns with the libraries."""
 
 
-def compare(contenders: Sequence[Contender], results: Results, size: Size) -> None:
+def compare(contenders: Sequence[Contender], results: Results, size: Size, guests: Guests | None = None) -> None:
     """The peers take part if Kafka is among the contenders. The first contender is also the broker."""
     players = [libraries.barnabas(each) for each in contenders if each.name in (BARNABAS, PURE)]
     if any(each.name == KAFKA for each in contenders):
@@ -81,7 +83,7 @@ def compare(contenders: Sequence[Contender], results: Results, size: Size) -> No
     with started(contenders[0], 1, BROKER_SETTINGS) as cluster:
         for work in WORKS:
             trials = [Trial(cluster, each, work.kind, COMMIT_MS) for each in players if each.lacks != work.kind]
-            compare_cpu(trials, work, size, column)
+            compare_cpu(trials + (guests(cluster, work) if guests else []), work, size, column)
         for step in (state, takeover, latency):
             for library in players:
                 if library.name in (BARNABAS, JAVA_STREAMS):
@@ -110,8 +112,7 @@ def compare_cpu(trials: Sequence[Trial], work: Work, size: Size, column: Callabl
             if trial.library.name == JAVA_STREAMS and size.most_warm_seconds:
                 turn = partial(trial.turn, blocks, count(trial))
                 warmed = warm_up(turn, JVM_WARM_SECONDS, size.most_warm_seconds, paced=True)
-                steady = "steady" if warmed.steady else "still not steady"
-                column(JAVA_STREAMS)[f"{work.title}: {steady} after, s"] = warmed.seconds
+                note_warm_up(column(JAVA_STREAMS), warmed, work.title)
             else:
                 trial.turn(orders.one_each(_PROBE) if trial.library.name == QUIX else blocks, 1)
         order = turns.rounds(trials, size.rounds)

@@ -8,9 +8,6 @@ from functools import partial
 
 from bench.workloads import clients, java_clients
 
-PARITY = 1.0
-"""The goal with three replicas, with logins, and with Java's client."""
-
 
 @dataclass(frozen=True, slots=True)
 class Load:
@@ -29,8 +26,6 @@ class Load:
     bulk: bool = False
     """Whether it writes so much that its topic must be replaced between turns."""
     partitions: int = clients.PARTITIONS
-    goal: float = 0.9
-    """The most CPU that one broker of Barnabas should need, in relation to Kafka's."""
 
     @property
     def cost_unit(self) -> str:
@@ -51,7 +46,7 @@ def stream(size: int, window: int, **settings: object) -> Callable[[str], client
 def java(name: str, title: str, unit: str, *, records: int, consumers: int = 0) -> Load:
     client = partial(java_clients.Rounds, records=records, consumers=consumers)
     partitions = java_clients.PARTITIONS
-    return Load(name, title, unit, client, bulk=records > partitions, partitions=partitions, goal=PARITY)
+    return Load(name, title, unit, client, bulk=records > partitions, partitions=partitions)
 
 
 COMPACTION = Load(
@@ -70,7 +65,7 @@ _LIBRDKAFKA = (
         small=True,
         replicated=True,
     ),
-    Load("one-at-a-time", "one record at a time", "request", clients.OneAtATime, goal=0.8, small=True, replicated=True),
+    Load("one-at-a-time", "one record at a time", "request", clients.OneAtATime, small=True, replicated=True),
     Load(
         "many-producers",
         "100 producers, 20 records a second each",
@@ -84,7 +79,6 @@ _LIBRDKAFKA = (
         "100 B, idempotent, batches of 16 KB",
         "record",
         stream(100, 20_000, enable_idempotence=True, linger_ms=5, batch_size=1 << 14),
-        goal=0.7,
         replicated=True,
         bulk=True,
     ),
@@ -108,11 +102,10 @@ _LIBRDKAFKA = (
         "fetches of one record, 8 consumers",
         "fetch",
         partial(clients.Tail, consumers=8),
-        goal=0.6,
         small=True,
     ),
     Load("consume", "consume 1 KB", "record", partial(clients.Backlog, size=1024, count=200_000)),
-    Load("commits", "offset commits, 8 groups", "request", partial(clients.Commits, groups=8), goal=0.8, small=True),
+    Load("commits", "offset commits, 8 groups", "request", partial(clients.Commits, groups=8), small=True),
     COMPACTION,
 )
 _JAVA = (

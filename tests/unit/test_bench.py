@@ -12,7 +12,7 @@ import pytest
 
 from bench import turns
 from bench.report import pages, tables
-from bench.report.results import Outcome, Results
+from bench.report.results import Outcome, Results, note_warm_up
 from bench.run import warm_allowance
 from bench.servers.processes import cpu_of
 from bench.warmup import WarmUp, Window, is_steady, warm_up
@@ -126,10 +126,10 @@ def results():
 
 def test_the_cpu_table_marks_losses_and_unsteady_figures(results):
     assert tables.cpu(results, 1).splitlines() == [
-        "| server CPU | Barnabas | without C | Kafka | limit | ours ÷ Kafka | without C ÷ Kafka | goal |",
-        "|---|---:|---:|---:|---:|---:|---:|---:|",
-        "| one record a request, pipelined, µs a request | 30.0 | 90.0 | 60.0 | 5.00 | 0.50 | **1.50** | 0.90 |",
-        "| compaction, records of 200 B, s a GB | 3.00 |  | 2.00† |  | **1.50**† |  | 0.90 |",
+        "| server CPU | Barnabas | without C | Kafka | limit | ours ÷ Kafka | without C ÷ Kafka |",
+        "|---|---:|---:|---:|---:|---:|---:|",
+        "| one record a request, pipelined, µs a request | 30.0 | 90.0 | 60.0 | 5.00 | 0.50 | **1.50** |",
+        "| compaction, records of 200 B, s a GB | 3.00 |  | 2.00† |  | **1.50**† |  |",
         "",
         "† Not yet steady when its time to warm up ran out.",
     ]
@@ -140,6 +140,18 @@ def test_a_lower_rate_is_a_loss_and_a_paced_load_has_no_rate(results):
         "| one record a request, pipelined | 8,000 | 20,000 | 10,000 | 50,000 | **0.80** | 2.00 |"
     ]
     assert tables.figures(results, tables.CLIENT_TABLE).endswith("| produce, records/s | 100 | 200 | **0.50** |")
+
+
+def test_a_parts_table_marks_the_rows_whose_peer_was_not_steady():
+    theirs = {"files, µs": 2.0, "rows, µs": 4.0}
+    note_warm_up(theirs, WarmUp(180.0, False, []), "files")
+    note_warm_up(theirs, WarmUp(20.0, True, []), "rows")
+    results = Results(figures={"connect": {"Barnabas": {"files, µs": 1.0, "rows, µs": 1.0}, "Kafka": theirs}})
+    assert tables.figures(results, "connect").splitlines()[2:5] == [
+        "| files, µs | 1.00 | 2.00† | 0.50† |",
+        "| rows, µs | 1.00 | 4.00 | 0.25 |",
+        "",
+    ]
 
 
 def test_a_higher_latency_is_a_loss(results):
