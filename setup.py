@@ -1,5 +1,6 @@
 """Finds the packages, and builds the compiled module. All other settings are in pyproject.toml."""
 
+import os
 import sysconfig
 from pathlib import Path
 
@@ -17,6 +18,9 @@ for package, folder in unlinked.items():
 # A Python without the global interpreter lock has no stable ABI. There the module does not build, and its twin runs.
 has_stable_abi = not sysconfig.get_config_var("Py_GIL_DISABLED")
 
+# Without a compiler, the module's twin in Python does the work. But a release's wheel must have the module.
+is_release = os.environ.get("CIBUILDWHEEL") == "1"
+
 setup(
     packages=sorted(packages),
     package_dir={"": "src", **unlinked},
@@ -26,7 +30,7 @@ setup(
             [f"{part}.c"],
             depends=["protocol/records/_reader.h"],
             py_limited_api=True,
-            optional=True,  # without a compiler, its twin in Python does the work
+            optional=not is_release,
         )
         for part in ("protocol/_codec", "protocol/records/_compiled", "protocol/records/_key_table")
     ],

@@ -96,6 +96,13 @@ def test_it_runs_a_cluster_without_links_or_a_compiler(repository, tmp_path):
     assert "(without the compiled module: it was installed without a C compiler" in version
 
 
+@pytest.mark.proof
+def test_a_releases_wheel_is_not_built_without_the_compiled_module(repository, tmp_path):
+    archive = source("zip", repository, tmp_path)
+    with pytest.raises(AssertionError, match="/no/compiler"):
+        run(*PIP, "wheel", "--no-deps", archive, cwd=tmp_path, CC="/no/compiler", CIBUILDWHEEL="1")
+
+
 def packages_of(lines, python):
     for needed in map(Requirement, lines):
         if needed.marker and not needed.marker.evaluate({"python_version": python}):
