@@ -10,7 +10,7 @@ RUN apt-get update \
 COPY . /src
 ARG EXTRAS=security,tiered,operator,console,connect,sql
 RUN python3 -m venv /opt/barnabas \
-    && /opt/barnabas/bin/pip install --no-cache-dir "/src[${EXTRAS}]" \
+    && /opt/barnabas/bin/pip install --no-cache-dir --constraint /src/constraints.txt "/src[${EXTRAS}]" \
     # pip succeeds even if the compiled module does not build.
     && /opt/barnabas/bin/python -P -c "from barnabas.protocol import _codec; from barnabas.protocol.records import _compiled, _key_table" \
     && /opt/barnabas/bin/pip uninstall -y pip
@@ -20,14 +20,21 @@ FROM ${BASE}
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates netcat-openbsd python3 wget \
     && rm -rf /var/lib/apt/lists/* \
-    && useradd --uid 1000 --create-home --shell /bin/bash appuser \
-    && mkdir -p /etc/confluent /etc/kafka/secrets /mnt/shared/config /var/lib/kafka/data \
-    && chown appuser:appuser /etc/kafka/secrets /mnt/shared/config /var/lib/kafka/data \
-    # Scripts made for Confluent's image look here.
-    && ln -s /etc/kafka/docker /etc/confluent/docker
+    && useradd --uid 1000 --create-home --shell /bin/bash appuser
 COPY --from=build /opt/barnabas /opt/barnabas
-COPY --chown=appuser:appuser deploy/container/etc /etc/kafka
-COPY --chown=appuser:appuser deploy/container/kafka /opt/kafka
+COPY deploy/container/etc /etc/kafka
+COPY deploy/container/kafka /opt/kafka
+RUN mkdir -p /etc/confluent /etc/kafka/secrets /mnt/shared/config /var/lib/kafka/data \
+    # Scripts made for Confluent's image look here.
+    && ln -s /etc/kafka/docker /etc/confluent/docker \
+    # A checkout on Windows has text files in place of these links.
+    && for tool in /opt/kafka/bin/kafka-*; do ln -sf program "$tool"; done \
+    && ln -sf run /etc/kafka/docker/launch \
+    && ln -sf /etc/kafka/docker/server.properties /opt/kafka/config/server.properties \
+    # A user id that the image does not know, as on OpenShift, is in the group 0.
+    && chown -R appuser:root /etc/kafka /mnt/shared/config /opt/kafka /var/lib/kafka \
+    && chmod -R u=rwX,go=rX /etc/kafka /opt/kafka \
+    && chmod -R g+w /etc/kafka /var/lib/kafka
 
 ENV PATH=/opt/barnabas/bin:/opt/kafka/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 USER 1000

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ from barnabas.local.container import defaults, health_address, settings_file
 from barnabas.runtime.settings.settings import Settings
 from barnabas.server.settings.roles import parts_of
 from barnabas.server.startup.node_checks import check_node
+from tests.support.deploy.docker_lines import docker_lines
 
 CONTAINER = Path(__file__).parents[3] / "deploy" / "container"
 APACHES_ID = "5L6g3nShT-eMCtK--X86sw"
@@ -66,6 +68,18 @@ def test_the_default_file_and_the_compose_file_are_accepted(tmp_path: Path) -> N
         assert whole.ignored == []
         for role, part in parts_of(whole).items():
             check_node(part, role)
+
+
+@pytest.mark.parametrize("line", docker_lines("run"), ids=lambda line: line.split()[2])
+def test_the_manuals_lines_give_a_node_that_needs_no_other(line: str, tmp_path: Path) -> None:
+    variables = dict(re.findall(r"--env (\w+)=(\S+)", line))
+    file = settings_file(variables, tmp_path / "absent", CONTAINER / "etc" / "docker" / "server.properties")
+    settings = Settings.load(file, environment=variables, with_kafka_variables=True)
+    whole = settings.changed(dict(pair.split("=", 1) for pair in defaults(settings)))
+    assert whole.ignored == []
+    for role, part in parts_of(whole).items():
+        check_node(part, role)
+    assert whole.int("offsets.topic.replication.factor") == whole.int("transaction.state.log.replication.factor") == 1
 
 
 def test_the_image_has_each_program_by_both_names() -> None:
