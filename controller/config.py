@@ -59,6 +59,7 @@ class ControllerConfig:
     num_partitions: int = 1
     default_replication_factor: int = 1
     delete_topic_enable: bool = True
+    folders_ignore_case: bool = False
     session_timeout: float = 9.0
     believes_witnesses: bool = True
     """Whether a silent broker may be fenced before its session ends."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from barnabas import system
 from barnabas.controller.config import BalancerConfig, ControllerConfig, TokenConfig
 from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authorization.setup import authorizer
@@ -15,6 +16,7 @@ def controller_config(settings: Settings, cluster_id: str) -> ControllerConfig:
         cluster_id=cluster_id,
         num_partitions=settings.int("num.partitions"),
         default_replication_factor=settings.int("default.replication.factor"),
+        folders_ignore_case=system.FOLDERS_IGNORE_CASE,
         delete_topic_enable=settings.bool("delete.topic.enable"),
         session_timeout=settings.seconds("broker.session.timeout.ms"),
         believes_witnesses=not settings.is_set("broker.session.timeout.ms"),

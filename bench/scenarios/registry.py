@@ -16,6 +16,7 @@ from typing import Final
 
 from barnabas.cli.without_typer import registry_command
 from barnabas.client import blocking
+from barnabas.local import handover
 from barnabas.registry.records import Record, Schema, SchemaVersion, encode
 from barnabas.registry.subjects import DEFAULT_CONTEXT, Subject
 from bench.report.results import Figures
@@ -64,8 +65,8 @@ class _Node:
 @contextlib.contextmanager
 def _running(config: Path, *overrides: str) -> Iterator[_Node]:
     began = time.monotonic()
-    command = registry_command(config, overrides)
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
+    command, env = registry_command(config), handover.environment_with(overrides)
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, env=env) as process:
         assert process.stdout is not None
         try:
             ready = process.stdout.readline()

@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self, TypeVar
 
 import trio
 
+from barnabas import system
 from barnabas.client.callers.caller import acting_for, is_interrupted, this_thread
 from barnabas.client.errors import ClientClosed, ConfigurationError
 from barnabas.net.real_clock import RealClock
@@ -47,8 +48,7 @@ def _after_fork() -> None:
         thread.is_here = False
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+system.after_fork(_after_fork)
 
 
 class _Turns(trio.abc.Instrument):
@@ -258,7 +258,7 @@ class ClientThread(Generic[C]):
 def _check_real_threads() -> None:
     """gevent and eventlet remove the system calls that trio needs, and turn threads into coroutines."""
     gevent = sys.modules.get("gevent.monkey")
-    has_calls = os.name == "nt" or hasattr(select, "epoll") or hasattr(select, "kqueue")
+    has_calls = not system.IS_UNIX or hasattr(select, "epoll") or hasattr(select, "kqueue")
     if not has_calls or (gevent is not None and gevent.is_module_patched("threading")):
         raise ConfigurationError(
             "this client does not work after gevent or eventlet has patched the process: use workers with processes or "

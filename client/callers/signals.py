@@ -17,6 +17,7 @@ from typing import Any, Final
 
 import trio
 
+from barnabas import system
 from barnabas.client.errors import ClientClosed, ClientError
 
 GRACE: Final = 5.0
@@ -106,8 +107,7 @@ def _after_fork() -> None:
     _restore_default()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+system.after_fork(_after_fork)
 
 
 class _Interrupts:

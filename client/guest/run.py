@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import signal
 import socket
 import threading
@@ -13,6 +12,7 @@ from typing import Any, Final
 
 import trio
 
+from barnabas import system
 from barnabas.client.errors import ClientClosed, ConfigurationError
 from barnabas.client.guest.turns import Turns, best_turns, hooks_kept
 from barnabas.client.guest.waiting import Latch
@@ -148,5 +148,4 @@ def _after_fork() -> None:
         _here.guest = None
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+system.after_fork(_after_fork)

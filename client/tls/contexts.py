@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import os
 import ssl
-from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
-from tempfile import NamedTemporaryFile
 from typing import Final
 
+from barnabas import system
 from barnabas.client.tls.certificates import CLIENT
 from barnabas.client.tls.ciphers import limit
 from barnabas.client.tls.pem import pem_text
@@ -17,7 +14,6 @@ from barnabas.client.tls.settings import TlsMistake, TlsSettings
 from barnabas.client.tls.stores import Authorities, Identity, read_authorities, read_identity, shown
 from barnabas.net import real_time
 
-_OPEN_FILES: Final = Path("/proc/self/fd")
 _REASONS: Final = {
     "KEY_VALUES_MISMATCH": "its private key belongs to another certificate",
     "KEY_TYPE_MISMATCH": "its private key belongs to another certificate",
@@ -81,7 +77,7 @@ def _load(context: ssl.SSLContext, text: str, password: str | None) -> OSError |
         return password
 
     try:
-        with _as_file(text) as path:
+        with system.secret_file(text) as path:
             context.load_cert_chain(path, None, given)
     except OSError as error:
         return error
@@ -105,18 +101,3 @@ def _decrypted(key: str, password: str) -> str | None:
         return None
     protection = serialization.BestAvailableEncryption(password.encode())
     return opened.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, protection).decode()
-
-
-@contextmanager
-def _as_file(text: str) -> Iterator[str]:
-    """Python loads keys only from files. Where the system allows it, this one is never on a disk."""
-    if hasattr(os, "memfd_create") and _OPEN_FILES.is_dir():
-        with open(os.memfd_create("key"), "w", encoding="utf-8") as memory:
-            memory.write(text)
-            memory.flush()
-            yield str(_OPEN_FILES / str(memory.fileno()))
-        return
-    with NamedTemporaryFile("w", encoding="utf-8") as file:
-        file.write(text)
-        file.flush()
-        yield file.name

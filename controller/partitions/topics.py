@@ -106,6 +106,10 @@ def _check_name(state: ControllerState, name: str) -> None:
         raise WireError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic '{name}' already exists.")
     for other in state.image.topics.colliding_with(name):
         raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Topic '{name}' collides with existing topic: {other}")
+    for topic in state.image.topics.by_id.values() if state.config.folders_ignore_case else ():
+        if topic.name.lower() == name.lower():
+            reason = f"Topic '{name}' collides with existing topic: {topic.name}. File names on macOS ignore case."
+            raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION, reason)
 
 
 def _configs(state: ControllerState, wanted: _Wanted) -> dict[str, str]:

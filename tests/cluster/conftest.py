@@ -7,6 +7,7 @@ from collections.abc import Generator, Iterator
 
 import pytest
 
+from barnabas.local import handover
 from barnabas.local.layout import Layout
 from barnabas.testing import cluster, processes
 from barnabas.testing.processes import Cluster
@@ -29,8 +30,8 @@ def _quick_starts() -> Iterator[None]:
     """Clusters begin with a process that has imported everything. The manual's recipes run without that."""
 
     def spawn(layout: Layout, owner: str) -> Process:
-        command = processes.command_line(layout, owner)
-        return Process(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        command, env = processes.command_line(layout, owner), handover.environment_with(layout.overrides)
+        return Process(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=env)
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(processes, "_spawn", spawn)

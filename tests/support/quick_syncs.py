@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from barnabas.storage.disk import real_disk
+from barnabas import system
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -15,5 +15,5 @@ def quick_syncs() -> Iterator[None]:
     """Nobody waits for the platter, which would take longer than all else. A closed file is still an error."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(os, "fsync", os.fstat)
-        patch.setattr(real_disk, "_fdatasync", os.fstat)
+        patch.setattr(system, "sync_data", os.fstat)
         yield

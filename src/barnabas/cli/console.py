@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from barnabas import system
 from barnabas.cli.arguments.options import noun
 from barnabas.cli.connection.access import Access, Asked, profile_names, resolve
 from barnabas.cli.failures import CommandError, UsageError
@@ -61,6 +62,7 @@ def console(
 
     It works with any Kafka cluster, and finds it as the other commands do.
     """
+    system.require_unix("the console")
     if (advice := missing_extra()) is not None:
         raise CommandError(advice)
     from barnabas.console import program, properties  # noqa: PLC0415 - needs the extra `console`

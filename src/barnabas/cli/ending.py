@@ -7,12 +7,14 @@ import sys
 from collections.abc import Callable
 from typing import NoReturn
 
+from barnabas import system
 from barnabas.cli.failures import EXIT_INTERRUPTED
 from barnabas.cli.terminal.wrapping import say
 
 
 def run_to_end(program: str, work: Callable[[], object]) -> NoReturn:
     """Do the work, and exit with 0 (done), 1 (failed) or 2 (wrong usage). Error messages begin with `program`."""
+    system.use_utf8()
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")  # for characters that the locale lacks, and non-text names
     try:

@@ -7,6 +7,7 @@ client that other commands use.
 from __future__ import annotations
 
 import importlib
+import sys
 from collections.abc import Mapping, Sequence
 from functools import cache
 from pathlib import Path
@@ -22,6 +23,7 @@ from barnabas.cli.arguments.aliases import Group
 from barnabas.cli.broker.start import Config, Overrides
 from barnabas.cli.broker.start import app as broker
 from barnabas.cli.ending import run_to_end
+from barnabas.local import handover
 from barnabas.protocol.records.loops import describe
 
 SECTIONS: Final[Mapping[str, Mapping[str, str]]] = {
@@ -212,13 +214,13 @@ def server(
     of Apache Kafka: KAFKA_NODE_ID is node.id.
     """
     overrides = [*(override or []), *([] if cores is None else [f"barnabas.cores={cores}"])]
-    without_typer.exec_program(without_typer.node_command(None, config, overrides))
+    handover.exec_program(without_typer.node_command(None, config), overrides)
 
 
 @app.command()
 def controller(config: Config, override: Overrides = None) -> None:
     """Run a controller in the foreground, until SIGTERM or Ctrl-C."""
-    without_typer.exec_program(without_typer.node_command("controller", config, override or []))
+    handover.exec_program(without_typer.node_command("controller", config), override or [])
 
 
 @app.command()
@@ -227,7 +229,7 @@ def registry(config: RegistryConfig, override: Overrides = None) -> None:
 
     It speaks the REST API of Confluent's registry, and keeps the schemas in a topic of any Kafka cluster.
     """
-    without_typer.exec_program(without_typer.registry_command(config, override or []))
+    handover.exec_program(without_typer.registry_command(config), override or [])
 
 
 @cache
@@ -238,4 +240,5 @@ def _command() -> Any:
 
 def main(arguments: Sequence[str] | None = None) -> NoReturn:
     """Run a command (default: the process's arguments) and exit with 0 (done), 1 (failed) or 2 (wrong usage)."""
-    run_to_end("barnabas", lambda: _command()(arguments, prog_name="barnabas"))
+    words = sys.argv[1:] if arguments is None else arguments  # on Windows, click would expand `*` into file names
+    run_to_end("barnabas", lambda: _command()(words, prog_name="barnabas"))

@@ -9,6 +9,7 @@ import sys
 from collections.abc import Sequence
 from typing import cast
 
+from barnabas.local import handover
 from barnabas.local.errors import CertificateError, LayoutError, NodeDidNotStart
 from barnabas.local.layout import Layout
 from barnabas.local.run import Owner, run
@@ -19,7 +20,7 @@ def main(arguments: Sequence[str]) -> None:
     """Run the cluster. The arguments are `Layout.to_json()` and an `Owner`."""
     layout, owner = arguments
     try:
-        run(Layout.from_json(layout), restart=False, owner=cast("Owner", owner))
+        run(Layout.from_json(layout, handover.take_overrides()), restart=False, owner=cast("Owner", owner))
     except SettingsError as error:
         sys.exit("\n".join(error.mistakes))
     except (LayoutError, NodeDidNotStart, CertificateError, OSError) as error:

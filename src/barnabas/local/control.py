@@ -1,7 +1,7 @@
 """Lets other processes control the nodes of a running `barnabas dev`. Each request and answer is a line of JSON.
 
 The supervisor listens on a Unix socket. A socket's path is limited to about 100 bytes, so the path stays short however
-long the cluster's directory name is.
+long the cluster's directory name is. It is in /tmp, because another shell may have another TMPDIR.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from barnabas import system
 from barnabas.local.discovery import other_directories
 
 ACTIONS = ("kill", "stop", "start", "pause", "resume")
@@ -34,7 +35,30 @@ class ControlError(Exception):
 def socket_path(directory: Path) -> Path:
     """The socket of the supervisor of the cluster under `directory`."""
     digest = hashlib.sha256(os.fsencode(directory.resolve())).hexdigest()[:16]
-    return Path(tempfile.gettempdir()) / f"barnabas-{os.getuid()}-{digest}.sock"
+    folder = "/tmp" if os.access("/tmp", os.W_OK) else tempfile.gettempdir()
+    return Path(folder, f"barnabas-{os.getuid()}-{digest}.sock")
+
+
+def _places(directory: Path) -> Iterator[str]:
+    """The socket is in the supervisor's TMPDIR if that is of release 0.3 or older, or cannot write to /tmp."""
+    path = socket_path(directory)
+    yield str(path)
+    yield os.path.join(tempfile.gettempdir(), path.name)
+    yield from system.unix_sockets_named(path.name)
+
+
+def _connect(directory: Path, timeout: float | None) -> socket.socket:
+    """Raises ConnectionRefusedError if no supervisor of this user listens."""
+    for path in _places(directory):
+        with (
+            contextlib.suppress(FileNotFoundError, PermissionError, ConnectionRefusedError),
+            socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection,
+        ):
+            if os.lstat(path).st_uid == os.geteuid():
+                connection.settimeout(timeout)
+                connection.connect(path)
+                return connection.dup()
+    raise ConnectionRefusedError
 
 
 @contextlib.contextmanager
@@ -58,8 +82,9 @@ def listening(directory: Path) -> Iterator[socket.socket]:
 
 def somebody_listens(directory: Path) -> bool:
     """Whether a supervisor runs the cluster under `directory`."""
-    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
-        return connection.connect_ex(str(socket_path(directory))) == 0
+    with contextlib.suppress(OSError), _connect(directory, None):
+        return True
+    return False
 
 
 def read_request(connection: socket.socket) -> tuple[str, str]:
@@ -87,9 +112,7 @@ def act(directory: Path, action: str, node: str, timeout: float = 60.0) -> str:
         ControlError: the cluster is not running, the node does not exist, or its state does not allow the action.
     """
     try:
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
-            connection.settimeout(timeout)
-            connection.connect(str(socket_path(directory)))
+        with _connect(directory, timeout) as connection:
             connection.sendall(json.dumps({"action": action, "node": node}).encode() + b"\n")
             with connection.makefile("rb") as lines:
                 line = lines.readline(MAX_LINE)

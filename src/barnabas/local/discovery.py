@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 from pathlib import Path
+
+from barnabas import system
 
 
 def running_below() -> list[Path]:
@@ -24,9 +25,11 @@ def other_directories(asked: Path) -> str:
 
 def is_running(directory: Path) -> bool:
     """`barnabas dev` and its nodes hold this lock until the last of them has exited."""
+    if not system.IS_UNIX:
+        return False
     try:
         with open(directory / ".dev.lock", "rb", opener=_open_at_once) as lock:
-            fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            system.lock_file(lock, shared=True)
     except BlockingIOError:
         return True
     except OSError:

@@ -11,6 +11,8 @@ import signal
 from types import FrameType
 from typing import Final
 
+from barnabas import system
+
 SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 
 
@@ -26,12 +28,12 @@ def heed(*, exit_code: int | None = None) -> None:
     for number in SIGNALS:
         if signal.getsignal(number) is not signal.SIG_IGN:  # shells ignore some signals for background jobs
             signal.signal(number, end)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+    system.unblock_signals(SIGNALS)
 
 
 def hold() -> None:
     """Block signals from now on. They stay blocked while another program replaces this process."""
-    signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
+    system.block_signals(SIGNALS)
 
 
 def leave_interrupts() -> None:

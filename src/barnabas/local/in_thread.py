@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
+from barnabas import system
 from barnabas.broker.process import run_broker
 from barnabas.controller.process import run_controller
 from barnabas.local.errors import EmbeddedError
@@ -224,6 +225,7 @@ def embedded(
     tiered: bool = False,
 ) -> Iterator[Embedded]:
     """See `barnabas.testing.embedded`. `is_scratch`: the caller will remove the directory, so it needs no syncs."""
+    system.require_unix("a cluster for tests")
     set_up_embedded()
     raise_limit()  # never lowered again: other code may have opened more files by then
     with contextlib.ExitStack() as stack:

@@ -188,17 +188,15 @@ class Layout:
         return (*self.nodes, *self.service_nodes)
 
     def to_json(self) -> str:
-        """The layout as an argument for another process."""
-        shape = [self.controllers, self.brokers, self.base_port, self.overrides, self.secure, self.host, self.services]
+        """The layout as an argument for another process. It lacks the overrides, which may be secret."""
+        shape = [self.controllers, self.brokers, self.base_port, self.secure, self.host, self.services]
         return json.dumps([str(self.directory), *shape, self.tiered, self.least_permissions])
 
     @classmethod
-    def from_json(cls, text: str) -> Layout:
+    def from_json(cls, text: str, overrides: tuple[str, ...] = ()) -> Layout:
         """The reverse of `to_json`."""
-        directory, controllers, brokers, base_port, overrides, secure, host, services, *flags = json.loads(text)
-        return cls(
-            Path(directory), controllers, brokers, base_port, tuple(overrides), secure, host, tuple(services), *flags
-        )
+        directory, controllers, brokers, base_port, secure, host, services, *flags = json.loads(text)
+        return cls(Path(directory), controllers, brokers, base_port, overrides, secure, host, tuple(services), *flags)
 
     def of(self, role: str) -> list[NodeSpec]:
         """The nodes of one role, in order of their ids."""

@@ -7,13 +7,13 @@ moment to stop by themselves.
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import json
 import os
 import time
 from collections.abc import Iterator
 from typing import IO
 
+from barnabas import system
 from barnabas.local import control
 from barnabas.local.errors import LayoutError
 from barnabas.local.layout import Layout
@@ -39,12 +39,13 @@ def hold(layout: Layout) -> Iterator[None]:
             if real_time.monotonic() > deadline:
                 raise LayoutError(f"an earlier `barnabas dev` left {_left_behind(layout)} running; kill them")
             time.sleep(POLL_SECONDS)
+        os.set_inheritable(lock.fileno(), system.FORK_NEEDS_EXEC)
         yield
 
 
 def _locked(lock: IO[str]) -> bool:
     try:
-        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        system.lock_file(lock)
     except BlockingIOError:
         return False
     return True

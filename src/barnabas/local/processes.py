@@ -19,6 +19,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Literal
 
+from barnabas import system
 from barnabas.local import early_signals
 from barnabas.local.children import exit_after
 from barnabas.local.layout import NodeSpec
@@ -28,7 +29,7 @@ State = Literal["starting", "ready", "not ready", "paused", "stopping", "stopped
 NodeMain = Callable[[NodeSpec, int], int]
 """Runs one node in the forked child: its spec and the descriptor of the channel -> exit code."""
 
-SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+SIGNALS = system.STOP_SIGNALS
 LAST_BYTES = 16_384
 
 
@@ -87,13 +88,13 @@ def fork(node: Node, main: NodeMain, shed: Callable[[], None]) -> None:
     sys.stdout.flush()
     sys.stderr.flush()
     # A signal that reached the child while it still has the supervisor's handlers would be lost.
-    signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
+    system.block_signals(SIGNALS)
     try:
         pid = os.fork()
         if pid == 0:
             exit_after(partial(_become, node.spec, main, shed, ours, theirs))
     finally:
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+        system.unblock_signals(SIGNALS)
     theirs.close()
     node.pid, node.channel, node.state = pid, ours, "starting"
     node.was_ready, node.asked_to_stop, node.restart_at, node.status = False, False, None, {}
@@ -108,7 +109,7 @@ def _become(
     for number in (signal.SIGHUP, signal.SIGCHLD):
         signal.signal(number, signal.SIG_DFL)
     early_signals.heed(exit_code=0)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+    system.unblock_signals(SIGNALS)
     ours.close()
     shed()
     _redirect(spec.log_file)

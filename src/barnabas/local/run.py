@@ -11,6 +11,8 @@ from functools import partial
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Literal
 
+from barnabas import system
+from barnabas.local import handover
 from barnabas.local.delay import Delay
 from barnabas.local.errors import LayoutError, NodeDidNotStart
 from barnabas.local.layout import BUCKET_FOLDER, HOST, Layout, NodeSpec, make_directory
@@ -54,7 +56,8 @@ def run(
     raise_limit()
     make_directory(layout.directory)
     screen = screen or Screen()
-    supervisor = Supervisor(layout, partial(_run_child, layout), restart=restart, report=screen.report)
+    child = _exec_child if system.FORK_NEEDS_EXEC else run_child
+    supervisor = Supervisor(layout, partial(child, layout), restart=restart, report=screen.report)
     with supervisor.opened(has_owner=owner != "nobody"):
         if fresh:
             layout.forget()
@@ -62,7 +65,7 @@ def run(
         had_bucket = (layout.directory / BUCKET_FOLDER).exists()
         try:
             for_clients = prepare(layout)
-            for name in layout.services:
+            for name in () if system.FORK_NEEDS_EXEC else layout.services:
                 SERVICES[name].program()  # imports it once, before the processes are forked
             preload()
             with screen.opened():
@@ -166,7 +169,13 @@ def _look_for_lost_voters(layout: Layout) -> None:
             )
 
 
-def _run_child(layout: Layout, node: NodeSpec, channel: int) -> int:
+def _exec_child(layout: Layout, node: NodeSpec, channel: int) -> int:
+    os.set_inheritable(channel, True)
+    command = handover.python_command("barnabas.local.spawned", layout.to_json(), str(node.id), str(channel))
+    handover.exec_program(command, layout.overrides)
+
+
+def run_child(layout: Layout, node: NodeSpec, channel: int) -> int:
     if node.service is None:
         role: Role = "broker" if node.role == "broker" else "controller"
         return run_node(role, node.config_file, layout.node_overrides, channel=channel)

@@ -7,14 +7,13 @@ it.
 from __future__ import annotations
 
 import errno
-from contextlib import suppress
 from typing import Final
+
+from barnabas import system
 
 SHORTAGES: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
 """OS errors that are not caused by the file or the peer: a resource has run out, and may be available later."""
 
-_FALLBACKS: Final = (1 << 20, 1 << 16, 10_240)
-"""Some systems call the hard limit infinite and refuse to set it. macOS takes the last one."""
 _RESERVE_SHARE: Final = 4
 _MOST_RESERVED: Final = 1_000
 
@@ -23,15 +22,9 @@ def raise_limit() -> tuple[int, int]:
     """Raise the soft limit to the hard one. Returns the soft limit before and after. Has no effect if this is
     impossible.
     """
-    before, hard = _limits()
-    if before != hard:
-        import resource  # noqa: PLC0415 - the client also runs where this module is missing
-
-        for limit in (hard, *(fallback for fallback in _FALLBACKS if fallback > before)):
-            with suppress(ValueError, OSError):
-                resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
-                break
-    return before, _limits()[0]
+    before = system.open_files_limit()
+    system.raise_open_files_limit()
+    return before, system.open_files_limit()
 
 
 def most_for_connections() -> int:
@@ -39,15 +32,5 @@ def most_for_connections() -> int:
 
     The system gives out the lowest free number, so a number shows how many are in use.
     """
-    limit = _limits()[0]
+    limit = system.open_files_limit()
     return limit - min(limit // _RESERVE_SHARE, _MOST_RESERVED)
-
-
-def _limits() -> tuple[int, int]:
-    try:
-        import resource  # noqa: PLC0415 - the client also runs where this module is missing
-    except ImportError:  # not a Unix
-        return 1 << 20, 1 << 20
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    infinite = resource.RLIM_INFINITY
-    return (1 << 30 if soft == infinite else soft), hard

@@ -20,10 +20,9 @@ from barnabas.net import polling
 from barnabas.net.addresses import host_port_text
 from barnabas.net.descriptors import most_for_connections
 from barnabas.protocol.types import FileSlice, Part
+from barnabas.system import CONNECTING, HAS_SENDFILE, IOV_MAX, socket_error
 
-_IOV_MAX: Final = 1024 if not hasattr(os, "sysconf") else min(1024, max(16, os.sysconf("SC_IOV_MAX")))
 _MSG_MORE: Final[int] = getattr(socket, "MSG_MORE", 0)
-_HAS_SENDFILE: Final = hasattr(os, "sendfile")
 _PREAD_BYTES: Final = 256 * 1024
 _FILE_BYTES_AT_ONCE: Final = 4 * 1024 * 1024
 """A socket may accept many megabytes at once, which would block the event loop for milliseconds. With less than this,
@@ -181,7 +180,7 @@ class SocketTransport:
         try:
             if len(parts) == 1:
                 return self._socket.send(buffers[0])
-            return self._socket.sendmsg(buffers) if 0 < len(parts) <= _IOV_MAX else self._send_runs(parts)
+            return self._socket.sendmsg(buffers) if 0 < len(parts) <= IOV_MAX else self._send_runs(parts)
         except BlockingIOError:
             return 0
 
@@ -191,7 +190,7 @@ class SocketTransport:
         index, count = 0, len(parts)
         while index < count:
             start = index
-            while index < count and index - start < _IOV_MAX and not isinstance(parts[index], FileSlice):
+            while index < count and index - start < IOV_MAX and not isinstance(parts[index], FileSlice):
                 index += 1
             if index > start:
                 run = cast("Sequence[bytes]", parts if index - start == count else parts[start:index])
@@ -228,7 +227,7 @@ class SocketTransport:
         return sent
 
     def _send_some_of(self, fd: int, position: int, size: int) -> int:
-        if _HAS_SENDFILE:
+        if HAS_SENDFILE:
             return os.sendfile(self._socket.fileno(), fd, position, size)
         data = os.pread(fd, min(size, _PREAD_BYTES), position)
         return self._socket.send(data) if data else 0
@@ -397,11 +396,11 @@ def address_text(address: Any) -> str:
 async def _connect(sock: socket.socket, address: Any) -> None:
     sock.setblocking(False)
     code = sock.connect_ex(address)
-    if code in (errno.EINPROGRESS, errno.EWOULDBLOCK):
+    if code in CONNECTING:
         await trio.lowlevel.wait_writable(sock)
         code = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
     if code:
-        raise OSError(code, os.strerror(code))
+        raise socket_error(code)
 
 
 async def _resolve(host: str, port: int, *, passive: bool = False) -> list[tuple[int, int, int, Any]]:

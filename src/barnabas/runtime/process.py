@@ -17,6 +17,7 @@ from typing import Final, TypeVar
 
 import trio
 
+from barnabas import system
 from barnabas.net.descriptors import raise_limit
 from barnabas.runtime import logging
 from barnabas.runtime.failure import NodeFailure, cause_of
@@ -90,6 +91,7 @@ def run_process(main: Callable[[NodeProcess], Awaitable[None]], settings: Settin
     SIGTERM and SIGINT ask for an orderly stop, and a second signal makes the process exit at once. `main` must return
     soon after `process.stop` is requested.
     """
+    system.require_unix("running a node or a service")
     impatience = _Impatience()
     raise_limit()
     try:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import json
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -14,7 +13,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from barnabas.local import control
+from barnabas import system
+from barnabas.local import control, handover
 from barnabas.local.layout import Layout
 from barnabas.local.probe import probe_ready, probe_status, probe_statuses
 from barnabas.net import real_time
@@ -195,6 +195,7 @@ def start_cluster(
     tiered: bool = False,
 ) -> Iterator[Cluster]:
     """See `barnabas.testing.cluster`."""
+    system.require_unix("a cluster for tests")
     owner = "of the nodes"
     with contextlib.ExitStack() as stack:
         if directory is None:
@@ -226,13 +227,13 @@ def _access(layout: Layout) -> ClientAccess:
 
 def command_line(layout: Layout, owner: str) -> list[str]:
     """The program that runs the cluster. For `owner`, see `barnabas.local.run`."""
-    # -P: do not import modules from the current directory.
-    return [sys.executable, "-P", "-m", "barnabas.local", layout.to_json(), owner]
+    return handover.python_command("barnabas.local", layout.to_json(), owner)
 
 
 def _spawn(layout: Layout, owner: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
         command_line(layout, owner),
+        env=handover.environment_with(layout.overrides),
         stdin=subprocess.PIPE,  # closes when this process exits, even if it is killed
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

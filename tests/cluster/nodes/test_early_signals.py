@@ -51,7 +51,7 @@ def test_in_the_first_moment(layout: Layout, role: str, number: signal.Signals) 
 def test_while_another_program_takes_the_commands_place(layout: Layout) -> None:
     """The second half of what `barnabas broker` does."""
     config = str(layout.of("broker")[0].config_file)
-    program = [sys.executable, "-P", "-m", "barnabas.cli.without_typer", "node", f'["broker", "{config}", []]']
+    program = [sys.executable, "-P", "-m", "barnabas.cli.without_typer", "node", f'["broker", "{config}"]']
     done = run_with_waiting_signal(signal.SIGTERM, program)
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
 

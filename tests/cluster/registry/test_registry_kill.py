@@ -43,7 +43,7 @@ class Node:
 
     def start(self) -> None:
         with self._log.open("a") as log:
-            self._process = Process(registry_command(self._config, []), stdout=subprocess.PIPE, stderr=log)
+            self._process = Process(registry_command(self._config), stdout=subprocess.PIPE, stderr=log)
 
     def wait_ready(self) -> None:
         assert self._process.stdout is not None

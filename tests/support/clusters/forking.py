@@ -121,7 +121,7 @@ def _run(module: str, *arguments: str) -> None:
     """What `python -m MODULE ARGUMENTS` does, once it has imported everything."""
     signal.signal(signal.SIGINT, signal.default_int_handler)
     without_typer: Any = importlib.import_module("barnabas.cli.without_typer")
-    without_typer.exec_program = _become
+    vars(importlib.import_module("barnabas.local.handover"))["exec_program"] = _become
     sys.argv = [module, *arguments]
     if module == "barnabas.cli":
         importlib.import_module("barnabas.cli.__main__").main()
@@ -130,7 +130,8 @@ def _run(module: str, *arguments: str) -> None:
     without_typer.main(arguments)
 
 
-def _become(command: list[str]) -> NoReturn:
+def _become(command: list[str], overrides: list[str]) -> NoReturn:
+    os.environ.update(importlib.import_module("barnabas.local.handover").environment_with(overrides))
     sys.stdout.flush()
     sys.stderr.flush()
     raise _Becomes(command[1:])

@@ -33,7 +33,7 @@ def write_file(path: Path, settings: Mapping[str, str]) -> Path:
 @contextlib.contextmanager
 def mirror_maker(directory: Path, settings: Mapping[str, str]) -> Iterator[subprocess.Popen[str]]:
     """The block begins when all flows run, and kills the process at its end."""
-    command = mirror_maker_command(write_file(directory / "mm2.properties", settings), [], [])
+    command = mirror_maker_command(write_file(directory / "mm2.properties", settings), [])
     log = directory / "mm2.log"
     with log.open("a") as errors:
         process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors, text=True)

@@ -91,7 +91,7 @@ async def test_files_between_buffers(tmp_path: Path) -> None:
 
 
 async def test_files_without_sendfile(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("barnabas.net.transport._HAS_SENDFILE", False)
+    monkeypatch.setattr("barnabas.net.transport.HAS_SENDFILE", False)
     path = tmp_path / "segment"
     path.write_bytes(data := os.urandom(700_000))
     with path.open("rb") as file:

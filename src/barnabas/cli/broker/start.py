@@ -15,6 +15,7 @@ from typer.main import get_command
 
 from barnabas.cli import without_typer
 from barnabas.cli.arguments.aliases import Group, command_first
+from barnabas.local import handover
 
 COMMANDS: Final = ("drain", "add")
 _MODULE: Final = "barnabas.cli.broker.command"
@@ -70,4 +71,4 @@ def broker(context: typer.Context, config: Config, override: Overrides = None) -
     """
     if context.invoked_subcommand is not None:
         return
-    without_typer.exec_program(without_typer.node_command("broker", config, override or []))
+    handover.exec_program(without_typer.node_command("broker", config), override or [])

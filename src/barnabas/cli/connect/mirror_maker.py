@@ -11,6 +11,7 @@ from barnabas.cli import without_typer
 from barnabas.cli.broker.start import Overrides
 from barnabas.cli.failures import CommandError
 from barnabas.connect.extra import missing_extra
+from barnabas.local import handover
 
 
 def run(
@@ -28,4 +29,4 @@ def run(
     if (advice := missing_extra()) is not None:
         raise CommandError(advice)
     targets = [alias.strip() for each in clusters or () for alias in each.split(",")]
-    without_typer.exec_program(without_typer.mirror_maker_command(config, override or [], targets))
+    handover.exec_program(without_typer.mirror_maker_command(config, targets), override or [])

@@ -12,6 +12,7 @@ from barnabas.cli.arguments.options import noun
 from barnabas.cli.broker.start import Overrides
 from barnabas.cli.failures import CommandError
 from barnabas.connect.extra import missing_extra
+from barnabas.local import handover
 
 app = noun("Run a Connect worker, which moves data in and out of any Kafka cluster.")
 
@@ -47,4 +48,4 @@ def worker(
 def _run(config: Path, overrides: list[str], connectors: list[Path] | None) -> None:
     if (advice := missing_extra()) is not None:
         raise CommandError(advice)
-    without_typer.exec_program(without_typer.connect_command(config, overrides, connectors))
+    handover.exec_program(without_typer.connect_command(config, connectors), overrides)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import errno
-import os
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import trio
 
+from barnabas import system
 from barnabas.cli.connection.access import Access
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 HOW_TO_START: Final = "`barnabas dev` starts a cluster on this machine; --bootstrap names another one"
-_REFUSED: Final = os.strerror(errno.ECONNREFUSED)
+_REFUSED: Final = system.socket_error(errno.ECONNREFUSED).strerror
 _SILENCE_SECONDS: Final = 1.0
 """Seconds without an answer before the user is told about the wait."""
 _NEWS_SECONDS: Final = 0.3

@@ -5,16 +5,18 @@ from __future__ import annotations
 import signal
 import subprocess
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
 from barnabas.cli.terminal.wrapping import say
+from barnabas.local import handover
 from barnabas.local.early_signals import SIGNALS
 
 _LOOK_SECONDS: Final = 0.02
 
 
-def run_on(command: list[str], log: Path) -> int:
+def run_on(command: list[str], log: Path, overrides: Sequence[str] = ()) -> int:
     """Start `barnabas dev` in its own session. Returns when it is ready, or with its exit code if it fails.
 
     Its output goes to `log`, and the first lines are shown here too. Ctrl-C and SIGTERM stop a cluster that is not
@@ -28,7 +30,12 @@ def run_on(command: list[str], log: Path) -> int:
     log.touch(mode=0o600)  # a secure cluster prints its password
     with log.open("w", encoding="utf-8") as output:
         process = subprocess.Popen(
-            command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
+            command,
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+            env=handover.environment_with(overrides),
         )
     shown = 0
     while (code := process.poll()) is None and "ready: " not in (said := log.read_text(encoding="utf-8")):

@@ -10,11 +10,12 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
+from barnabas import system
 from barnabas.cli import without_typer
 from barnabas.cli.arguments.aliases import Verb
 from barnabas.cli.dev.background import run_on
 from barnabas.cli.terminal.wrapping import say
-from barnabas.local import control
+from barnabas.local import control, handover
 from barnabas.local.control import cluster_of, nodes_of
 from barnabas.local.discovery import other_directories
 from barnabas.local.errors import LayoutError
@@ -92,6 +93,7 @@ def dev(
     ] = False,
 ) -> None:
     """Start a cluster and stay in the foreground. Ctrl-C stops everything. The data stays in the directory."""
+    system.require_unix("a local cluster")
     if context.invoked_subcommand is not None:
         context.default_map = {context.invoked_subcommand: {"directory": directory}}  # `dev --dir DIR stop`
         return
@@ -106,8 +108,8 @@ def dev(
     command = without_typer.dev_command(layout, restart=restart, fresh=fresh)
     if detach:
         make_directory(layout.directory)
-        raise typer.Exit(run_on(command, layout.directory / "dev.log"))
-    without_typer.exec_program(command)
+        raise typer.Exit(run_on(command, layout.directory / "dev.log", layout.overrides))
+    handover.exec_program(command, layout.overrides)
 
 
 def _command(action: str, what: str) -> None:

@@ -16,6 +16,7 @@ from barnabas.cli.connection.access import Asked
 from barnabas.cli.failures import UsageError
 from barnabas.cli.sql.extra import require_extra
 from barnabas.cli.sql.test import run_test
+from barnabas.local import handover
 
 
 class _Group(TyperGroup):
@@ -97,7 +98,7 @@ def server(
     Servers with the same ksql.service.id share their statements and their work.
     """
     require_extra()
-    without_typer.exec_program(without_typer.sql_command(config, override or []))
+    handover.exec_program(without_typer.sql_command(config), override or [])
 
 
 app.command("test")(run_test)

@@ -13,6 +13,7 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcon
 from dataclasses import replace
 from pathlib import Path
 
+from barnabas import system
 from barnabas.cli.connection.access import Access, Asked, resolve
 from barnabas.cli.connection.local_services import local_service
 from barnabas.cli.connection.session import in_trio, telling
@@ -49,6 +50,7 @@ def run_shell(
             waiting = {"barnabas.sql.pull.wait.for.input": "true"}  # another server may be ksqlDB's, which refuses it
             opening, task = _on_server(server, replace(task, properties={**waiting, **task.properties}))
         else:
+            system.require_unix("SQL without a server (--url)")
             greeting = f"Statements run in this process, on {access.bootstrap}. What you declare ends with the shell."
             opening, task = _in_this_process(access, registry), replace(task, greeting=greeting, is_local=True)
     set_up_embedded()

@@ -14,6 +14,7 @@ from typing import Final
 import trio
 from msgspec.structs import replace
 
+from barnabas import system
 from barnabas.cli.failures import EXIT_USAGE, CommandError, UsageError
 from barnabas.cli.streams import process
 from barnabas.cli.terminal.wrapping import say
@@ -23,6 +24,7 @@ _RESTART_PAUSE: Final = 1.0
 
 def supervise(launch: process.Launch, count: int) -> None:
     """Until SIGTERM or Ctrl-C. Raises CommandError if a process has failed."""
+    system.require_unix("a streams application")
     supervisor = _Supervisor()
     trio.run(supervisor.run, [replace(launch, number=number) for number in range(count)])
     if supervisor.failure:

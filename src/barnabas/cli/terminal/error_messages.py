@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from barnabas import system
 from barnabas.cli.failures import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_USAGE, CommandError
 from barnabas.cli.terminal.streams import stdout_path
 from barnabas.client.errors import (
@@ -99,7 +100,7 @@ def explain(error: BaseException) -> Failure | None:
             return Failure(f"{text}; {advice}", EXIT_FAILED)
         case BrokerError():
             return _with_advice(error, error.code)
-        case ClientError() | CertificateError():
+        case ClientError() | CertificateError() | system.NeedsUnix():
             return Failure(str(error), EXIT_FAILED)
         case KeyboardInterrupt():
             return Failure("", EXIT_INTERRUPTED)

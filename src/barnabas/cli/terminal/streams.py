@@ -10,6 +10,7 @@ from typing import Final
 
 import trio
 
+from barnabas import system
 from barnabas.cli.failures import CommandError
 from barnabas.cli.terminal.line_cutter import LineCutter
 
@@ -27,7 +28,9 @@ async def stdin_lines() -> AsyncGenerator[list[bytes], None]:
     """
     descriptor, cutter = sys.stdin.fileno(), LineCutter()
     try:
-        while chunk := await trio.to_thread.run_sync(os.read, descriptor, _CHUNK_BYTES, abandon_on_cancel=True):
+        while chunk := await trio.to_thread.run_sync(
+            system.read_input, descriptor, _CHUNK_BYTES, abandon_on_cancel=True
+        ):
             lines = cutter.cut(chunk)
             if cutter.begun_bytes > _MAX_LINE_BYTES:
                 raise CommandError(f"a line of standard input is longer than {_MAX_LINE_BYTES} bytes")
@@ -51,7 +54,7 @@ async def write_stdout(lines: Iterable[bytes]) -> None:
 def _write_all(descriptor: int, data: bytes) -> None:
     rest = memoryview(data)
     while rest:
-        rest = rest[os.write(descriptor, rest) :]
+        rest = rest[system.write_output(descriptor, rest) :]
 
 
 def stdin_bytes() -> int | None:
@@ -62,10 +65,7 @@ def stdin_bytes() -> int | None:
 
 def stdout_path() -> str:
     """The file that standard output goes to, if the system reports it."""
-    try:
-        return os.readlink("/proc/self/fd/1")
-    except OSError:
-        return "standard output"
+    return system.path_of(1) or "standard output"
 
 
 def leave_stdout() -> None:

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from barnabas import system
 from barnabas.protocol.types import random_uuid
 from barnabas.runtime.settings.endpoints import http_address, listeners
 from barnabas.runtime.settings.settings import Settings, SettingsError
@@ -40,6 +41,8 @@ def brokers_of(settings: Settings, *, may_be_several: bool) -> list[Settings]:
     if count > 1:
         if not may_be_several:
             raise _mistake(settings, CORES, "is only for brokers, and not for those of `barnabas dev`")
+        if system.FORK_NEEDS_EXEC:
+            raise _mistake(settings, CORES, "must be 1 on macOS; `barnabas dev --brokers N` runs several brokers")
         if first >= settings.int(_ID_STEP):
             raise _mistake(settings, _ID_STEP, f"must be above every node.id of the cluster's files, such as {first}")
         settings.value("barnabas.metrics.password")  # the host uses it, so no broker may call it unused
@@ -62,7 +65,7 @@ def automatic_count(cpus: int) -> int:
 
 def usable_cpus(cgroups: Path = Path("/sys/fs/cgroup"), own: Path = Path("/proc/self/cgroup")) -> int:
     """The quotas of this process's control group and of those above it count, in both versions of cgroups."""
-    count = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    count = system.cpu_count()
     for line in own.read_text().splitlines() if own.exists() else ():
         _, controllers, path = line.split(":", 2)
         names, group = ["cpu.cfs_quota_us", "cpu.cfs_period_us"] if controllers else ["cpu.max"], Path(path[1:])
@@ -91,7 +94,7 @@ def _is_formatted(folder: str) -> bool:
 def _count(settings: Settings) -> int:
     text = settings.str(CORES)
     if text == "auto":
-        return automatic_count(usable_cpus())
+        return 1 if system.FORK_NEEDS_EXEC else automatic_count(usable_cpus())
     if not re.fullmatch("[1-9][0-9]{0,2}", text):
         raise _mistake(settings, CORES, "must be auto, or a number from 1 to 999")
     return int(text)

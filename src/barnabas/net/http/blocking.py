@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import errno
-import os
 import selectors
 import socket
 from collections.abc import Iterable
 from contextlib import ExitStack, closing
 from typing import Final
 
+from barnabas import system
 from barnabas.net import real_time
 from barnabas.net.addresses import host_port_text
 from barnabas.net.http.conversation import PIECE, Conversation, Request, Response
@@ -96,9 +96,9 @@ class _Call:
             self._socket.setblocking(False)
             self._selector.register(self._socket, selectors.EVENT_WRITE, self)
             failure = self._socket.connect_ex(place)
-            if failure in (0, errno.EINPROGRESS):
+            if failure in (0, *system.CONNECTING):
                 return
-        raise OSError(failure, os.strerror(failure))
+        raise system.socket_error(failure)
 
     def close(self) -> None:
         if self._socket is not None:

@@ -19,6 +19,7 @@ from typing import Final
 
 import msgspec
 
+from barnabas import system
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.mirrors import MirrorsImage
@@ -110,13 +111,9 @@ class Backup:
                     member.size, member.mode = len(data), 0o600
                     members.addfile(member, io.BytesIO(data))
             target.flush()
-            os.fsync(target.fileno())
+            system.sync_file(target.fileno())
         part.replace(file)
-        folder = os.open(file.absolute().parent, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)
+        system.sync_folder(file.absolute().parent)
 
     def restore(self, directory: Path, node_id: int, *, is_broker: bool) -> Path | None:
         """Restore this metadata to a stopped controller. Returns the folder with its previous metadata, if it had any.

@@ -6,11 +6,11 @@ Without JSON, it writes a sample.
 from __future__ import annotations
 
 import pickle
-import resource
 import sys
 from datetime import UTC, datetime
 from typing import Any, Final
 
+from barnabas import system
 from barnabas.client.schemas.formats import format_of
 from barnabas.operations.records.bare import Bare
 from barnabas.operations.records.json_text import json_of
@@ -23,7 +23,7 @@ _LONGEST_SAMPLE: Final = 100_000
 
 def main() -> int:
     written, message, text, seconds = pickle.load(sys.stdin.buffer)
-    resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds))
+    system.limit_cpu(seconds)
     try:
         if text is None:
             data = json_of(

@@ -11,11 +11,11 @@ The source is only read. The new topic shares no object with it, so either can b
 
 from __future__ import annotations
 
-import os
 import tempfile
+import threading
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import IO, Final
 
 import trio
 
@@ -257,7 +257,7 @@ class _Copier:
             await self.target.put(new_name, (await self._source.get(name)).data)
         else:
             with tempfile.TemporaryFile(prefix="barnabas-restore-") as file:
-                passage = _Passage(file.fileno())
+                passage = _Passage(file, threading.Lock())
                 await self.target.put_file(new_name, passage, await self._source.get_into(name, 0, size, passage, 0))
 
 
@@ -265,14 +265,15 @@ class _Copier:
 class _Passage:
     """A file that one bucket writes, and another reads."""
 
-    descriptor: int
+    file: IO[bytes]
+    turn: threading.Lock
 
     def pwritev(self, buffers: Sequence[bytes | bytearray | memoryview], position: int) -> None:
-        for buffer in buffers:
-            rest = memoryview(buffer)
-            while rest:
-                written = os.pwrite(self.descriptor, rest, position)
-                rest, position = rest[written:], position + written
+        with self.turn:
+            self.file.seek(position)
+            self.file.writelines(buffers)
 
     def read(self, position: int, size: int) -> memoryview:
-        return memoryview(os.pread(self.descriptor, size, position))
+        with self.turn:
+            self.file.seek(position)
+            return memoryview(self.file.read(size))

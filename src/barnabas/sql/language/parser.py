@@ -21,6 +21,7 @@ import msgspec
 from lark.lexer import Lexer
 from lark.parsers.lalr_analysis import Shift
 
+from barnabas import system
 from barnabas.sql.errors import Position, SqlError, did_you_mean
 from barnabas.sql.language.expressions import Expression, TypeName
 from barnabas.sql.language.keywords import KEYWORDS, RESERVED
@@ -292,6 +293,6 @@ def _grammar() -> lark.Lark:
         with unfinished.open("wb") as file:
             grammar.save(file)
             file.flush()
-            os.fsync(file.fileno())
+            system.sync_file(file.fileno())
         unfinished.replace(kept)
     return grammar

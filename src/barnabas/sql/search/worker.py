@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pickle
-import resource
 import signal
 import sys
 import time
@@ -12,6 +11,7 @@ from datetime import tzinfo
 from functools import lru_cache
 from typing import Final
 
+from barnabas import system
 from barnabas.operations.records.where import Decoded, Findings
 from barnabas.sql.errors import SqlError
 from barnabas.sql.language.parser import parse_expression
@@ -37,8 +37,7 @@ def _respond(text: str, zone: tzinfo, records: Sequence[Decoded]) -> tuple[list[
 
 def main() -> None:
     parse_expression("1")  # the first request is not charged for the grammar
-    if sys.platform == "linux" and not 0 <= resource.getrlimit(resource.RLIMIT_DATA)[0] <= _MEMORY:
-        resource.setrlimit(resource.RLIMIT_DATA, (_MEMORY, _MEMORY))
+    system.limit_memory(_MEMORY)
     while size := int.from_bytes(sys.stdin.buffer.read(8)):
         seconds, *request = pickle.loads(sys.stdin.buffer.read(size))
         signal.setitimer(signal.ITIMER_PROF, seconds)

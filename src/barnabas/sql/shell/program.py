@@ -11,6 +11,7 @@ from typing import Final
 
 import trio
 
+from barnabas import system
 from barnabas.client.background import Background
 from barnabas.sql.shell.output import Output
 from barnabas.sql.shell.shell import Backend, Failed, Left, Shell
@@ -50,7 +51,7 @@ class _Signals:
 async def run(opening: AbstractAsyncContextManager[Backend], output: Output, task: Task) -> int:
     """Returns the exit code. Raises ClientError if the backend does not open."""
     signals = _Signals()
-    with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM, signal.SIGHUP) as received:
+    with trio.open_signal_receiver(*system.STOP_SIGNALS) as received:
         async with Background() as nursery:
             nursery.start_soon(signals.watch, received)
             with signals.whole:

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import fcntl
 import itertools
 import os
 import time
@@ -22,6 +21,7 @@ from typing import Final
 
 import xxhash
 
+from barnabas import system
 from barnabas.storage.bucket.bucket import OWN_FOLDER, PAGE, PIECE, Listed, Sink, Source, Stored, check_name, pieces_of
 from barnabas.storage.bucket.errors import Conflict, Missing, Refused, Unavailable
 
@@ -38,6 +38,7 @@ class FolderBucket:
     """A `Bucket` for `file://` URLs."""
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
+        system.require_unix("a bucket in a folder")
         self._root = os.path.abspath(path)
         self._own = os.path.join(self._root, OWN_FOLDER)
         self._seen = False
@@ -157,7 +158,7 @@ class FolderBucket:
         for folder in ("new", "locks"):
             os.makedirs(os.path.join(self._own, folder), exist_ok=True)
         with contextlib.suppress(PermissionError):
-            _sync_folder(os.path.dirname(self._root))
+            system.sync_folder(os.path.dirname(self._root))
         self._seen = True
         self._next_sweep = time.monotonic() + _SWEEP_EVERY
         self._remove_leftovers()
@@ -168,7 +169,7 @@ class FolderBucket:
             path = os.path.join(folder, name)
             with contextlib.suppress(FileNotFoundError, BlockingIOError, PermissionError), open(path, "r+b") as file:
                 if os.fstat(file.fileno()).st_mtime < time.time() - _LEFT_FOR:
-                    fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    system.lock_file(file)
                     os.unlink(path)
 
     @contextlib.contextmanager
@@ -178,10 +179,10 @@ class FolderBucket:
         path = os.path.join(self._own, "new", os.urandom(16).hex())
         with open(path, "xb") as file:
             try:
-                fcntl.flock(file, fcntl.LOCK_EX)
+                system.lock_file(file, wait=True)
                 file.writelines(pieces)
                 file.flush()
-                os.fsync(file.fileno())
+                system.sync_file(file.fileno())
                 yield path
             finally:
                 with contextlib.suppress(FileNotFoundError):
@@ -194,7 +195,7 @@ class FolderBucket:
         with open(os.path.join(self._own, "locks", str(number)), "ab") as lock:
             while True:
                 try:
-                    fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    system.lock_file(lock)
                     break
                 except BlockingIOError:
                     if time.monotonic() > deadline:
@@ -217,7 +218,7 @@ class FolderBucket:
         while name:
             name = os.path.dirname(name)
             with contextlib.suppress(FileNotFoundError, NotADirectoryError):
-                _sync_folder(os.path.join(self._root, name))
+                system.sync_folder(os.path.join(self._root, name))
 
     def _remove_empty_folders(self, name: str) -> None:
         with contextlib.suppress(OSError):  # at the first that is not empty
@@ -250,11 +251,3 @@ def _as_prefix(folder: str) -> str:
 
 def _version(data: bytes) -> str:
     return xxhash.xxh3_128_hexdigest(data)
-
-
-def _sync_folder(path: str) -> None:
-    fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(fd)
-    finally:
-        os.close(fd)

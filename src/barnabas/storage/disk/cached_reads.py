@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import ctypes
 import os
-import sys
 from collections.abc import Callable
 from typing import TypeAlias
+
+from barnabas import system
 
 ReadCached: TypeAlias = Callable[[int, bytearray, int], int]
 """Takes a descriptor, the buffer to fill and the position in the file. Returns how many bytes there were. Raises
@@ -26,7 +27,7 @@ def _by_python() -> ReadCached | None:
 
 def by_c_library() -> ReadCached | None:
     """On Linux with glibc 2.26 or newer."""
-    if sys.platform != "linux":
+    if not system.IS_LINUX:
         return None
 
     class Piece(ctypes.Structure):

@@ -14,14 +14,12 @@ Every failure is a `StorageError` that says which directory and which path.
 from __future__ import annotations
 
 import errno
-import os
 from collections.abc import Sequence
 from typing import Final, NamedTuple, Protocol, TypeAlias
 
+from barnabas import system
 from barnabas.protocol.types import FileSlice
 from barnabas.storage.disk import cached_reads
-
-_posix_fadvise = getattr(os, "posix_fadvise", None)
 
 Buffer: TypeAlias = bytes | bytearray | memoryview
 
@@ -195,8 +193,8 @@ class LogSlice(FileSlice):
         Also asks the system to read ahead by the same amount, because a reader of old records usually wants more.
         """
         data = self.file.read(self.offset, self.size)
-        if _posix_fadvise is not None and self.file.fd >= 0:
-            _posix_fadvise(self.file.fd, self.offset + self.size, self.size, os.POSIX_FADV_WILLNEED)
+        if self.file.fd >= 0:
+            system.read_ahead(self.file.fd, self.offset + self.size, self.size)
         return data
 
 
@@ -205,5 +203,5 @@ def forget_cached(file: File) -> None:
 
     After a failed write, the page cache may still hold data that never reached the disk.
     """
-    if _posix_fadvise is not None and file.fd >= 0:
-        _posix_fadvise(file.fd, 0, 0, os.POSIX_FADV_DONTNEED)
+    if file.fd >= 0:
+        system.drop_cached(file.fd)

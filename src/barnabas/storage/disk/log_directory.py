@@ -163,6 +163,13 @@ class LogDirectory:
         found = [(entry.name, mark_of(entry.name)) for entry in self.disk.scan() if entry.is_directory]
         return [name for name, mark in found if mark is not None and mark[1] in marks]
 
+    def check_spelling(self, folder: str) -> None:
+        """Raises StorageError if this name leads to another topic's folder. The directory itself is sound."""
+        alike = [entry.name for entry in self.disk.scan() if entry.name.lower() == folder.lower()]
+        if alike and folder not in alike:
+            reason = f"{self.path} ignores case, so {folder} cannot be kept beside {alike[0]}: use another topic name"
+            raise StorageError("log.dirs", "", OSError(0, reason))
+
     def mark(self, folder: str, topic_id: bytes, mark: str, *, sync: bool = True) -> str:
         """Rename a partition's folder so that it no longer counts as a log, durably if `sync`. Returns the new name.
 

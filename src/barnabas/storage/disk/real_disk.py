@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import fcntl
 import os
 import shutil
 from collections.abc import Callable, Sequence
@@ -11,6 +10,7 @@ from functools import partial, wraps
 from operator import itemgetter
 from typing import ClassVar, Concatenate, Final, NoReturn, ParamSpec, TypeVar
 
+from barnabas import system
 from barnabas.storage.disk import cached_reads
 from barnabas.storage.disk.disk import NO_DESCRIPTOR, SHORTAGES, Buffer, DirectoryLocked, Entry, StorageError
 from barnabas.storage.disk.private_files import close_to_others, mode_of
@@ -20,7 +20,6 @@ from barnabas.storage.disk.spare_descriptors import keep_spares, spares_given_up
 P = ParamSpec("P")
 T = TypeVar("T")
 
-_IOV_MAX: Final = 1024
 _METADATA_FOLDER: Final = "__cluster_metadata-"
 _UNSUPPORTED: Final = (errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS)
 
@@ -75,7 +74,7 @@ class RealFile:
     def pwritev(self, buffers: Sequence[Buffer], position: int) -> None:
         size = sum(map(len, buffers))
         try:
-            written = os.pwritev(self.fd, buffers[:_IOV_MAX], position)
+            written = os.pwritev(self.fd, buffers[: system.IOV_MAX], position)
             if written != size:
                 self._write_rest(b"".join(buffers), written, position)
         except OSError as error:
@@ -152,7 +151,7 @@ class RealFile:
         try:
             if self.fd < 0:
                 raise OSError(errno.EBADF, os.strerror(errno.EBADF))
-            _fdatasync(self.fd)
+            system.sync_data(self.fd)
         except OSError as error:
             if error.errno in SHORTAGES:  # the data may be lost nevertheless
                 error = OSError(errno.EIO, f"not written back: {error.strerror}")
@@ -178,6 +177,7 @@ class RealDisk:
     _keeps_reserve: ClassVar[bool] = False
 
     def __init__(self, directory: str | os.PathLike[str]) -> None:
+        system.require_unix("a node's directory")
         self.directory: str = os.path.abspath(directory)
         self._root = self.directory + "/"
         keep_spares()
@@ -266,11 +266,7 @@ class RealDisk:
     @_with_spares
     def fsync_directory(self, path: str = "") -> None:
         try:
-            fd = os.open(self._root + path, os.O_RDONLY | os.O_CLOEXEC)
-            try:
-                os.fsync(fd)
-            finally:
-                os.close(fd)
+            system.sync_folder(self._root + path)
         except OSError as error:
             self._fail(path, error)
 
@@ -302,7 +298,7 @@ class RealDisk:
                 while view:
                     view = view[file.write(view) :]
                 if sync:
-                    _fdatasync(file.fileno())
+                    system.sync_data(file.fileno())
             os.rename(beside, self._root + path)
         except OSError as error:
             self._fail(path, error)
@@ -311,7 +307,10 @@ class RealDisk:
         return close_to_others(self.directory)
 
     def sync(self) -> None:
-        os.sync()
+        try:
+            system.sync_tree(self.directory)
+        except OSError as error:
+            self._fail("", error)
 
     def space(self) -> tuple[int, int]:
         try:
@@ -326,7 +325,7 @@ class RealDisk:
         except OSError as error:
             self._fail(name, error)
         try:
-            fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            system.lock_file(fd)
         except BlockingIOError:
             os.close(fd)
             raise DirectoryLocked(f"{self.directory} is used by another process (it holds {name})") from None
@@ -380,6 +379,3 @@ def _look_at(found: os.DirEntry[str]) -> Entry | None:
 
 def _broken_link(error: OSError) -> OSError:
     return OSError(error.errno, "a broken symbolic link")
-
-
-_fdatasync = getattr(os, "fdatasync", os.fsync)

@@ -15,14 +15,14 @@ from contextlib import suppress
 from threading import Lock
 from typing import Final
 
+from barnabas import system
+
 NO_ROOM: Final = (errno.ENOSPC, errno.EDQUOT)
 _MOST: Final = 4 << 20
 _SHARE: Final = 0.01
 """Of a small disk. This is less than brokers keep free, so giving it up does not let producers resume."""
 _ROOM_FACTOR: Final = 4
 """The reserve is taken only from a disk that has this many times its size free."""
-
-_allocate = getattr(os, "posix_fallocate", None)
 
 
 class Reserve:
@@ -43,10 +43,7 @@ class Reserve:
             disk = os.fstatvfs(self._fd)
             size = min(_MOST, int(disk.f_blocks * disk.f_frsize * _SHARE))
             if disk.f_bavail * disk.f_frsize >= _ROOM_FACTOR * size:
-                if _allocate is None:
-                    os.pwrite(self._fd, bytes(size), 0)
-                else:
-                    _allocate(self._fd, 0, size)
+                system.allocate(self._fd, size)
                 self._is_held = True
 
     def give_up(self) -> None:

@@ -7,10 +7,11 @@ waits, and so may a write that only goes to memory. This module makes nothing du
 from __future__ import annotations
 
 import ctypes
-import sys
 from collections.abc import Callable
 from functools import cache
 from typing import TYPE_CHECKING, Final
+
+from barnabas import system
 
 if TYPE_CHECKING:
     from barnabas.storage.disk.disk import File
@@ -33,7 +34,7 @@ def begin_writing(file: File, position: int, size: int) -> None:
 @cache
 def _sync_file_range() -> Callable[[int, int, int, int], int] | None:
     """Linux's function, which Python's `os` lacks."""
-    if sys.platform != "linux":
+    if not system.IS_LINUX:
         return None
     found = getattr(ctypes.CDLL(None), "sync_file_range", None)
     if found is not None:

@@ -241,6 +241,7 @@ class LogManager:
         directory.forget(key, lambda other: self._is_in(directory, other))
         folder = f"{topic}-{partition}"
         if directory.disk.scan(folder):
+            directory.check_spelling(folder)
             # The folder belongs to another owner and must not be written to, unless a log has just left it.
             directory.mark(folder, topic_id_in(directory.disk, folder), DELETED if is_left else STRAY)
         directory.disk.make_directory(folder)

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple, Protocol
 
 import msgspec
 
+from barnabas import system
 from barnabas.client.errors import ConfigurationError
 from barnabas.net.addresses import is_loopback, parse_host_port
 
@@ -96,7 +97,7 @@ def _secret_of_this_host(folder: Path) -> str:
         with tempfile.NamedTemporaryFile("w", dir=folder) as new, suppress(FileExistsError):
             new.write(secrets.token_hex(32))
             new.flush()
-            os.fsync(new.fileno())
+            system.sync_file(new.fileno())
             os.link(new.name, path)  # processes that start together see the whole secret or none
         secret = path.read_text(errors="replace")
     except OSError as error:

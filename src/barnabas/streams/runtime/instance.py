@@ -12,6 +12,7 @@ from typing import Final
 import msgspec
 import trio
 
+from barnabas import system
 from barnabas.client.background import Background
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.errors import ClientError
@@ -48,6 +49,7 @@ class Instance:
     def __init__(
         self, program: Program, bootstrap: Bootstrap, security: SecuritySettings, environment: Environment | None
     ) -> None:
+        system.require_unix("a streams application")
         self._program: Final = program
         self._application: Final = program.topology.application
         environment = environment or Environment()

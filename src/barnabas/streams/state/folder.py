@@ -11,7 +11,6 @@ a folder with state after a restart. The assignor then gives it the tasks whose 
 
 from __future__ import annotations
 
-import fcntl
 import itertools
 import logging
 import os
@@ -24,6 +23,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, Final
 
+from barnabas import system
 from barnabas.streams.state.backend import Backend, DamagedState, StateError
 from barnabas.streams.state.store import STALE_AFTER_MS
 
@@ -190,7 +190,7 @@ def _lock_first_free(parent: Path) -> tuple[Path, BinaryIO]:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
         lock = (path / "lock").open("a+b", buffering=0)
         try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            system.lock_file(lock)
         except OSError as error:
             lock.close()
             if not isinstance(error, BlockingIOError):

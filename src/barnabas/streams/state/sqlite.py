@@ -18,6 +18,7 @@ from zlib import crc32
 
 import msgspec
 
+from barnabas import system
 from barnabas.streams.state.backend import ABSENT, Checkpoint, DamagedState, Saved, StateError
 from barnabas.streams.state.ordered import Row, Span
 
@@ -54,6 +55,7 @@ class SqliteDatabase:
         self._sqlite.text_factory = bytearray  # only a damaged row has text, and it must come as far as `_checked`
         try:
             with self._alone():
+                self._sqlite.execute(system.SQLITE_FULL_SYNC)
                 self._sqlite.executescript(_SETUP.format(kibibytes=memory_bytes >> 10))
         except StateError:
             self.close()

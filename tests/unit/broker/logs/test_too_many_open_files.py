@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from barnabas import system
 from barnabas.protocol.errors import ErrorCode
 from barnabas.storage.disk import real_disk
 from barnabas.storage.disk.disk import StorageError
@@ -135,7 +136,7 @@ def test_a_sync_that_fails_for_want_of_memory_is_no_shortage(tmp_path: Path, mon
         raise OSError(errno.ENOMEM, os.strerror(errno.ENOMEM))
 
     file = RealDisk(tmp_path).open("a", create=True)
-    monkeypatch.setattr(real_disk, "_fdatasync", fail)
+    monkeypatch.setattr(system, "sync_data", fail)
     with pytest.raises(StorageError) as raised:
         file.fdatasync()
     assert not raised.value.is_shortage

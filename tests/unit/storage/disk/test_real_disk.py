@@ -10,7 +10,6 @@ from contextlib import nullcontext
 import pytest
 
 from barnabas.storage.disk import cached_reads
-from barnabas.storage.disk import disk as disk_module
 from barnabas.storage.disk.cached_reads import by_c_library
 from barnabas.storage.disk.disk import Entry, LogSlice, StorageError
 from barnabas.storage.disk.real_disk import RealDisk, RealFile
@@ -219,7 +218,7 @@ def test_a_large_slice_is_cached_only_if_each_piece_is(disk, monkeypatch):
 
 def test_what_follows_a_slice_is_read_ahead(disk, monkeypatch):
     asked = []
-    monkeypatch.setattr(disk_module, "_posix_fadvise", lambda *arguments: asked.append(arguments))
+    monkeypatch.setattr(os, "posix_fadvise", lambda *arguments: asked.append(arguments))
     file = disk.open("x", create=True)
     file.pwritev((b"0123456789",), 0)
     assert LogSlice(file, 2, 3).read() == b"234"

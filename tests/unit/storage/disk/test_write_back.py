@@ -45,7 +45,7 @@ def test_the_system_takes_it(log):
 
 
 def test_other_systems_are_left_alone(log, monkeypatch):
-    monkeypatch.setattr(write_back.sys, "platform", "darwin")
+    monkeypatch.setattr("barnabas.system.IS_LINUX", False)
     assert write_back._sync_file_range.__wrapped__() is None
     monkeypatch.setattr(write_back, "_sync_file_range", lambda: None)
     write_back.begin_writing(log.active.file(), 0, 1)

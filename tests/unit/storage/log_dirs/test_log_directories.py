@@ -457,3 +457,28 @@ def test_idle_logs_close_their_files(tmp_path, make):
         make.fill(log, 1)
         assert log.locate(0, 1, 1) is not None
     manager.close(1, {}, 0)
+
+
+class _IgnoresCase(RealDisk):
+    """As on macOS, a folder keeps its spelling, and every other spelling finds it too."""
+
+    def _spelled(self, path: str) -> str:
+        first, slash, rest = path.partition("/")
+        return next((each.name for each in super().scan() if each.name.lower() == first.lower()), first) + slash + rest
+
+    def scan(self, path=""):
+        return super().scan(self._spelled(path))
+
+    def rename(self, path, new_path):
+        super().rename(self._spelled(path), self._spelled(new_path))
+
+
+def test_a_topic_does_not_take_the_folder_of_one_that_differs_only_in_case(tmp_path):
+    disk = _IgnoresCase(tmp_path)
+    format_directory(disk, CLUSTER, 1, TOPIC_ID)
+    manager = opened(disk)
+    create(manager, 0)
+    with pytest.raises(StorageError, match="ignores case, so T-0 cannot be kept beside t-0") as refusal:
+        manager.create("T", 0, TOPIC_ID[::-1], config_of("T"), 0)
+    assert manager.directory_of_error(refusal.value) is None
+    assert [each.name for each in tmp_path.iterdir() if each.is_dir()] == ["t-0"]

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import msgspec
 
+from barnabas import system
 from barnabas.connect.api import ConnectError, Place, Sink
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import OR_ROUND, known_schema, may_round
@@ -66,7 +67,7 @@ class FileSink(Sink[FileSinkSettings]):
 
     def flush(self, offsets: Mapping[Place, int]) -> None:
         if self._file is not None and not self._is_synced and stat.S_ISREG(os.fstat(self._file).st_mode):
-            os.fsync(self._file)
+            system.sync_file(self._file)
             self._is_synced = True
 
     def stop(self) -> None:
@@ -152,11 +153,7 @@ def _open(path: Path, settings: FileSinkSettings) -> int:
             _log.warning("the last line has no line end; remove it if a crash cut it", file=str(path), at=found.st_size)
             is_quoted = settings.format == "csv" and _ends_in_quotes(file, settings.delimiter or ",")
             os.write(file, b'"\n' if is_quoted else b"\n")  # half a line must not spoil the next
-        folder = os.open(path.parent, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)
+        system.sync_folder(path.parent)
     except BaseException:
         os.close(file)
         raise

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Final, Literal
 from urllib.parse import parse_qsl, unquote
 
+from barnabas import system
 from barnabas.connect.api import ConnectError
 from barnabas.connect.connectors.libpq import NO_FILE, without_borrowing
 from barnabas.connect.connectors.mysql_login import TLS_MODES, log_in
@@ -151,6 +152,7 @@ class Address:
         uri = f"{Path(self.database).resolve().as_uri()}?mode={'rwc' if creates else 'rw'}"
         connection = sqlite3.connect(uri, uri=True, timeout=1.0, isolation_level=None)
         connection.setlimit(sqlite3.SQLITE_LIMIT_ATTACHED, 0)  # a query must not open other files
+        connection.execute(system.SQLITE_FULL_SYNC)
         return connection
 
     def _connect_postgresql(self, user: str, password: str) -> Any:

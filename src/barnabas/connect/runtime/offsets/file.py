@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import struct
 from collections.abc import Iterator, Mapping
@@ -13,6 +12,7 @@ from typing import Final
 
 import trio
 
+from barnabas import system
 from barnabas.connect.api import Offsets, SettingError
 from barnabas.connect.runtime.offsets.table import Entry, OffsetTable
 
@@ -61,7 +61,7 @@ class FileStore(MemoryStore):
             raise SettingError(_SETTING, f"{self._path}: {error.strerror}") from None
         with lock:
             try:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                system.lock_file(lock)
                 self._apply(decode(self._path.read_bytes()) if self._path.exists() else [])
             except BlockingIOError:
                 raise SettingError(_SETTING, f"another worker uses {self._path}") from None
@@ -82,13 +82,9 @@ class FileStore(MemoryStore):
         with draft.open("wb") as file:
             file.write(content)
             file.flush()
-            os.fsync(file.fileno())
+            system.sync_file(file.fileno())
         draft.replace(self._path)
-        folder = os.open(self._path.parent, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)
+        system.sync_folder(self._path.parent)
 
 
 def encode(entries: Mapping[bytes, bytes]) -> bytes:

@@ -1,0 +1,1 @@
+"""Other operating systems, imitated on Linux."""
