@@ -92,7 +92,7 @@ def _with_value(option: Any, name: str) -> str:
 
 
 def choices(parameter: Any) -> list[str]:
-    if "|" in (parameter.metavar or ""):
+    if "|" in (parameter.metavar or "") and not parameter.metavar.isupper():
         return list(parameter.metavar.split("|"))
     annotation = parameter.type_descriptor.annotation
     kinds: list[Any] = [kind for kind in (annotation, *get_args(annotation)) if isinstance(kind, EnumType)]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import re
 from collections.abc import Iterable, Sequence
 
@@ -36,4 +37,12 @@ def first_sentence(docstring: str) -> str:
 
 
 def _row(cells: Sequence[str]) -> str:
-    return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"
+    return "| " + " | ".join(map(_cell, cells)) + " |"
+
+
+def _cell(text: str) -> str:
+    """No escape of a bar in a code span works both on the site and in a repository's viewer."""
+    text = re.sub(
+        r"`([^`]*)`", lambda span: f"<code>{html.escape(span[1])}</code>" if "|" in span[1] else span[0], text
+    )
+    return text.replace("|", "&#124;")

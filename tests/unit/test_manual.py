@@ -83,6 +83,12 @@ def test_broken_links_are_found(tmp_path):
     assert list(broken_links(page)) == ["#other", "gone.md#"]
 
 
+def test_pages_look_the_same_on_the_site():
+    """Its Markdown nests only what has four spaces, and shows the backslash before a bar in code."""
+    shown_wrongly = re.compile(r"^ {1,3}(?:-|\d+\.) .*|(?<=\n\n) {1,3}\S.*|^\|.*\\\|.*", re.MULTILINE)
+    assert [(name_of(page), line) for page in MANUAL for line in shown_wrongly.findall(without_examples(page))] == []
+
+
 def test_paths_in_the_manual_exist():
     def named(page):
         """Code spans, and commands that readers run in a checkout. Other examples show the reader's own files."""
