@@ -1,4 +1,4 @@
-"""A real etcd, kube-apiserver and kube-controller-manager on loopback, and an administrator's client for them."""
+"""A real etcd, API server, controller manager and scheduler on loopback, and an administrator's client for them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.support.waiting import eventually
 Object: TypeAlias = dict[str, Any]
 
 ROOT: Final = Path(__file__).parents[3]
-_PROGRAMS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kubectl")
+_PROGRAMS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl")
 _CONTROLLERS: Final = (
     "statefulset,deployment,replicaset,garbagecollector,namespace,serviceaccount,disruption,pvc-protection"
     ",root-ca-cert-publisher"
@@ -189,6 +189,7 @@ class ControlPlane:
             f"kube-controller-manager --kubeconfig kubeconfig --secure-port 0 --leader-elect=false"
             f" --root-ca-file authority.pem --controllers {_CONTROLLERS}"
         )
+        self._start("kube-scheduler --kubeconfig kubeconfig --secure-port 0 --leader-elect=false")
         eventually(lambda: self._answers(path_of("serviceaccounts", "default")), "the controllers run", 0.2)
 
     def _start(self, command: str) -> None:

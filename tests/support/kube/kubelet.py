@@ -1,4 +1,4 @@
-"""A stand-in for the kubelet, the scheduler, the cluster's DNS and a storage driver. It needs Linux, but not root.
+"""A stand-in for the kubelet, the cluster's DNS and a storage driver. It needs Linux, but not root.
 
 Each pod is a real process with an address of its own in 127.0.0.0/8, and a pod that is made again gets another one. A
 Service's name leads straight to its pods. There are no images, limits, liveness probes, node ports or load balancers.
@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 import threading
 import traceback
-from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -23,12 +22,14 @@ from tests.support.kube.pods import Pod
 ZONES: Final = {f"host-{letter}": f"zone-{letter}" for letter in "abc"}
 _WATCHED: Final = ("pods", "services", "secrets", "configmaps", "persistentvolumeclaims")
 _TICK_SECONDS: Final = 0.2
+_BOUND: Final = "pv.kubernetes.io/bind-completed"
 _STORAGE_CLASS: Final = {
     "apiVersion": "storage.k8s.io/v1",
     "kind": "StorageClass",
     "metadata": {"name": "folders", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
     "provisioner": "barnabas.io/stand-in",
     "allowVolumeExpansion": True,
+    "volumeBindingMode": "WaitForFirstConsumer",
 }
 
 
@@ -48,12 +49,11 @@ class Kubelet:
         self._objects: Final[dict[str, dict[tuple[str, str], Object]]] = {plural: {} for plural in _WATCHED}
         self._pods: Final[dict[str, Pod]] = {}
         self._seen: Final[set[str]] = set()
-        self._hosts: Final[dict[tuple[str, str], str]] = {}
         self._stopping: Final = threading.Event()
         self._threads: Final[list[threading.Thread]] = []
 
     def __enter__(self) -> Self:
-        self._plane.apply(_STORAGE_CLASS, *map(_node, ZONES))
+        self._plane.apply(_STORAGE_CLASS, *map(_node, ZONES), *map(_volume, ZONES))
         self._names.write_text("{}")
         for plural in _WATCHED:
             self._spawn(partial(self._watch, plural))
@@ -120,21 +120,18 @@ class Kubelet:
 
     def _provide(self, claim: Object) -> None:
         namespace, name = _key(claim)
+        notes = claim["metadata"].get("annotations", {})
+        host = claim["spec"].get("volumeName") or notes.get("volume.kubernetes.io/selected-node")
+        if host and _BOUND not in notes:
+            change = {"metadata": {"annotations": {_BOUND: "yes"}}, "spec": {"volumeName": host}}
+            self._plane.patch("persistentvolumeclaims", name, change, namespace)
         if claim["status"].get("capacity") != (size := claim["spec"]["resources"]["requests"]):
             status = {"phase": "Bound", "capacity": size, "accessModes": claim["spec"]["accessModes"]}
             self._plane.patch("persistentvolumeclaims", f"{name}/status", {"status": status}, namespace)
 
     def _admit(self, pod: Object) -> None:
-        (namespace, name), uid = _key(pod), pod["metadata"]["uid"]
-        if "nodeName" not in pod["spec"]:
-            # A pod returns to the host that has its disk, and pods whose names differ only in the end are spread.
-            taken = Counter(
-                host for (_, other), host in self._hosts.items() if other.split("-")[:-1] == name.split("-")[:-1]
-            )
-            host = self._hosts.setdefault((namespace, name), min(ZONES, key=taken.__getitem__))
-            binding = {"metadata": {"name": name}, "target": {"kind": "Node", "name": host}}
-            self._plane.request("POST", path_of("pods", f"{name}/binding", namespace), binding)
-        elif uid not in self._seen:
+        namespace, uid = pod["metadata"]["namespace"], pod["metadata"]["uid"]
+        if "nodeName" in pod["spec"] and uid not in self._seen:
             self._seen.add(uid)
             self._pods[uid] = Pod(self._plane, pod, self._free_address(), self._names, partial(self._find, namespace))
             self._spawn(partial(self._live, uid))
@@ -196,7 +193,20 @@ def _key(item: Object) -> tuple[str, str]:
     return item["metadata"]["namespace"], item["metadata"]["name"]
 
 
+def _volume(host: str) -> Object:
+    """It stands for all disks of the host, so that the scheduler returns a pod to its disk."""
+    term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [host]}]}
+    spec = {
+        "accessModes": ["ReadWriteOnce"],
+        "capacity": {"storage": "1Ti"},
+        "local": {"path": "/disks"},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
+    }
+    return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": host}, "spec": spec}
+
+
 def _node(name: str) -> Object:
     labels = {"kubernetes.io/hostname": name, "topology.kubernetes.io/zone": ZONES[name]}
-    status = {"addresses": [{"type": "InternalIP", "address": "127.0.0.1"}]}
+    room = {"cpu": "4", "memory": "8Gi", "pods": "110"}
+    status = {"addresses": [{"type": "InternalIP", "address": "127.0.0.1"}], "capacity": room, "allocatable": room}
     return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels}, "status": status}
