@@ -30,7 +30,12 @@ class _Guarded:
 @asynccontextmanager
 async def operating(api, reconcilers, **options):
     """Yields the `Context`. Its clock is that of the `MemoryApi`, unless `clock` is given."""
-    options = {"image": "barnabas:test", "namespace": OPERATOR, "clock": api.now} | options
+    options = {
+        "image": "barnabas:test",
+        "namespace": OPERATOR,
+        "dns_domain": "cluster.local",
+        "clock": api.now,
+    } | options
     manager = Manager(Client(_Guarded(api, reconcilers)), reconcilers, **options)
     async with Background() as nursery:
         await nursery.start(manager.run)

@@ -87,6 +87,13 @@ class Client:
         except NotFound:
             return
 
+    async def delete_owned(self, type: ObjectType, namespace: str, name: str, owner_uid: str) -> None:
+        """Delete the object if it belongs to this resource."""
+        metadata = (await self.get(type, namespace, name) or {}).get("metadata", {})
+        is_owned = any(each["uid"] == owner_uid for each in metadata.get("ownerReferences") or ())
+        if is_owned and "deletionTimestamp" not in metadata:
+            await self.delete(type, namespace, name, uid=metadata["uid"])
+
     async def snapshot(
         self,
         type: ObjectType,

@@ -75,6 +75,18 @@ def has_labels(item: Object, labels: Mapping[str, str] | None) -> bool:
     return not labels or labels.items() <= labels_of(item).items()
 
 
+def selects(selector: Object | None, item: Object) -> bool:
+    """Whether a label selector matches. An empty one matches all objects, and a missing one no object."""
+    if selector is None:
+        return False
+    labels = labels_of(item)
+    for rule in selector.get("matchExpressions") or ():
+        is_there = labels.get(rule["key"]) in rule["values"] if rule.get("values") else rule["key"] in labels
+        if is_there != (rule["operator"] in ("In", "Exists")):
+            return False
+    return has_labels(item, selector.get("matchLabels"))
+
+
 def cluster_of(item: Object) -> str | None:
     """The value of the label `barnabas.io/cluster`, or else of `strimzi.io/cluster`."""
     labels = labels_of(item)

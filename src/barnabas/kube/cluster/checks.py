@@ -52,6 +52,7 @@ def mistakes(layout: Layout, before: Mapping[str, PoolSpec]) -> Iterator[str]:
     for name, pool in record.pools.items():
         in_use = name in before and any(each.pool == name for each in record.members)
         yield from (f"pool {name}: {why}" for why in _storage(pool.storage, before[name].storage if in_use else None))
+    yield from _racks(layout)
     for name, value in nodes.config.items():
         yield from (f"spec.kafka.config: {name}: {why}" for why in _setting(name, value))
     taken = [
@@ -73,6 +74,15 @@ def mistakes(layout: Layout, before: Mapping[str, PoolSpec]) -> Iterator[str]:
     services = [each["metadata"]["name"] for each in listeners.objects(layout) if each["kind"] == "Service"]
     if unfit := [name for name in (*services, *map(layout.pod_name, record.members)) if not _DNS_LABEL.fullmatch(name)]:
         yield f"{unfit[0]} is no host name: it must begin with a letter, and have no dot and at most 63 characters"
+
+
+def _racks(layout: Layout) -> Iterator[str]:
+    if variable := layout.nodes.rack_variable:
+        for pool, member in {each.pool: each for each in layout.record.brokers}.items():
+            container = layout.template(member).kafka_container
+            given = [each for each in container.env if each.get("name") == variable] if container else []
+            if not any(each.get("value") or each.get("valueFrom") for each in given):
+                yield f"pool {pool}: the rack needs the variable {variable} in template.kafkaContainer.env"
 
 
 def _setting(name: str, value: Any) -> Iterator[str]:
@@ -165,6 +175,9 @@ def warnings(record: Record) -> Iterator[str]:
         if name not in node_definitions() and is_unneeded(name):
             yield f"spec.kafka.config: {name} has no effect"
     for name, pool in sorted(record.pools.items()):
+        pod = pool.template.pod or nodes.template.pod
+        if pod and pod.security_context and "fsGroup" not in pod.security_context:
+            yield f"pool {name}: without securityContext.fsGroup, most volumes let only root write"
         if pool.jvm_options is not None:
             yield f"pool {name}: jvmOptions has no effect: there is no JVM"
         if "ephemeral" in (pool.storage.type, *(each.type for each in pool.storage.volumes)):

@@ -13,7 +13,6 @@ from barnabas.kube.cluster.template import ObjectTemplate
 
 _SERVICE_TYPES: Final = {"nodeport": "NodePort", "loadbalancer": "LoadBalancer"}
 _ADDRESS_TYPES: Final = ("ExternalDNS", "ExternalIP", "InternalDNS", "InternalIP", "Hostname")
-_DOMAIN: Final = ".cluster.local"
 _HTTPS: Final = 443
 UNPLACED: Final = "unplaced.invalid"
 """Stands for the address of a machine that is not chosen yet."""
@@ -155,18 +154,23 @@ class Addresses:
         """All names under which a client may reach the node."""
         layout = self.layout
         services = [names.bootstrap_service(layout.name), names.nodes_service(layout.name)]
-        hosts = {layout.host(member), layout.host(member) + _DOMAIN}
+        hosts = {layout.host(member), f"{layout.host(member)}.{layout.dns_domain}"}
         for listener in layout.nodes.listeners if BROKER in member.roles | member.retired else ():
             hosts.update(listener.configuration.bootstrap.alternative_names)
             hosts.update(each.host for each in (self.advertised(listener, member), *self.bootstrap(listener)) if each)
             if listener.type == "cluster-ip":
                 services.append(_door_name(layout, listener, None))
-        endings = ("", f".{layout.namespace}", f".{layout.namespace}.svc", f".{layout.namespace}.svc{_DOMAIN}")
+        endings = (
+            "",
+            f".{layout.namespace}",
+            f".{layout.namespace}.svc",
+            f".{layout.namespace}.svc.{layout.dns_domain}",
+        )
         return sorted((hosts - {UNPLACED}) | {service + ending for service in services for ending in endings})
 
     def _host(self, listener: Listener, member: Member | None) -> str | None:
         layout, name = self.layout, _door_name(self.layout, listener, member)
-        domain = _DOMAIN if listener.configuration.use_service_dns_domain else ""
+        domain = f".{layout.dns_domain}" if listener.configuration.use_service_dns_domain else ""
         match listener.type:
             case "internal":
                 return (layout.host(member) if member else names.bootstrap_host(layout.namespace, layout.name)) + domain

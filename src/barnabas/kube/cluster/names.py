@@ -37,6 +37,10 @@ def pod(cluster: str, pool: str, node: int) -> str:
     return f"{cluster}-{pool}-{node}"
 
 
+def account(cluster: str) -> str:
+    return f"{cluster}-kafka"
+
+
 def record(cluster: str) -> str:
     return f"{cluster}-kafka-state"
 

@@ -15,6 +15,7 @@ from barnabas.kube.api.objects import (
     POD,
     SECRET,
     SERVICE,
+    SERVICE_ACCOUNT,
     VOLUME_CLAIM,
     Object,
     ObjectType,
@@ -54,7 +55,7 @@ class ClusterObjects:
         """Make all that pods need, and then read the pods."""
         layout = self._layout
         self._services |= {key_of(x).name: x for x in await self._api.list(SERVICE, layout.namespace, layout.labels())}
-        for item in (*listeners.objects(layout), pods.budget(layout)):
+        for item in (*listeners.objects(layout), *pods.accounts(layout), pods.budget(layout)):
             if (applied := await self._apply(item)) and item["kind"] == "Service":
                 self._services[key_of(item).name] = applied
         if missing := list(self.addresses.missing()):
@@ -120,7 +121,11 @@ class ClusterObjects:
                 await self._api.delete(VOLUME_CLAIM, *key_of(live), uid=live["metadata"]["uid"])
 
     async def prune(self) -> None:
-        """Delete the objects of listeners and brokers that are gone."""
+        """Delete the objects of listeners and brokers that are gone, and an account that is no longer wanted."""
+        layout, account = self._layout, names.account(self._layout.name)
+        named = {pod.service_account_name for each in self._members if (pod := layout.template(each).pod)}
+        if not pods.accounts(layout) and account not in named:
+            await self._api.delete_owned(SERVICE_ACCOUNT, layout.namespace, account, layout.owner["uid"])
         wanted = {(each["kind"], key_of(each)) for each in listeners.objects(self._layout)}
         for type in (SERVICE, INGRESS, NETWORK_POLICY):
             for live in await self._api.list(type, self._layout.namespace, self._layout.labels()):
@@ -179,10 +184,10 @@ class ClusterObjects:
     async def _place(self, member: Member, pod: Object) -> None:
         if not pod["metadata"].get("ownerReferences"):
             await self._api.patch(POD, *key_of(pod), {"metadata": {"ownerReferences": [self._layout.owner]}})
-        name, rack = pod["spec"].get("nodeName"), self._layout.nodes.rack
+        name, rack = pod["spec"].get("nodeName"), self._layout.nodes.rack_label
         if name and pods.needs_machine(self._layout, member) and (machine := await self._api.get(NODE, None, name)):
-            if rack and not labels_of(machine).get(rack.topology_key):
-                self._no_restart = f"the Kubernetes node {name} lacks the label {rack.topology_key}"
+            if rack and not labels_of(machine).get(rack):
+                self._no_restart = f"the Kubernetes node {name} lacks the label {rack}"
                 self.problems.append(self._no_restart)
             else:
                 self._machines[member.id] = machine

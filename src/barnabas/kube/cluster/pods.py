@@ -17,6 +17,7 @@ from barnabas.kube.cluster.spec import Probe
 _SETTINGS_PATH: Final = "/etc/barnabas/settings"
 _FILE: Final = "server.properties"
 _BY_HAND: Final = (f"{GROUP}/manual-rolling-update", "strimzi.io/manual-rolling-update")
+_REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 _OVERDUE_SECONDS: Final = 60
 _RESIZE_SECONDS: Final = 300
 """A file system that has not grown after this long grows only when it is mounted again."""
@@ -25,7 +26,7 @@ _RESIZE_SECONDS: Final = 300
 def needs_machine(layout: Layout, member: Member) -> bool:
     """Whether the node's settings depend on where its pod runs."""
     nodes = layout.nodes
-    return BROKER in member.roles and bool(nodes.rack or any(each.type == "nodeport" for each in nodes.listeners))
+    return BROKER in member.roles and bool(nodes.rack_label or any(each.type == "nodeport" for each in nodes.listeners))
 
 
 def config_map(addresses: Addresses, member: Member) -> Object:
@@ -71,8 +72,13 @@ def pod(addresses: Addresses, member: Member) -> Object:
     if "topologySpreadConstraints" not in made["spec"]:
         made["spec"]["topologySpreadConstraints"] = _spread(layout, member)
         made["spec"]["affinity"] = _apart(layout, member) | made["spec"].get("affinity", {})
+    if layout.nodes.template.service_account:
+        made["spec"].setdefault("serviceAccountName", names.account(layout.name))
+    if BROKER in member.roles and (variable := layout.nodes.rack_variable):
+        made["spec"]["containers"][0]["env"].append({"name": "BARNABAS_BROKER_RACK", "value": f"$({variable})"})
+    label = layout.nodes.rack_label
     placed = [
-        layout.nodes.rack,
+        label and {"topologyKey": label},
         *(each.configuration.preferred_node_port_address_type for each in layout.nodes.listeners),
     ]
     form = [
@@ -82,9 +88,11 @@ def pod(addresses: Addresses, member: Member) -> Object:
     ]
     revision = hashlib.sha256(msgspec.json.encode(form, order="deterministic")).hexdigest()[:16]
     made["metadata"]["annotations"][names.REVISION] = revision
-    if BROKER in member.roles:  # after the revision, so that a newer operator restarts no broker for it
+    if BROKER in member.roles:  # after the revision, so that a newer operator restarts no broker for these
         host = {"name": "BARNABAS_HOST_ID", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}
         made["spec"]["containers"][0]["env"].insert(0, host)
+        if label:
+            made["spec"]["affinity"] = _needing(label, made["spec"].get("affinity", {}))
     return {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -126,7 +134,7 @@ def _probe(path: str, period: int, failures: int, given: Probe) -> Object:
 
 
 def _spread(layout: Layout, member: Member) -> list[Object]:
-    zone = layout.nodes.rack.topology_key if layout.nodes.rack else "topology.kubernetes.io/zone"
+    zone = layout.nodes.rack_label or "topology.kubernetes.io/zone"
     pool = {"matchLabels": layout.labels() | {names.POOL: member.pool}}
     return [
         {"topologyKey": key, "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": pool}
@@ -139,6 +147,28 @@ def _apart(layout: Layout, member: Member) -> Object:
     pool = {"matchLabels": layout.labels() | {names.POOL: member.pool}}
     term = {"weight": 100, "podAffinityTerm": {"topologyKey": "kubernetes.io/hostname", "labelSelector": pool}}
     return {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [term]}}
+
+
+def _needing(label: str, affinity: Object) -> Object:
+    """A machine fits if any one term matches, so each gets the label. An empty term matches none, and stays so."""
+    exists, nodes = {"key": label, "operator": "Exists"}, affinity.get("nodeAffinity") or {}
+    terms: list[Object] = [{"matchExpressions": [exists]}]
+    try:
+        if required := nodes.get(_REQUIRED):
+            terms = [
+                x | {"matchExpressions": [*(x.get("matchExpressions") or ()), exists]} if any(x.values()) else x
+                for x in required["nodeSelectorTerms"]
+            ]
+    except (AttributeError, KeyError, TypeError):
+        return affinity  # Kubernetes refuses it in the dry run, and names the mistake
+    return affinity | {"nodeAffinity": nodes | {_REQUIRED: {"nodeSelectorTerms": terms}}}
+
+
+def accounts(layout: Layout) -> list[Object]:
+    """The nodes' own service account, if the resource asks for one."""
+    given = layout.nodes.template.service_account
+    metadata = layout.metadata(names.account(layout.name), None, given)
+    return [{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}] if given else []
 
 
 def budget(layout: Layout) -> Object:

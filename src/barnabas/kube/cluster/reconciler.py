@@ -11,7 +11,7 @@ from barnabas.client.errors import BrokerError, ClientError
 from barnabas.kube.api import objects as types
 from barnabas.kube.api.errors import ApiError, NotOurs
 from barnabas.kube.api.objects import Object, cluster_of, key_of
-from barnabas.kube.cluster import access, actions, checks, names, safety, settings, tie
+from barnabas.kube.cluster import access, actions, checks, names, safety, settings
 from barnabas.kube.cluster.core import decide
 from barnabas.kube.cluster.facts import State
 from barnabas.kube.cluster.members import BROKER, CONTROLLER
@@ -45,7 +45,7 @@ class KafkaReconciler(Reconciler[KafkaSpec, KafkaStatus]):
         types.NETWORK_POLICY: (*APPLY, "list", "delete"),
         types.DISRUPTION_BUDGET: APPLY,
         types.NODE: ("get",),
-        **tie.PERMISSIONS,
+        types.SERVICE_ACCOUNT: (*APPLY, "delete"),
     }
     interval = 30.0
 

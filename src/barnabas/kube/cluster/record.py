@@ -79,6 +79,7 @@ class Layout:
     owner: Object
     default_image: str
     record: Record
+    dns_domain: str
 
     @property
     def nodes(self) -> Nodes:

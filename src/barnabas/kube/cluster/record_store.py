@@ -43,7 +43,9 @@ class RecordStore:
             _check_staying(kafka, claims)
             own = await adoption.own_claims(context, kafka, pools, before, claims)
             before = _inherited(kafka, before, own)
-        self = cls(context, Layout(*kafka.key, kafka.owner_reference, context.image, before), stored)
+        self = cls(
+            context, Layout(*kafka.key, kafka.owner_reference, context.image, before, context.dns_domain), stored
+        )
         try:
             layout = accept(self.layout, kafka, pools)
             if (layout.record.spec, layout.record.pools) != (before.spec, before.pools):
@@ -64,7 +66,9 @@ class RecordStore:
         if stored is None or (before := record.decode(stored)).owner != item["metadata"]["uid"]:
             raise refusal
         kafka = KAFKA.parse(item | {"spec": to_builtins(before.spec)})
-        self = cls(context, Layout(namespace, name, kafka.owner_reference, context.image, before), stored)
+        self = cls(
+            context, Layout(namespace, name, kafka.owner_reference, context.image, before, context.dns_domain), stored
+        )
         self.refusal = refusal
         return self, kafka
 
@@ -89,6 +93,12 @@ class RecordStore:
         await self.save(replace(self.record, members=[each for each in members if each]))
 
     async def _try_pods(self, layout: Layout) -> None:
+        for account in pods.accounts(layout):  # Kubernetes admits no pod without it
+            try:
+                await self._api.apply(account)
+            except (ApiError, NotOurs) as error:
+                reason = "NameTaken" if isinstance(error, NotOurs) else "KubernetesError"
+                raise NotReady(reason, f"template.serviceAccount: {error}") from error
         running = dataclasses.replace(layout, record=replace(layout.record, founder=None))
         for member in {each.pool: each for each in layout.record.members if each.roles}.values():
             try:

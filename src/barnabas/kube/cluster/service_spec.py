@@ -4,14 +4,13 @@ from typing import Annotated, Any
 
 from msgspec import Meta, field
 
-from barnabas.kube.cluster.template import ContainerTemplate, PodTemplate
+from barnabas.kube.cluster.template import ContainerTemplate, WorkloadTemplate
 from barnabas.kube.runtime.kinds import Spec
 
 
-class ServiceTemplate(Spec, frozen=True):
-    """Additions to the service's pods."""
+class ServiceTemplate(WorkloadTemplate, frozen=True):
+    """Additions to the service's objects."""
 
-    pod: PodTemplate | None = None
     container: ContainerTemplate | None = None
 
 

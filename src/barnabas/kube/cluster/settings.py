@@ -84,9 +84,9 @@ def fixed(addresses: Addresses, member: Member) -> dict[str, str]:
         found["super.users"] = ";".join([*keys.super_users(layout.name), *users])
     if BROKER in member.roles:
         found["inter.broker.listener.name"] = "REPLICATION"
-        if rack := layout.nodes.rack:
+        if label := layout.nodes.rack_label:
             machine = addresses.machines.get(member.id)
-            found["broker.rack"] = labels_of(machine).get(rack.topology_key, "") if machine else ""
+            found["broker.rack"] = labels_of(machine).get(label, "") if machine else ""
     return found | _listening(addresses, member)
 
 

@@ -6,7 +6,14 @@ from msgspec import Meta, field
 
 from barnabas.kube.certificates.spec import CertificateAuthority, ListenerCertificate
 from barnabas.kube.cluster.service_spec import Console, SchemaRegistry, Sql
-from barnabas.kube.cluster.template import ContainerTemplate, Metadata, ObjectTemplate, PodTemplate
+from barnabas.kube.cluster.template import (
+    BudgetTemplate,
+    ContainerTemplate,
+    Metadata,
+    ObjectTemplate,
+    PodTemplate,
+    check_account,
+)
 from barnabas.kube.runtime.kinds import Column, Kind, Resource, Spec, Status
 
 Role: TypeAlias = Literal["broker", "controller"]
@@ -109,9 +116,18 @@ class Authorization(Spec, frozen=True):
 
 
 class Rack(Spec, frozen=True):
-    """The label of a Kubernetes node that becomes the rack of the brokers on it."""
+    """Where a broker finds its rack: in a label of its Kubernetes node, or in a variable of its container."""
 
-    topology_key: Annotated[str, Meta(min_length=1)]
+    type: Literal["topology-label", "environment-variable"] | None = None
+    topology_key: Annotated[str, Meta(min_length=1)] | None = None
+    env_var_name: Annotated[str, Meta(pattern=r"^[A-Za-z_][A-Za-z0-9_.-]*$")] | None = None
+
+    def __post_init__(self) -> None:
+        if self.type == "environment-variable":
+            if self.topology_key or not self.env_var_name:
+                raise ValueError("the type environment-variable needs envVarName, and no topologyKey")
+        elif self.env_var_name or not self.topology_key:
+            raise ValueError("the type topology-label needs topologyKey, and no envVarName")
 
 
 class Probe(Spec, frozen=True):
@@ -122,12 +138,6 @@ class Probe(Spec, frozen=True):
     period_seconds: Natural | None = None
     success_threshold: Natural | None = None
     failure_threshold: Natural | None = None
-
-
-class BudgetTemplate(ObjectTemplate, frozen=True):
-    """How many of the cluster's pods Kubernetes may evict at a time."""
-
-    max_unavailable: Count = 1
 
 
 class PoolTemplate(Spec, frozen=True):
@@ -146,6 +156,10 @@ class ClusterTemplate(PoolTemplate, frozen=True):
     brokers_service: ObjectTemplate | None = None
     external_bootstrap_service: ObjectTemplate | None = None
     pod_disruption_budget: BudgetTemplate = field(default_factory=BudgetTemplate)
+    service_account: ObjectTemplate | None = None
+
+    def __post_init__(self) -> None:
+        check_account(self.service_account, self.pod)
 
 
 class Nodes(Spec, frozen=True):
@@ -174,6 +188,14 @@ class Nodes(Spec, frozen=True):
     jmx_options: Unused | None = None
     metrics_config: Unused | None = None
     logging: Unused | None = None
+
+    @property
+    def rack_label(self) -> str | None:
+        return self.rack.topology_key if self.rack else None
+
+    @property
+    def rack_variable(self) -> str | None:
+        return self.rack.env_var_name if self.rack else None
 
 
 class KafkaSpec(Spec, frozen=True):

@@ -25,6 +25,12 @@ class ObjectTemplate(Spec, frozen=True):
     metadata: Metadata = field(default_factory=Metadata)
 
 
+class BudgetTemplate(ObjectTemplate, frozen=True):
+    """How many of the pods Kubernetes may evict at a time."""
+
+    max_unavailable: Annotated[int, Meta(ge=0, le=1000)] = 1
+
+
 class PodTemplate(ObjectTemplate, frozen=True):
     """Fields of the pods, as Kubernetes defines them. Volumes are added, and other fields replace the default."""
 
@@ -51,6 +57,22 @@ class ContainerTemplate(Spec, frozen=True):
     env: list[dict[str, Any]] = field(default_factory=list)
     volume_mounts: list[dict[str, Any]] = field(default_factory=list)
     security_context: dict[str, Any] | None = None
+
+
+class WorkloadTemplate(Spec, frozen=True):
+    """Additions to the objects of a service, or of Connect's workers."""
+
+    pod: PodTemplate | None = None
+    service_account: ObjectTemplate | None = None
+    pod_disruption_budget: BudgetTemplate = field(default_factory=BudgetTemplate)
+
+    def __post_init__(self) -> None:
+        check_account(self.service_account, self.pod)
+
+
+def check_account(account: ObjectTemplate | None, pod: PodTemplate | None) -> None:
+    if account and pod and pod.service_account_name:
+        raise ValueError("set either serviceAccount or pod.serviceAccountName")
 
 
 def container(own: Object, template: ContainerTemplate | None = None) -> Object:

@@ -10,7 +10,6 @@ from barnabas.kube.api.client import Client
 from barnabas.kube.api.objects import GROUP, SERVICE_ACCOUNT, Object
 from barnabas.kube.cluster.names import RESTORE_PAGE
 
-PERMISSIONS: Final = {SERVICE_ACCOUNT: ("get",)}
 _NAME: Final = "barnabas-tie"
 _MISSING: Final = "missing"
 _FOLDER: Final = "/etc/barnabas/tie"

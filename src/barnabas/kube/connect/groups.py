@@ -13,12 +13,12 @@ _NAMES: Final = (
 DEFAULTS: Final = {setting: default for _, setting, default in _NAMES}
 
 
-def shared_fields(one: Object, other: Object) -> list[str]:
+def shared_fields(one: Object, other: Object, dns_domain: str) -> list[str]:
     """Both are in one namespace. They stay unparsed, so that a mistake in one does not stop the other."""
     specs = one.get("spec") or {}, other.get("spec") or {}
     if key_of(one) == key_of(other) or any(each.get("replicas") == 0 for each in specs):
         return []
-    if not _servers(one) & _servers(other):
+    if not _servers(one, dns_domain) & _servers(other, dns_domain):
         return []
     return [
         field
@@ -35,11 +35,11 @@ def precedence(connect: Object) -> tuple[bool, str, str]:
     return not has_workers(connect), connect["metadata"]["creationTimestamp"], key_of(connect).name
 
 
-def _servers(connect: Object) -> set[str]:
+def _servers(connect: Object, dns_domain: str) -> set[str]:
     """All ports of a bootstrap Service lead to one cluster. Those of another host may not."""
     found = set()
     for address in (connect.get("spec") or {}).get("bootstrapServers", "").replace(" ", "").split(","):
-        host = address.rpartition(":")[0].removesuffix(".cluster.local").removesuffix(".svc")
+        host = address.rpartition(":")[0].removesuffix(f".{dns_domain}").removesuffix(".svc")
         host = host.removesuffix(f".{key_of(connect).namespace}")
         found.add(host if host.partition(".")[0].endswith("-kafka-bootstrap") else address)
     return found - {""}

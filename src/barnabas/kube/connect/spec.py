@@ -5,16 +5,15 @@ from typing import Annotated, Any, Final, Literal
 from msgspec import Meta, field
 
 from barnabas.kube.cluster.spec import Count, Unused
-from barnabas.kube.cluster.template import ContainerTemplate, PodTemplate
+from barnabas.kube.cluster.template import ContainerTemplate, WorkloadTemplate
 from barnabas.kube.entities.connections import Connection
 from barnabas.kube.entities.settings import Config
 from barnabas.kube.runtime.kinds import Column, Kind, Spec, Status
 
 
-class ConnectTemplate(Spec, frozen=True):
-    """Additions to the workers' pods."""
+class ConnectTemplate(WorkloadTemplate, frozen=True):
+    """Additions to the workers' objects."""
 
-    pod: PodTemplate = field(default_factory=PodTemplate)
     connect_container: ContainerTemplate = field(default_factory=ContainerTemplate)
 
 

@@ -26,7 +26,7 @@ def is_wanted(spec: ConnectSpec, url: str | None, stored: Mapping[str, str]) -> 
     return url.startswith("https:") if url else spec.tls is not None or spec.authentication is not None
 
 
-def files_of(service: Key, stored: Mapping[str, str], now: float) -> dict[str, str]:
+def files_of(service: Key, stored: Mapping[str, str], now: float, dns_domain: str) -> dict[str, str]:
     """They stay the same until a certificate is due for renewal."""
     if _CA_KEY in stored:
         authority = Authority.read(stored[CA_FILE], stored[_CA_KEY])
@@ -35,7 +35,7 @@ def files_of(service: Key, stored: Mapping[str, str], now: float) -> dict[str, s
     if end_of(authority.certificate) < now + authority.validity_days * DAY:
         authority = authority.renewed(_CA_DAYS, now)
     host, old = f"{service.name}.{service.namespace}", stored.get(SERVER_FILE, "")
-    hosts = [service.name, host, f"{host}.svc", f"{host}.svc.cluster.local", "localhost"]
+    hosts = [service.name, host, f"{host}.svc", f"{host}.svc.{dns_domain}", "localhost"]
     before = Leaf(old, old)
     leaf = authority.keep(before, "CN=connect,O=io.barnabas", hosts, now=now)
     keystore = old if leaf is before else leaf.keystore

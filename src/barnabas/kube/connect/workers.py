@@ -16,9 +16,9 @@ from barnabas.kube.api.objects import (
     has_labels,
     key_of,
 )
-from barnabas.kube.cluster import tie
 from barnabas.kube.cluster.names import NAMESPACE, RESTORE_PAGE
 from barnabas.kube.cluster.spec import KAFKA
+from barnabas.kube.cluster.template import PodTemplate
 from barnabas.kube.connect import groups, tls
 from barnabas.kube.connect.spec import CONNECT, ConnectSpec, ConnectStatus, ConnectTemplate
 from barnabas.kube.entities import workloads
@@ -28,7 +28,7 @@ from barnabas.kube.entities.settings import merged
 from barnabas.kube.entities.workloads import FOLDER, Workload
 from barnabas.kube.runtime.conditions import is_ready
 from barnabas.kube.runtime.kinds import Outcome, Refused, Resource
-from barnabas.kube.runtime.reconciler import APPLY, Context, Reconciler, Watch, by_owner
+from barnabas.kube.runtime.reconciler import Context, Reconciler, Watch, by_owner
 
 Connect: TypeAlias = Resource[ConnectSpec, ConnectStatus]
 API_USER: Final = "admin"
@@ -82,7 +82,7 @@ def _beside(context: Context, kafka: Object) -> list[Key]:
 class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
     kind = CONNECT
     watches = (*(Watch(each, by_owner) for each in workloads.TYPES), Watch(KAFKA.type, _beside))
-    permissions: ClassVar = {**dict.fromkeys(workloads.TYPES, APPLY), **tie.PERMISSIONS, VOLUME_CLAIM: ("get",)}
+    permissions: ClassVar = {**workloads.PERMISSIONS, VOLUME_CLAIM: ("get",)}
     interval = 30
 
     async def reconcile(self, resource: Connect) -> Outcome[ConnectStatus]:
@@ -95,7 +95,9 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
         password = workloads.password_of(stored)
         service = Key(resource.namespace, f"{resource.name}-connect-api")
         encrypts = tls.is_wanted(spec, resource.status.url, texts_in(stored))
-        certificates = tls.files_of(service, texts_in(stored), self.context.now()) if encrypts else {}
+        certificates = (
+            tls.files_of(service, texts_in(stored), self.context.now(), self.context.dns_domain) if encrypts else {}
+        )
         workload = Workload(
             name=f"{resource.name}-connect",
             service=service.name,
@@ -108,7 +110,7 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
             files={**credentials.files, **certificates, "users": f"{API_USER}: {password}\n"},
             other_secrets=[await secrets.read(name) for name in _secrets_in(spec.template)],
             resources=spec.resources,
-            pod=spec.template.pod,
+            additions=spec.template,
             container=spec.template.connect_container,
         )
         waiting = await workloads.keep_workload(self.context, resource, workload)
@@ -117,13 +119,15 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
         url = url_of(resource.key, encrypts=encrypts)
         status = ConnectStatus(url, spec.replicas, f"{workloads.NAME_LABEL}={workload.name}")
         warnings += [f"spec.{name} has no effect" for name in _UNUSED if name in to_builtins(spec)]
-        return Outcome(status, not waiting, "PodsNotReady" if waiting else "Reconciled", waiting or "", warnings)
+        if waiting:  # no watch tells of a pod that finds no room
+            return Outcome(status, False, "PodsNotReady", waiting, warnings, again_after=5)
+        return Outcome(status, True, "Reconciled", "", warnings)
 
     def _check_group(self, connect: Connect) -> list[str]:
         """Workers that already run get only a warning, because they still need their renewed Secrets."""
         warnings = []
         for other in self.context.cached(CONNECT, connect.namespace):
-            if fields := groups.shared_fields(connect.raw, other):
+            if fields := groups.shared_fields(connect.raw, other, self.context.dns_domain):
                 text = f"the KafkaConnect {key_of(other).name} has the same {', '.join(fields)}; give each its own"
                 if not groups.has_workers(connect.raw) and groups.precedence(other) < groups.precedence(connect.raw):
                     raise Refused("ResourceConflict", text)
@@ -132,7 +136,7 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
 
     async def _check_pod(self, connect: Connect) -> None:
         """The pods run their author's code, so they get nothing that belongs to a node or to the operator."""
-        pod = connect.spec.template.pod
+        pod = connect.spec.template.pod or PodTemplate()
         if (connect.namespace, pod.service_account_name) == (self.context.namespace, OPERATOR):
             raise Refused("NotAllowed", "workers cannot have the operator's service account")
         if (connect.spec.template.connect_container.security_context or {}).get("privileged"):
@@ -161,7 +165,7 @@ def _check_adopted(connect: Connect, settings: Object | None) -> None:
 
 
 def _secrets_in(template: ConnectTemplate) -> Iterator[str]:
-    mounted = [_text_at(each, "secret", "secretName") for each in template.pod.volumes]
+    mounted = [_text_at(each, "secret", "secretName") for each in (template.pod or PodTemplate()).volumes]
     named = [_text_at(each, "valueFrom", "secretKeyRef", "name") for each in template.connect_container.env]
     return filter(None, mounted + named)
 

@@ -22,11 +22,17 @@ def installation(
     namespace: str = OPERATOR,
     watched: Sequence[str] = (),
     replicas: int = 1,
+    dns_domain: str | None = None,
 ) -> list[Object]:
     """The objects, in the order in which they are applied."""
     metadata = {"name": OPERATOR, "namespace": namespace, "labels": _LABELS}
-    template = {"metadata": {"labels": _LABELS}, "spec": _pod(image, namespace, watched)}
-    deployment = {"replicas": replicas, "selector": {"matchLabels": _LABELS}, "template": template}
+    template = {"metadata": {"labels": _LABELS}, "spec": _pod(image, namespace, watched, dns_domain)}
+    deployment = {
+        "replicas": replicas,
+        "selector": {"matchLabels": _LABELS},
+        "template": template,
+        "strategy": {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 1}},  # there may be no room for a spare
+    }
     # Any other namespace may hold volumes, which `kubectl delete` of these objects would take with it.
     home = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": OPERATOR}}] if namespace == OPERATOR else []
     return [
@@ -43,8 +49,9 @@ def as_yaml(objects: Sequence[Object]) -> str:
     return str(yaml.safe_dump_all(unshared, sort_keys=False, explicit_start=True, width=120))
 
 
-def _pod(image: str, namespace: str, watched: Sequence[str]) -> Object:
+def _pod(image: str, namespace: str, watched: Sequence[str], dns_domain: str | None) -> Object:
     arguments = [f"--image={image}", f"--namespace={namespace}", *(f"--watch={each}" for each in watched)]
+    arguments += [f"--dns-domain={dns_domain}"] if dns_domain else []
     container = {
         "name": "operator",
         "image": image,

@@ -36,12 +36,14 @@ class Manager:
         *,
         image: str,
         namespace: str,
+        dns_domain: str,
         watched: Sequence[str] = (),
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.api = api
         self.image = image
         self.namespace = namespace
+        self.dns_domain = dns_domain
         self._clock = clock
         self._reports = Reports(api, clock)
         self._shared: dict[object, object] = {}

@@ -33,6 +33,7 @@ class Options:
     watched: Sequence[str]
     http: str | None
     lease_seconds: int
+    dns_domain: str
 
 
 def run(reconcilers: Sequence[type[Reconciler[Any, Any]]], options: Options) -> int:
@@ -46,11 +47,18 @@ async def _main(reconcilers: Sequence[type[Reconciler[Any, Any]]], options: Opti
         api, namespace = Client(transport), options.namespace or transport.namespace
         identity = f"{socket.gethostname()}_{secrets.token_hex(4)}"
         lease = Lease(api, Key(namespace, OPERATOR), identity, options.lease_seconds)
-        manager = Manager(api, reconcilers, image=options.image, namespace=namespace, watched=options.watched)
+        manager = Manager(
+            api,
+            reconcilers,
+            image=options.image,
+            namespace=namespace,
+            dns_domain=options.dns_domain,
+            watched=options.watched,
+        )
         add_metrics(process.metrics, manager, lease)
 
         def missing() -> list[str]:
-            # A standby is ready: a rolling update stops the old operator only after the new one is.
+            # A standby is ready: otherwise a rolling update would never end.
             if lease.problem:
                 return [lease.problem]
             return manager.missing() if lease.held else []

@@ -19,6 +19,8 @@ class Context(Protocol):
     """The image of pods whose resource names none."""
     namespace: str
     """The operator's own namespace."""
+    dns_domain: str
+    """That of the Kubernetes cluster, such as `cluster.local`."""
 
     def now(self) -> float:
         """Seconds since 1970."""

@@ -5,10 +5,18 @@ from dataclasses import replace
 from typing import Final
 
 from barnabas.kube.api.errors import ApiError, NotOurs
-from barnabas.kube.api.objects import CLUSTER_LABEL, DEPLOYMENT, SECRET, SERVICE, Object, key_of, type_of
+from barnabas.kube.api.objects import (
+    CLUSTER_LABEL,
+    DEPLOYMENT,
+    DISRUPTION_BUDGET,
+    SECRET,
+    SERVICE,
+    SERVICE_ACCOUNT,
+    Object,
+    key_of,
+)
 from barnabas.kube.certificates.authority import Leaf
 from barnabas.kube.certificates.names import CLUSTER
-from barnabas.kube.cluster import tie
 from barnabas.kube.cluster.service_spec import Console, SchemaRegistry, Service
 from barnabas.kube.cluster.spec import Kafka
 from barnabas.kube.entities import clusters, workloads
@@ -23,7 +31,7 @@ from barnabas.kube.services.programs import Peer, Site
 from barnabas.kube.users.spec import USER
 from barnabas.operations.declared.user_plans import MECHANISM
 
-PERMISSIONS: Final = dict.fromkeys((*workloads.TYPES, USER.type), (*APPLY, "delete")) | tie.PERMISSIONS
+PERMISSIONS: Final = workloads.PERMISSIONS | dict.fromkeys((*workloads.TYPES, USER.type), (*APPLY, "delete"))
 WATCHES: Final = (Watch(DEPLOYMENT, by_owner), Watch(USER.type, by_owner))
 _PASSWORDS: Final = "scram-sha-512"
 
@@ -76,7 +84,7 @@ async def _keep(
     rotation = await clusters.rotation_of(context, kafka.key, CLUSTER)
     trusted = await clusters.trust_at(context, kafka.key, entrance, rotation.published)
     credentials = replace(await _keep_user(context, kafka, name, spec, entrance), trusted=trusted or "")
-    site = Site(kafka.key, role, entrance.bootstrap, credentials, peers)
+    site = Site(kafka.key, role, entrance.bootstrap, credentials, peers, context.dns_domain)
     old = await secrets.own(workloads.secret_name(name))
     password, login = workloads.password_of(old), None
     files = {**credentials.files, programs.TRUST_FILE: rotation.published}
@@ -101,7 +109,7 @@ async def _keep(
         settings=programs.settings_of(spec, site, files),
         files=files,
         resources=spec.resources,
-        pod=spec.template.pod,
+        additions=spec.template,
         container=spec.template.container,
     )
     peer = Peer(site.url(site.hosts[0]), login, programs.has_kafka_logins(spec))
@@ -134,19 +142,12 @@ async def _keep_user(context: Context, kafka: Kafka, name: str, spec: Service, e
 async def _remove(context: Context, kafka: Kafka, name: str) -> None:
     """The Secret is made first and deleted last, so one request tells whether anything is left."""
     if secret := await context.api.get(SECRET, kafka.namespace, workloads.secret_name(name)):
-        for each in SERVICE, DEPLOYMENT:
-            await _delete(context, kafka, await context.api.get(each, kafka.namespace, name))
-        await _delete(context, kafka, secret)
+        for each in SERVICE, DEPLOYMENT, DISRUPTION_BUDGET, SERVICE_ACCOUNT:
+            await context.api.delete_owned(each, kafka.namespace, name, kafka.uid)
+        await context.api.delete_owned(SECRET, *key_of(secret), kafka.uid)
     await _remove_user(context, kafka, name)
 
 
 async def _remove_user(context: Context, kafka: Kafka, name: str) -> None:
     for user in context.indexed(USER, key_of, (kafka.namespace, name)):
-        await _delete(context, kafka, user)
-
-
-async def _delete(context: Context, kafka: Kafka, item: Object | None) -> None:
-    if item is None or "deletionTimestamp" in item["metadata"]:
-        return
-    if any(owner["uid"] == kafka.uid for owner in item["metadata"].get("ownerReferences") or ()):
-        await context.api.delete(type_of(item), *key_of(item), uid=item["metadata"]["uid"])
+        await context.api.delete_owned(USER.type, *key_of(user), kafka.uid)

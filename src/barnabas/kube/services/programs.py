@@ -42,12 +42,13 @@ class Site:
     bootstrap: str
     credentials: Credentials
     peers: Mapping[str, Peer]
+    dns_domain: str
 
     @property
     def hosts(self) -> list[str]:
         name, namespace = f"{self.cluster.name}-{self.role}", self.cluster.namespace
         full = f"{name}.{namespace}.svc"
-        return [full, f"{full}.cluster.local", f"{name}.{namespace}", name, "localhost"]
+        return [full, f"{full}.{self.dns_domain}", f"{name}.{namespace}", name, "localhost"]
 
     def url(self, host: str) -> str:
         return f"{'https' if self.credentials.encrypts else 'http'}://{host}:{PORTS[self.role]}"

@@ -200,7 +200,7 @@ async def test_only_new_workers_of_a_secure_cluster_get_tls_and_kafkas_users(bef
     ("day", "renewed"), [(300, set()), (340, {tls.SERVER_FILE}), (4000, {tls.SERVER_FILE, tls.CA_FILE})]
 )
 def test_the_certificates_of_the_api_are_renewed(day, renewed):
-    first = tls.files_of(Key(HOME, "c"), {}, DAY)
-    later = tls.files_of(Key(HOME, "c"), first, day * DAY)
+    first = tls.files_of(Key(HOME, "c"), {}, DAY, "cluster.local")
+    later = tls.files_of(Key(HOME, "c"), first, day * DAY, "cluster.local")
     assert {name for name in first if first[name] != later[name]} == renewed
     assert end_of(later[tls.SERVER_FILE]) > (day + 30) * DAY

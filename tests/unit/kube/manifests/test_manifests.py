@@ -55,7 +55,13 @@ def test_the_operator_can_grant_nothing_and_enter_no_pod():
     words = {word for pair in cluster_wide() for word in pair}
     assert "events" in words
     assert not words & {"*", "pods/exec", "roles", "rolebindings", "customresourcedefinitions"}
-    assert [set(pair) for pair in cluster_wide() if "serviceaccounts" in str(pair)] == [{"get", "serviceaccounts"}]
+    assert {word for pair in cluster_wide() if "serviceaccounts" in str(pair) for word in pair} == {
+        "serviceaccounts",
+        "get",
+        "create",
+        "patch",
+        "delete",
+    }
 
 
 def test_outside_its_namespaces_it_only_reads_nodes_and_removes_finalizers():
