@@ -12,6 +12,9 @@ imagePullSecrets: []
 # The chart sets the replication factors to 3, or to the number of brokers if there are fewer.
 settings: {}
 
+# Nodes prefer hosts that have a zone. With true, they run on no others, where a broker would have no rack.
+requireZones: false
+
 controllers:
   # 1, 3 or 5. It cannot be changed later.
   replicas: 3
@@ -81,6 +84,8 @@ connect:
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 2Gi}
+  # How many pods may stop before their successors are ready. 0 avoids a pause, but needs room for a spare pod.
+  maxUnavailable: 1
   # Another image, with its tag, such as one with a connector's driver. "" is the nodes' image.
   image: ""
   envFromSecrets: []

@@ -186,3 +186,14 @@ def test_the_login_survives_other_providers_and_goes_to_no_other_registry(role: 
 def test_a_pod_runs_one_broker() -> None:
     done = helm("template", str(CHART), "--set", rf"clusterId={CLUSTER_ID},brokers.settings.barnabas\.cores=2")
     assert "a pod runs one broker" in done.stderr
+
+
+def test_services_roll_without_a_spare_pod_unless_told_otherwise() -> None:
+    found = [each for each in render(*WITH_SERVICES, "sql.maxUnavailable=0") if each["kind"] == "Deployment"]
+    assert sorted(each["spec"]["strategy"]["rollingUpdate"]["maxUnavailable"] for each in found) == [0, 1, 1, 1]
+
+
+@pytest.mark.parametrize(("values", "kind"), [([], "preferred"), (["requireZones=true"], "required")])
+def test_nodes_avoid_hosts_without_a_zone(values: list[str], kind: str) -> None:
+    specs = [each["spec"]["template"]["spec"] for each in render(*values) if each["kind"] == "StatefulSet"]
+    assert [[*x["affinity"]["nodeAffinity"]] for x in specs] == [[f"{kind}DuringSchedulingIgnoredDuringExecution"]] * 2

@@ -100,6 +100,19 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       affinity:
+        {{- $hasZone := "matchExpressions: [{key: topology.kubernetes.io/zone, operator: Exists}]" }}
+        {{- if $.Values.requireZones }}
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - {{ $hasZone }}
+        {{- else if ne (include "barnabas.zoneFrom" $) "none" }}
+        nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              preference:
+                {{ $hasZone }}
+        {{- end }}
         podAntiAffinity:
           {{- if eq $own.antiAffinity "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:

@@ -46,7 +46,7 @@ metadata:
 spec:
   replicas: {{ dig "replicas" 1 $own }}
   strategy:
-    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+    rollingUpdate: {maxSurge: 1, maxUnavailable: {{ dig "maxUnavailable" 1 $own }}}
   selector:
     matchLabels: {{- $selector | nindent 6 }}
   template:
