@@ -8,6 +8,7 @@ from cryptography.hazmat.primitives.serialization import pkcs12
 from barnabas.client.admin import Admin, QuotaEntity
 from barnabas.client.errors import AuthenticationFailed
 from barnabas.kube.api.objects import MANAGED, SECRET, secret_data
+from barnabas.kube.connect.spec import CONNECT
 from barnabas.kube.users.reconciler import Users
 from barnabas.protocol.acls import Acl, AclFilter, AclOperation, AclResource
 from barnabas.testing import kafka
@@ -134,3 +135,19 @@ async def test_a_user_is_removed_although_its_spec_has_become_invalid(world):
     item = await world.put(user("dora"))
     await world.delete(await world.change(item, "InvalidSpec", authorization=acls("topic orders")))
     assert "dora" not in await world.admin.describe_users()
+
+
+@pytest.mark.parametrize(
+    ("name", "namespace", "operation", "added"),
+    [("pipes", HOME, "Write", 4), ("onlooker", HOME, "Read", 0), ("team-a.pipes", "team-a", "Write", 0)],
+)
+async def test_the_user_of_workers_gets_what_guards_their_config_topic(world, name, namespace, operation, added):
+    spec = {"groupId": name, "config": {"config.storage.topic": name}, "authentication": {"username": name}}
+    connect = world.api.put(resource("KafkaConnect", "c", namespace, **spec))
+    await world.until(lambda: world.context.cached(CONNECT))
+    item = await world.put(user(name, namespace, authorization=acls(f"group {name} Read", f"topic {name} {operation}")))
+    assert len(await grants(world, name)) == 2 + added
+    assert (f"connect-cluster-{name}" in str(item["status"])) == bool(added)
+    await world.delete(connect)
+    await world.until(lambda: "ConnectAcls" not in str(world.live(item)["status"]))
+    assert len(await grants(world, name)) == 2

@@ -20,11 +20,13 @@ def shared_fields(one: Object, other: Object, dns_domain: str) -> list[str]:
         return []
     if not _servers(one, dns_domain) & _servers(other, dns_domain):
         return []
-    return [
-        field
-        for field, setting, default in _NAMES
-        if len({str(each.get(field) or each.get("config", {}).get(setting, default)) for each in specs}) == 1
-    ]
+    return [field for field, name in names_of(one).items() if names_of(other)[field] == name]
+
+
+def names_of(connect: Object) -> dict[str, str]:
+    """The group and its topics, by the names of their fields."""
+    spec = connect.get("spec") or {}
+    return {field: str(spec.get(field) or spec.get("config", {}).get(name, default)) for field, name, default in _NAMES}
 
 
 def has_workers(connect: Object) -> bool:

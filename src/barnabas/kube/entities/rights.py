@@ -54,6 +54,9 @@ class Rights:
     def refusal(self, action: str) -> Refused:
         return Refused("NotAllowed", f"the Kafka {self.cluster} does not let the namespace {self.namespace} {action}")
 
+    def may_name(self, name: str) -> bool:
+        return not (self.is_guest and self.prefixes) or name.startswith(self.prefixes)
+
     def _check_name(self, what: str, name: str) -> None:
-        if self.is_guest and self.prefixes and not name.startswith(self.prefixes):
+        if not self.may_name(name):
             raise self.refusal(f"name the {what} {name}; its names begin with {' or '.join(self.prefixes)}")

@@ -9,16 +9,18 @@ from typing import ClassVar, TypeAlias
 
 from barnabas.kube.api.objects import SECRET, Key, Object, key_of
 from barnabas.kube.certificates import names
+from barnabas.kube.connect.spec import CONNECT
 from barnabas.kube.entities import clusters
 from barnabas.kube.entities.batches import Batches, outcome_of
 from barnabas.kube.entities.claims import Claims
 from barnabas.kube.entities.rights import Rights
 from barnabas.kube.entities.secrets import Secrets, texts_in, version_of
-from barnabas.kube.runtime.kinds import NotReady, Outcome, Resource
+from barnabas.kube.runtime.kinds import Condition, NotReady, Outcome, Resource
 from barnabas.kube.runtime.reconciler import APPLY, Context, Reconciler, Watch, by_owner
 from barnabas.kube.users.credentials import certificate_entries, client_entries, password_entries
 from barnabas.kube.users.spec import USER, UserSpec, UserStatus
 from barnabas.kube.users.wanted import wanted_users
+from barnabas.kube.users.workers import missing_acls, user_of
 from barnabas.operations.declared.users import apply_users, plan_users
 
 User: TypeAlias = Resource[UserSpec, UserStatus]
@@ -47,9 +49,18 @@ def _of_secret(context: Context, secret: Object) -> list[Key]:
     return by_owner(context, secret)
 
 
+def _of_workers(context: Context, connect: Object) -> list[Key]:
+    return [user] if (user := user_of(connect)) else []
+
+
 class Users(Reconciler[UserSpec, UserStatus]):
     kind = USER
-    watches = (clusters.watch_for(USER), Watch(USER.type, _rivals), Watch(SECRET, _of_secret))
+    watches = (
+        clusters.watch_for(USER),
+        Watch(USER.type, _rivals),
+        Watch(SECRET, _of_secret),
+        Watch(CONNECT.type, _of_workers),
+    )
     permissions: ClassVar = {**clusters.PERMISSIONS, SECRET: (*APPLY, "delete")}
     cleanup_spec: ClassVar = {}
 
@@ -64,6 +75,9 @@ class Users(Reconciler[UserSpec, UserStatus]):
         rights.check_user(resource.name)
         for acl in sorted(wanted.acls, key=str):
             rights.check_acl(acl)
+        workers = self.context.indexed(CONNECT, user_of, resource.key)
+        added = {acl for each in workers for acl in missing_acls(each, wanted.acls) if rights.may_name(acl.name)}
+        wanted = replace(wanted, acls=wanted.acls | added)
         if resource.status.cluster is None and not rights.adopts_users:
             await self._check_new(resource, rights)
         resource = await self._claims.take(resource, rights, resource.name)
@@ -79,7 +93,9 @@ class Users(Reconciler[UserSpec, UserStatus]):
         if any(result.refusals or result.waits for _, result in answers):
             version = resource.status.secret_version
         status = UserStatus(str(rights.cluster), wanted.name, resource.name if secret else None, version)
-        return await outcome_of(self.context, resource, status, answers)
+        outcome = await outcome_of(self.context, resource, status, answers)
+        note = Condition("ConnectAcls", True, "Added", "; ".join(sorted(map(str, added))))
+        return replace(outcome, conditions=[*outcome.conditions, note]) if added else outcome
 
     def needs_cleanup(self, resource: User) -> bool:
         return True
