@@ -95,7 +95,7 @@ class Sandbox:
         self.mounted = volumes
 
     def process(self, container: Object) -> tuple[list[str], dict[str, str]]:
-        """The command and the environment. Every image is this checkout, except that the tag `missing` has none."""
+        """The command and the environment. An image with the tag `missing` cannot be pulled."""
         if container["image"].endswith(":missing"):
             raise CannotStart("ImagePullBackOff", f"there is no image {container['image']}")
         variables: dict[str, str] = {}

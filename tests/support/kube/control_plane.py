@@ -30,6 +30,7 @@ _CONTROLLERS: Final = (
 _GROUPS: Final = {
     "deployments": "apps/v1",
     "statefulsets": "apps/v1",
+    "ingresses": "networking.k8s.io/v1",
     "leases": "coordination.k8s.io/v1",
     "poddisruptionbudgets": "policy/v1",
     "storageclasses": "storage.k8s.io/v1",
@@ -96,7 +97,8 @@ class ControlPlane:
         return done.stdout
 
     def apply(self, *objects: Object) -> None:
-        self.kubectl("apply", "-f", "-", given=json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
+        """Not as a List, for which kubectl would load the schemas of all kinds."""
+        self.kubectl("apply", "--request-timeout=300s", "-f", "-", given="\n".join(map(json.dumps, objects)))
 
     def get(self, plural: str, name: str, namespace: str | None = "default") -> Object:
         """Empty if it does not exist."""

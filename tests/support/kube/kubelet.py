@@ -1,7 +1,7 @@
 """A stand-in for the kubelet, the cluster's DNS and a storage driver. It needs Linux, but not root.
 
 Each pod is a real process with an address of its own in 127.0.0.0/8, and a pod that is made again gets another one. A
-Service's name leads straight to its pods. There are no images, limits, liveness probes, node ports or load balancers.
+Service's name leads straight to its pods. There are no images, limits or liveness probes.
 """
 
 from __future__ import annotations
@@ -15,13 +15,18 @@ from functools import partial
 from math import inf
 from typing import Final, Self
 
+import trio
+
 from tests.support.kube.containers import network_environment
 from tests.support.kube.control_plane import ControlPlane, Object, Refused, path_of
+from tests.support.kube.doors import Doors
 from tests.support.kube.pods import Pod
 
 ZONES: Final = {f"host-{letter}": f"zone-{letter}" for letter in "abc"}
-_WATCHED: Final = ("pods", "services", "secrets", "configmaps", "persistentvolumeclaims")
+_WATCHED: Final = ("pods", "services", "secrets", "configmaps", "persistentvolumeclaims", "ingresses")
 _TICK_SECONDS: Final = 0.2
+_FIRST_MACHINE: Final = 200
+"""Pods have lower addresses. Those of load balancers follow the machines'."""
 _BOUND: Final = "pv.kubernetes.io/bind-completed"
 _STORAGE_CLASS: Final = {
     "apiVersion": "storage.k8s.io/v1",
@@ -36,7 +41,8 @@ _STORAGE_CLASS: Final = {
 class Kubelet:
     """A context manager that runs all pods of a control plane. Their output goes to `logs/` in its directory."""
 
-    def __init__(self, plane: ControlPlane, mount_seconds: float = 4.0) -> None:
+    def __init__(self, plane: ControlPlane, mount_seconds: float = 4.0, dns_domain: str = "cluster.local") -> None:
+        self._dns_domain: Final = dns_domain
         self.held: Final[set[str]] = set()
         """The names of pods that get no updates of their volumes for now."""
         self.failures: Final[list[str]] = []
@@ -46,6 +52,10 @@ class Kubelet:
         self._names: Final = plane.directory / "names.json"
         self._network: Final = f"127.{plane.port // 256}.{plane.port % 256}"
         self._last_address = 1
+        self._machines: Final = [f"{self._network}.{_FIRST_MACHINE + each}" for each in range(len(ZONES))]
+        self._balancers: Final[dict[tuple[str, str], str]] = {}
+        self._behind: dict[str, list[str]] = {}
+        self._doors: Final = Doors(self._machines, self._all, lambda each: self._behind.get(self._name_of(each), []))
         self._objects: Final[dict[str, dict[tuple[str, str], Object]]] = {plural: {} for plural in _WATCHED}
         self._pods: Final[dict[str, Pod]] = {}
         self._seen: Final[set[str]] = set()
@@ -53,11 +63,12 @@ class Kubelet:
         self._threads: Final[list[threading.Thread]] = []
 
     def __enter__(self) -> Self:
-        self._plane.apply(_STORAGE_CLASS, *map(_node, ZONES), *map(_volume, ZONES))
+        self._plane.apply(_STORAGE_CLASS, *map(_node, ZONES, self._machines), *map(_volume, ZONES))
         self._names.write_text("{}")
         for plural in _WATCHED:
             self._spawn(partial(self._watch, plural))
         self._spawn(self._run)
+        self._spawn(partial(trio.run, self._doors.serve, self._stopping))
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -116,7 +127,21 @@ class Kubelet:
             for pod in self._all("pods"):
                 with _tried_again():
                     self._admit(pod)
+            for service in self._all("services"):
+                with _tried_again():
+                    self._balance(service)
             self._publish_names()
+
+    def _balance(self, service: Object) -> None:
+        if service["spec"]["type"] == "LoadBalancer" and not service["status"]["loadBalancer"]:
+            namespace, name = _key(service)
+            free = f"{self._network}.{_FIRST_MACHINE + len(ZONES) + len(self._balancers)}"
+            status = {"loadBalancer": {"ingress": [{"ip": self._balancers.setdefault((namespace, name), free)}]}}
+            self._plane.patch("services", f"{name}/status", {"status": status}, namespace)
+
+    def _name_of(self, service: Object) -> str:
+        namespace, name = _key(service)
+        return f"{name}.{namespace}.svc"
 
     def _provide(self, claim: Object) -> None:
         namespace, name = _key(claim)
@@ -138,7 +163,7 @@ class Kubelet:
 
     def _free_address(self) -> str:
         used = {pod.address for pod in self.pods}
-        numbers = (*range(self._last_address + 1, 255), *range(2, 255))
+        numbers = (*range(self._last_address + 1, _FIRST_MACHINE), *range(2, _FIRST_MACHINE))
         self._last_address = next(each for each in numbers if f"{self._network}.{each}" not in used)
         return f"{self._network}.{self._last_address}"
 
@@ -163,7 +188,7 @@ class Kubelet:
         names: dict[str, list[str]] = {}
         for service in self._all("services"):
             (namespace, name), spec = _key(service), service["spec"]
-            domain = f"{name}.{namespace}.svc.cluster.local"
+            domain = self._name_of(service)
             for each in self._all("pods"):
                 metadata = each["metadata"]
                 pod = self._pods.get(metadata["uid"])
@@ -174,6 +199,9 @@ class Kubelet:
                     names.setdefault(domain, []).append(pod.address)
                     if each["spec"].get("subdomain") == name and "hostname" in each["spec"]:
                         names[f"{each['spec']['hostname']}.{domain}"] = [pod.address]
+        self._behind = names
+        names = names | {f"{name}.{self._dns_domain}": found for name, found in names.items()}
+        names |= dict.fromkeys(self._doors.ingress_hosts(), self._machines[:1])
         if (text := json.dumps(names)) != self._names.read_text():
             (fresh := self._names.with_suffix(".new")).write_text(text)
             fresh.replace(self._names)
@@ -205,8 +233,8 @@ def _volume(host: str) -> Object:
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": host}, "spec": spec}
 
 
-def _node(name: str) -> Object:
+def _node(name: str, address: str) -> Object:
     labels = {"kubernetes.io/hostname": name, "topology.kubernetes.io/zone": ZONES[name]}
     room = {"cpu": "4", "memory": "8Gi", "pods": "110"}
-    status = {"addresses": [{"type": "InternalIP", "address": "127.0.0.1"}], "capacity": room, "allocatable": room}
+    status = {"addresses": [{"type": "InternalIP", "address": address}], "capacity": room, "allocatable": room}
     return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels}, "status": status}

@@ -96,6 +96,8 @@ class Pod:
         command, environment = self._sandbox.process(self._remaining[0])
         environment["HOSTNAME"] = hostname = spec.get("hostname", self.name)
         environment |= network_environment(self._names, self.address, hostname, self.namespace)
+        if (release := self._plane.directory / "images" / self._main["image"].rpartition(":")[2] / "src").exists():
+            environment["PYTHONPATH"] += f"{os.pathsep}{release}"
         environment |= {"KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": str(self._plane.port)}
         if any(each["name"].startswith("kube-api-access") for each in spec.get("volumes", [])):
             self._plane.write_kubeconfig(self._folder / "kubeconfig", self._token(), self.namespace)

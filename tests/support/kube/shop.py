@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -136,13 +136,15 @@ class Shop:
         environment = self.kubelet.environment | {"HOME": str(folder)}
         return json.loads(subprocess.check_output([COMMAND, *words, *options], env=environment))
 
-    def start_load(self) -> None:
-        files = {"password": "steady", "user.crt": "visitor", "user.key": "visitor", "ca.crt": "shop-cluster-ca-cert"}
+    def start_load(
+        self, program: str = "load", at: Sequence[str] = (HOST,), trusts: str = "shop-cluster-ca-cert"
+    ) -> None:
+        files = {"password": "steady", "user.crt": "visitor", "user.key": "visitor", "ca.crt": trusts}
         sources = [{"secret": {"name": name, "items": [{"key": key, "path": key}]}} for key, name in files.items()]
         container = {
             "name": "load",
             "image": IMAGE,
-            "command": ["python", "-m", "tests.support.kube.load", HOST, "/keys"],
+            "command": ["python", "-m", f"tests.support.kube.{program}", *at, "/keys"],
             "volumeMounts": [{"name": "keys", "mountPath": "/keys"}],
         }
         spec = {
