@@ -18,7 +18,7 @@ PYTEST = $(BIN)/python -m pytest -q -ra --costs=.barnabas/costs/$(or $(COSTS),$@
 SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-worker-restart 0 --hung-after $(or $(HUNG),1200)
 
 KINDS := hosts restored upgrades permissions clients streams connect sql replays journeys mirror lineages
-PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts lowest newest)
+PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts image lowest newest)
 
 .PHONY: run demo lake help test test-long test-proofs interop hosts lint format check simulate mutants fuzz copies proofs
 .PHONY: bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(PROOFS) $(KINDS:%=simulate-%)
@@ -114,6 +114,11 @@ proof-interop: ## interop, with Apache Kafka itself in place of its recordings
 	SOAK=60 $(MAKE) interop OPTIONS=--ask-kafka
 
 proof-hosts: hosts ## hosts that fail
+
+proof-image: $(VENV)/installed-dev ## build the image, and run the manual's docker commands; needs root on Debian
+	tests/image/run install
+	tests/image/run build
+	tests/image/run with-engine $(PYTEST) --tier image $(or $(TESTS),tests/image)
 
 proof-lowest: RESOLUTION = lowest-direct
 proof-newest: RESOLUTION = highest

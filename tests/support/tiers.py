@@ -16,7 +16,7 @@ from typing import Final
 
 import pytest
 
-TIERS: Final = ("quick", "long", "interop", "hosts", "proof")
+TIERS: Final = ("quick", "long", "interop", "hosts", "image", "proof")
 END_TO_END: Final = {
     "cluster": "cluster/failures/test_kill.py",
     "client": "cluster/client/test_guide.py",
@@ -36,7 +36,7 @@ END_TO_END: Final = {
 }
 """The quick tier has these beside the unit tests: each part on real sockets and files."""
 _TESTS: Final = Path(__file__).parents[1]
-_FOLDERS: Final = {"unit": "quick", "interop": "interop", "hosts": "hosts"}
+_FOLDERS: Final = {"unit": "quick", "interop": "interop", "hosts": "hosts", "image": "image"}
 """All other folders are long."""
 
 

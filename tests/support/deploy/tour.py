@@ -1,4 +1,4 @@
-"""A program that uses each way from one service to another, as the user `admin`. It runs in a container."""
+"""A program that uses each way from one service to another, as the user `admin`."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def good(answer: httpx.Response) -> httpx.Response:
     return answer
 
 
-def tour(urls: dict[str, str], password: str | None, probes: list[str], seconds: float) -> None:
+def tour(urls: dict[str, str], password: str | None, probes: list[str], seconds: float, own_host: str = "node") -> None:
     with httpx.Client(follow_redirects=True, timeout=seconds) as http:
         for probe in probes:
             good(http.get(probe))
@@ -46,16 +46,16 @@ def tour(urls: dict[str, str], password: str | None, probes: list[str], seconds:
         for page, word in {"schemas": "orders-value", "connectors": "New connector", "sql/queries": "TOTALS"}.items():
             text = good(http.get(f"{console}/{page}")).text
             assert word in text, (page, text[-3000:])
-        deliver_an_order(http, urls["connect"], seconds)
+        deliver_an_order(http, urls["connect"], seconds, own_host)
 
 
-def deliver_an_order(http: httpx.Client, worker: str, seconds: float) -> None:
+def deliver_an_order(http: httpx.Client, worker: str, seconds: float, own_host: str) -> None:
     """The connector names no registry. It cannot read the file from which the worker has its login."""
-    with socket.create_server(("node", 0)) as server:
+    with socket.create_server((own_host, 0)) as server:
         sink = {
             "connector.class": "io.confluent.connect.http.HttpSinkConnector",
             "topics": "orders",
-            "http.api.url": f"http://node:{server.getsockname()[1]}/",
+            "http.api.url": f"http://{own_host}:{server.getsockname()[1]}/",
             "request.body.format": "json",
             "value.converter": "io.confluent.connect.protobuf.ProtobufConverter",
         }

@@ -63,7 +63,7 @@ def collector(root, text, *folders):
 
 @pytest.mark.long
 def test_the_tiers_share_out_all_tests(tmp_path):
-    collected = collector(tmp_path, THREE_TESTS, "unit", "interop", "hosts", "new")
+    collected = collector(tmp_path, THREE_TESTS, "unit", "interop", "hosts", "image", "new")
     found = {tier: collected("--tier", tier) for tier in tiers.TIERS}
     assert found["quick"] == [("unit", "plain")]
     assert found["long"] == [("new", "long"), ("new", "plain"), ("unit", "long")]
