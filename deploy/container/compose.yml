@@ -8,6 +8,8 @@ x-node: &node
   pull_policy: never
   read_only: true
   restart: unless-stopped
+  # A node hands over its leaderships. Without this line, Podman 4 kills it at once.
+  stop_grace_period: 30s
 
 x-settings: &settings
   CLUSTER_ID: Hk3dhZ0TRvW2mbqUfvXAcg

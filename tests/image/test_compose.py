@@ -56,10 +56,6 @@ def test_three_nodes_outlast_the_loss_of_one() -> None:
     assert is_read_only("proof-node-1-1", "/tmp")
     write(b"first")
     assert read("old", 1, port=9093) == [b"first"]
-    with pytest.raises(AssertionError, match=r'"users" didn.t complete successfully: exit 2'):  # without BROKERS_ON
-        shell("docker compose --profile services up --wait")
-    assert len(shell("docker ps --quiet").split()) == 3
-    shell("docker compose --profile services rm --force")
     shell("docker compose stop node-1")
     write(b"second", port=9094)
     assert read("old", 1, port=9093) == [b"second"]
@@ -94,3 +90,9 @@ def test_the_services_work_together_and_keep_their_state(user: str) -> None:
         query = {"sql": "SELECT * FROM totals;", "properties": waiting}
         assert '["tea",2]' in good(http.post(f"{URLS['sql']}/query-stream", json=query)).text
     stop_and_remove()
+
+
+def test_no_service_starts_until_the_brokers_address_is_chosen() -> None:
+    with pytest.raises(AssertionError, match=r'"users" didn.t complete successfully: exit 2'):
+        shell("docker compose --profile services up --wait")
+    assert len(shell("docker ps --quiet").split()) == 3
