@@ -35,7 +35,7 @@ async def keep_systemd_informed(
     address = environment.get(_VARIABLE, "")
     if not address:
         return
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as channel:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as channel:
         channel.setblocking(False)
         try:
             channel.connect(f"\0{address[1:]}" if address.startswith("@") else address)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.cli.__main__ import starts_node
+from barnabas.cli.__main__ import _hide_overrides, starts_node
 
 
 @pytest.mark.parametrize("line", ["server", "broker --config b", "controller --config=c", "registry --config r"])
@@ -32,6 +32,21 @@ def test_a_node_runs_in_a_program_without_typer(tmp_path: Path) -> None:
     assert (" typer" in parser, "barnabas.local.node" in parser) == (True, False)
     assert (" typer" in node, "barnabas.local.node" in node) == (False, True)
     assert "no.such.setting" in node
+
+
+def test_the_console_starts_again_with_its_overrides_hidden(monkeypatch: pytest.MonkeyPatch) -> None:
+    started: list[list[str]] = []
+
+    def execve(program: str, command: list[str], environment: dict[str, str]) -> None:
+        started.append(command[4:])
+        monkeypatch.setattr(sys, "argv", command[3:])
+        monkeypatch.setattr(os, "environ", environment)
+
+    monkeypatch.setattr(os, "execve", execve)
+    monkeypatch.setattr("barnabas.local.early_signals.hold", lambda: None)
+    _hide_overrides(["console", "--override", "a=1", "--login", "--override=b=2"])
+    assert started == [["console", "--login"]]
+    assert sys.argv[1:] == ["console", "--override=a=1", "--override=b=2", "--login"]
 
 
 def test_importing_the_command_starts_nothing_and_leaves_signals_alone(tmp_path: Path) -> None:

@@ -114,3 +114,10 @@ def test_a_broker_shows_signs_of_life_while_it_stops():
     host, broker = socket.socketpair()
     with host, broker:
         trio.run(main, host, broker, clock=trio.testing.MockClock(autojump_threshold=0))
+
+
+def test_macos_gets_one_broker(monkeypatch):
+    monkeypatch.setattr("barnabas.system.FORK_NEEDS_EXEC", True)
+    assert len(brokers({"barnabas.cores": "auto"})) == 1
+    with pytest.raises(SettingsError, match="must be 1 on macOS"):
+        brokers({})
