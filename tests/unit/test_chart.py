@@ -121,7 +121,7 @@ def test_only_brokers_get_the_keys_of_a_bucket() -> None:
         for spec in specs
     } == {
         "broker": ("uploader", [{"secretRef": {"name": "bucket-keys"}}]),
-        "controller": (None, None),
+        "controller": ("default", None),
     }
 
 

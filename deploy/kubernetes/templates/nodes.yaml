@@ -83,9 +83,8 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      {{- with $own.serviceAccountName | default (ternary $name "" $asksNode) }}
-      serviceAccountName: {{ . | quote }}
-      {{- end }}
+      # If this were left out, Kubernetes would keep an earlier account.
+      serviceAccountName: {{ $own.serviceAccountName | default (ternary $name "default" $asksNode) | quote }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60

@@ -58,9 +58,8 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
-      {{- with $own.serviceAccountName }}
-      serviceAccountName: {{ . | quote }}
-      {{- end }}
+      # If this were left out, Kubernetes would keep an earlier account.
+      serviceAccountName: {{ $own.serviceAccountName | default "default" | quote }}
       automountServiceAccountToken: false
       # A Service called barnabas-sql would give each pod BARNABAS_SQL_PORT, which looks like a setting.
       enableServiceLinks: false

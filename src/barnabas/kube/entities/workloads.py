@@ -86,8 +86,9 @@ def objects_of(workload: Workload, owner: Resource[Any, Any]) -> tuple[Object, O
         {"name": "barnabas-scratch", "emptyDir": {}},
     ]
     pod = template.pod(labels, [_container(workload)], volumes, workload.additions.pod)
-    if workload.additions.service_account:
-        pod["spec"]["serviceAccountName"] = workload.name
+    # If the field were left out, Kubernetes would keep a Deployment's earlier account.
+    account = workload.name if workload.additions.service_account else pod["spec"].get("serviceAccountName")
+    pod["spec"]["serviceAccountName"] = account or "default"
     content = repr([sorted(each.items()) for each in (workload.entries, *workload.other_secrets)])
     digest = hmac.new(workload.password.encode(), content.encode(), "sha256").hexdigest()[:16]
     pod["metadata"]["annotations"][f"{GROUP}/settings"] = digest
@@ -126,7 +127,7 @@ async def keep_workload(context: Context, owner: Resource[Any, Any], workload: W
     status = live.get("status") or {}
     counts = {status.get(name, 0) for name in ("replicas", "updatedReplicas", "readyReplicas")}
     if counts == {workload.replicas} and status.get("observedGeneration") == live["metadata"].get("generation"):
-        if pod["spec"].get("serviceAccountName") != workload.name:
+        if pod["spec"]["serviceAccountName"] != workload.name:
             await context.api.delete_owned(SERVICE_ACCOUNT, owner.namespace, workload.name, owner.uid)
         return None
     if no_room:

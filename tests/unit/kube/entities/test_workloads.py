@@ -86,3 +86,6 @@ async def test_workers_take_over_no_account(autojump_clock):
         api.delete(SERVICE_ACCOUNT, HOME, "c-connect")
         await trio.sleep(60)
         assert api.list(DEPLOYMENT)[0]["spec"]["template"]["spec"]["serviceAccountName"] == "c-connect"
+        api.patch(CONNECT.type, HOME, "c", {"spec": {"template": None}})
+        await trio.sleep(1)
+        assert api.list(DEPLOYMENT)[0]["spec"]["template"]["spec"]["serviceAccountName"] == "default"
