@@ -12,7 +12,7 @@ import yaml
 from tests.support.cli.dev_harness import SECONDS
 from tests.support.deploy.container import FILES
 from tests.support.deploy.docker_lines import docker_lines
-from tests.support.deploy.engine import is_read_only, read, shell, state, write
+from tests.support.deploy.engine import is_read_only, read, shell, state, wait_until_healthy, write
 from tests.support.deploy.tour import good, tour
 
 SERVICES = yaml.safe_load((FILES / "compose.yml").read_text())["services"]
@@ -77,6 +77,8 @@ def test_the_services_work_together_and_keep_their_state(user: str) -> None:
     tour(URLS, dict(line.split(": ") for line in users.splitlines())["admin"], [], SECONDS, gateway)
     shell(add_user)
     shell(restart)
+    for name in URLS:
+        wait_until_healthy(f"proof-{name}-1")
     stop_and_remove()
 
     shell(up)

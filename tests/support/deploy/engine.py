@@ -27,7 +27,10 @@ def wait_until_healthy(container: str) -> None:
     def is_healthy() -> bool:
         now = state(container)
         assert now["Running"], now
-        return now["Health"]["Status"] == "healthy"
+        return (
+            subprocess.run(["podman", "healthcheck", "run", container], capture_output=True, check=False).returncode
+            == 0
+        )
 
     eventually(is_healthy, f"{container} is healthy", pause=1)
 
