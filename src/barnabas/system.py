@@ -13,13 +13,13 @@ import signal
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import IO, Any, Final
+from typing import IO, TYPE_CHECKING, Any, Final
 
 IS_UNIX: Final = hasattr(os, "fork")
 IS_LINUX: Final = IS_UNIX and sys.platform == "linux"
 IS_MACOS: Final = sys.platform == "darwin"
 
-if IS_UNIX:
+if TYPE_CHECKING or IS_UNIX:
     import fcntl
     import resource
 
