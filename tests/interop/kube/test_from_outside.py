@@ -50,6 +50,14 @@ def partitions_on(shop, volume, node):
     return list((shop.plane.directory / "disks" / claim["metadata"]["uid"]).glob("*/[a-z]*-[0-9]*/"))
 
 
+def roll(shop, **kafka):
+    nodes = shop.nodes()
+    shop.change(kafka=kafka)
+    for left in reversed(range(len(nodes))):
+        shop.until(lambda left=left: len(nodes & shop.nodes()) <= left, "the next node has stopped")
+    shop.settle()
+
+
 @pytest.fixture(scope="module")
 def shop(plane):
     """The new operator has taken over, and has restarted no node for that."""
@@ -91,17 +99,13 @@ def test_the_owner_replaces_the_cluster_ca(shop):
 
 
 def test_a_feature_is_raised_after_the_roll_that_brings_it(shop):
-    nodes = shop.nodes()
     assert not shop.status()["features"].get("barnabas.version")
-    shop.change(kafka={"image": IMAGE, "features": {"barnabas.version": 1}})
-    shop.until(lambda: nodes.isdisjoint(shop.nodes()), "all nodes have stopped")
-    shop.settle()
+    roll(shop, image=IMAGE, features={"barnabas.version": 1})
     assert shop.status()["features"]["barnabas.version"] == 1
 
 
 def test_an_added_volume_gets_partitions(shop):
-    shop.change(kafka={"storage": jbod(3)})
-    shop.settle()
+    roll(shop, storage=jbod(3))
     shop.ask("topic", "create", "later", "--partitions", "3")
     shop.until(lambda: all(partitions_on(shop, v, node) for v in range(3) for node in range(3)), "all disks are used")
 

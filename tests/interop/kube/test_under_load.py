@@ -105,7 +105,8 @@ def test_a_new_image_rolls_one_node_at_a_time(shop: Shop) -> None:
     shop.until(lambda: replaced() >= 2, "two nodes have stopped")
     shop.kill_operator()
     assert replaced() < len(before)
-    shop.until(lambda: replaced() == len(before), "all nodes have stopped")
+    for count in range(len(before)):
+        shop.until(lambda count=count: replaced() > count, "the next node has stopped")
     shop.settle()
     assert len(seen | shop.nodes()) == 2 * len(before)
     assert {shop.plane.get("pods", pod.name)["spec"]["containers"][0]["image"] for pod in before} == {"barnabas:2"}
