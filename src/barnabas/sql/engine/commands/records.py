@@ -9,14 +9,19 @@ from __future__ import annotations
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
+from barnabas.schemas.times import MILLI
 from barnabas.service.access.owners import Owner
-from barnabas.sql.catalog import PLAN_VERSION, Change
+from barnabas.sql.catalog import PLAN_VERSION, Change, QueryPlan, Source
+from barnabas.sql.catalog.plans import Keep, Repartition, all_steps
 from barnabas.sql.errors import SqlError
 
 SECRET_KEY: Final = b"secret"
 COMMAND_PREFIX: Final = b"command/"
 VERSION: Final = 1
+_FENCE: Final = "this.query.needs.barnabas.0.4"
+"""A stored property, which release 0.3 quotes as it fails the query. A higher version would stop all later commands."""
 
 
 class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -66,6 +71,8 @@ class _Envelope(msgspec.Struct):
 
 def encode(command: Command) -> tuple[bytes, bytes]:
     """The key and the value."""
+    if (launch := command.launch) and (plan := command.change.query) and _needs_fence(plan):
+        command = replace(command, launch=replace(launch, properties=launch.properties | {_FENCE: ""}))
     return COMMAND_PREFIX + b"%d" % command.number, msgspec.json.encode(command)
 
 
@@ -75,6 +82,25 @@ def decode(value: bytes) -> Command:
         envelope = msgspec.json.decode(value, type=_Envelope)
         if envelope.version > VERSION or (envelope.change.query or _Plan()).version > PLAN_VERSION:
             raise ValueError("a later release of Barnabas has written it")
-        return msgspec.json.decode(value, type=Command)
+        command = msgspec.json.decode(value, type=Command)
     except (msgspec.DecodeError, RecursionError, SqlError) as error:
         raise ValueError(str(error)) from None
+    if command.launch:
+        command.launch.properties.pop(_FENCE, None)
+    return command
+
+
+def _needs_fence(plan: QueryPlan) -> bool:
+    """Whether its results depend on a field that release 0.3 skips."""
+    steps = list(all_steps(plan.steps))
+    return (
+        plan.keeps_versions
+        or any(isinstance(step, Repartition) and step.gathers for step in steps)
+        or any(isinstance(step, Keep) and step.has_grown for step in steps)
+        or any(_would_be_misread(source) for source in (*plan.sources, plan.target) if source)
+    )
+
+
+def _would_be_misread(source: Source) -> bool:
+    unit = dict(source.units).get((source.timestamp.column,), MILLI) if source.timestamp else MILLI
+    return unit != MILLI or "with_length" in (source.key_format.bare_bytes, source.value_format.bare_bytes)
