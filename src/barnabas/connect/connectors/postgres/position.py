@@ -16,6 +16,8 @@ from barnabas.connect.api import Json
 
 _WITHIN_A_TRANSACTION: Final = ("INSERT", "UPDATE", "DELETE", "TRUNCATE", "MESSAGE")
 _NUMBERS: Final = ("lsn", "lsn_proc", "lsn_commit", "txId", "lsn_events_processed", "snapshot_done", "snapshot_table")
+UNFINISHED: Final = {"snapshot_done": "an incremental snapshot is unfinished, and needs Barnabas 0.4"}
+"""Release 0.3 would forget that snapshot. It wants a number here, so it fails and quotes the text."""
 
 
 class LastChange(Struct, frozen=True):
@@ -63,6 +65,7 @@ class Position(Struct, frozen=True):
     @staticmethod
     def from_offset(offset: Json) -> Position:
         """Raises ValueError if the offset makes no sense."""
+        offset = {name: value for name, value in offset.items() if (name, value) not in UNFINISHED.items()}
         for name in (*_NUMBERS, "timeline"):
             if name in offset and not (type(offset[name]) is int and 0 <= offset[name] < 2**63):
                 raise ValueError(f"{name} must be a whole number, not {offset[name]!r}")

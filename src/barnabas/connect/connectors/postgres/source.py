@@ -20,7 +20,7 @@ from barnabas.connect.connectors.postgres.chunks import Chunks
 from barnabas.connect.connectors.postgres.connection import Connection, is_passing
 from barnabas.connect.connectors.postgres.coverage import Coverage
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
-from barnabas.connect.connectors.postgres.position import Position, Progress
+from barnabas.connect.connectors.postgres.position import UNFINISHED, Position, Progress
 from barnabas.connect.connectors.postgres.publication import has_publication, publish
 from barnabas.connect.connectors.postgres.renames import Renames
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
@@ -99,7 +99,8 @@ class PostgresSource(CaptureSource[PostgresSettings]):
             self._batches = None
             raise self._failure(f"PostgreSQL: {error}", is_passing=is_passing(error)) from None
         timeline = {} if self._timeline is None else {"timeline": self._timeline}
-        self._offer({**self._position.to_offset(), **timeline}, is_urgent=bool(records))
+        fence = UNFINISHED if self._snapshots.is_unfinished else {}
+        self._offer({**fence, **self._position.to_offset(), **timeline}, is_urgent=bool(records))
         return records
 
     def committed(self, offsets: Offsets) -> None:

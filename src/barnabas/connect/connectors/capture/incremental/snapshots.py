@@ -86,6 +86,10 @@ class Snapshots:
         return before is not self._state
 
     @property
+    def is_unfinished(self) -> bool:
+        return bool(self._state.jobs)
+
+    @property
     def has_work(self) -> bool:
         """Whether `step` can go on without the stream."""
         return self._state.job is not None and self._merge.held is None and time.monotonic() >= self._next_try
