@@ -149,7 +149,7 @@ class ClientThread(Generic[C]):
         """Start the thread, and wait until the client is open. Raises the error if that fails."""
         try:
             self._thread.start()
-            self._started.wait()
+            system.wait_for(self._started.wait)
         except BaseException as error:  # nobody will close it, and a consumer would keep its partitions
             self._ask_to_leave(error)
             raise
@@ -196,12 +196,12 @@ class ClientThread(Generic[C]):
         with self._without_turn():
             try:
                 self.soon(call.start)
-                call.running.acquire()
+                system.wait_for(call.running.acquire)
             except BaseException:
                 with suppress(ClientClosed):
                     self.soon(call.cancel)
                     if not call.has_ended:
-                        call.running.acquire()
+                        system.wait_for(call.running.acquire)
                 raise
         if isinstance(call.error, ClientClosed) and self._error is not None:
             raise call.error from self._error

@@ -18,6 +18,7 @@ from typing import Any, Final
 
 import trio
 
+from barnabas import system
 from barnabas.client.errors import ClientClosed, ClientError
 from barnabas.client.producer.producer import Producer
 from barnabas.client.producer.receipts import Receipt
@@ -105,7 +106,7 @@ class Outbox:
         with self._room:
             while self._parcels and self._size + size > _MOST_BYTES and not self._closed:
                 self._soon(self._wake)
-                self._room.wait()
+                self._room.wait(system.LONGEST_WAIT)
 
     def check(self) -> None:
         """Raise the error of a refused record, once."""

@@ -10,6 +10,7 @@ from copy import copy
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar, Unpack
 
+from barnabas import system
 from barnabas.client.arguments import nouns
 from barnabas.client.arguments.rules import check_has_ended, plain_function
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
@@ -108,11 +109,11 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
                 ).start()
                 started.append(event)
             for event in started:
-                event.wait()
+                system.wait_for(event.wait)
         finally:
             stop()
             for event in started:
-                event.wait()
+                system.wait_for(event.wait)
             client._acquiring.is_stopped = self._was_stopped  # after an error, the caller may run it again
         if errors:
             raise errors[0]

@@ -176,6 +176,8 @@ def unix_sockets_named(name: str) -> list[str]:
 FORK_NEEDS_EXEC: Final = IS_MACOS
 """Apple's libraries may crash in a forked child, for example when it looks up a host or a proxy."""
 STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, *((signal.SIGHUP,) if IS_UNIX else ()))
+LONGEST_WAIT: Final = None if IS_UNIX else 0.1
+"""The timeout for a wait that Ctrl-C must end. See `wait_for`."""
 _LOWER_LIMITS: Final = (1 << 20, 1 << 16, 10_240)
 """Some systems call the hard limit of open files infinite and refuse to set it. macOS takes the last one."""
 
@@ -188,6 +190,15 @@ def block_signals(numbers: Iterable[int]) -> None:
 def unblock_signals(numbers: Iterable[int]) -> None:
     if IS_UNIX:
         signal.pthread_sigmask(signal.SIG_UNBLOCK, numbers)
+
+
+def wait_for(wait: Callable[..., bool]) -> None:
+    """Call a lock's `acquire` or an event's `wait`. On Windows, Python may notice Ctrl-C only between two waits."""
+    if IS_UNIX:
+        wait()
+    else:
+        while not wait(timeout=LONGEST_WAIT):
+            pass
 
 
 def after_fork(in_child: Callable[[], object]) -> None:

@@ -49,6 +49,24 @@ for package in ("barnabas.cli", "barnabas.client", "barnabas.operations", "barna
         if not module.name.endswith("__main__"):
             importlib.import_module(module.name)
 """
+CTRL_C = """
+import _thread, contextlib, signal, trio
+from barnabas.client.blocking.client_thread import ClientThread
+
+async def idle(client):
+    await trio.sleep(0.01)
+    _thread.interrupt_main()  # like Ctrl-C on Windows, this ends no wait for a lock
+    await trio.sleep_forever()
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+thread = ClientThread(contextlib.nullcontext)
+thread.open()
+try:
+    thread.call(idle)
+except KeyboardInterrupt:
+    thread.close(None)
+    print("interrupted")
+"""
 ADVICE = "needs Linux or macOS; on Windows, use WSL or a container"
 
 
@@ -68,6 +86,11 @@ def test_clients_with_tls(tmp_path):
     with embedded(secure=True) as access:
         done = run_like("windows", tmp_path, "-c", CLIENTS, json.dumps([access.bootstrap, access.barnabas]))
     assert done.stdout == "[10, 100000, 900000]\n", done.stderr
+
+
+def test_ctrl_c_reaches_a_blocking_client_that_waits(tmp_path):
+    done = run_like("windows", tmp_path, "-c", CTRL_C)
+    assert done.stdout == "interrupted\n", done.stderr
 
 
 def test_commands_that_talk_to_a_cluster(bootstrap, tmp_path):
