@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from pathlib import Path
 
 from barnabas.storage.bucket.bucket import OWN_FOLDER
@@ -17,7 +18,26 @@ class ClosedFolder(FolderBucket):
         super().__init__(os.path.realpath(path))  # as the worker has read it: `link/..` is not the link's own folder
 
     def _path(self, name: str) -> str:
-        return self._inside(super()._path(name), name)
+        path = self._inside(super()._path(name), name)
+        self._check_spelling(name)
+        return path
+
+    def _rename(self, new: str, name: str) -> None:
+        super()._rename(new, name)
+        self._check_spelling(name)  # another task may have made the folder meanwhile
+
+    def _check_spelling(self, name: str) -> None:
+        """A disk that ignores case would mix the checkpoints of two connectors, or the records of two values."""
+        folder = self._root
+        for part in name.split("/"):
+            if part != part.swapcase() and os.path.exists(os.path.join(folder, part.swapcase())):
+                with suppress(FileNotFoundError):  # a delete may have removed the empty folder just now
+                    is_found = os.path.exists(os.path.join(folder, part))
+                    alike = [each for each in os.listdir(folder) if each.casefold() == part.casefold()]
+                    if is_found and alike and part not in alike:
+                        why = f"the disk ignores case, so {part} cannot be kept beside {alike[0]}"
+                        raise Refused(self.url, name, f"{why}: move the folder to a case-sensitive disk")
+            folder = os.path.join(folder, part)
 
     def _prepare(self) -> None:
         for name in (f"{OWN_FOLDER}/new", f"{OWN_FOLDER}/locks"):
