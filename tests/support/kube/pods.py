@@ -111,7 +111,7 @@ class Pod:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                process_group=0,
+                start_new_session=True,
             )
         if self._remaining[0] is self._main:
             self._phase, self._state = "Running", {"running": {"startedAt": _timestamp()}}
