@@ -469,11 +469,16 @@ _LAYOUTS: dict[int, _Layout] = {
         MirrorPartitionRecord,
     )
 }
+_OWN_LEVEL_TYPE = 1005
+"""The record type for `barnabas.version`. Controllers of 0.3 ignore an unknown feature, but stop at this."""
+_LAYOUTS[_OWN_LEVEL_TYPE] = _LAYOUTS[FeatureLevelRecord.TYPE]
 
 
 def encode_record(record: MetadataRecord) -> bytes:
     """The record as the value of a Kafka record in `__cluster_metadata`."""
-    return cast(bytes, msgpack.packb((record.TYPE, _VERSION, _LAYOUTS[record.TYPE].to_map(record))))
+    is_own_level = isinstance(record, FeatureLevelRecord) and record.name == "barnabas.version"
+    number = _OWN_LEVEL_TYPE if is_own_level else record.TYPE
+    return cast(bytes, msgpack.packb((number, _VERSION, _LAYOUTS[number].to_map(record))))
 
 
 def decode_record(value: bytes | bytearray | memoryview) -> MetadataRecord:

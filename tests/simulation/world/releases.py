@@ -11,6 +11,8 @@ from importlib import import_module
 from types import SimpleNamespace
 from typing import Any, ClassVar
 
+import msgspec
+
 from barnabas.broker.process import run_broker
 from barnabas.controller.process import run_controller
 from barnabas.local.both_roles import run_both_roles
@@ -113,7 +115,9 @@ class PreviousRelease(Release):
 
     def known_of(self, image: MetadataImage) -> MetadataImage:
         old = self.module("metadata.records")
-        values = (encode_record(record) for record in image.records() if record.TYPE in old._LAYOUTS)
+        values = (
+            each for each in map(encode_record, image.records()) if msgspec.msgpack.decode(each)[0] in old._LAYOUTS
+        )
         return _read(image, (old.encode_record(old.decode_record(value)) for value in values))
 
     def _environment(self, environment: Environment) -> Any:

@@ -7,7 +7,15 @@ from typing import Any, get_args
 import msgspec
 import pytest
 
-from barnabas.metadata.records import Endpoint, FeatureRange, MetadataRecord
+from barnabas.metadata.features import BARNABAS_VERSION, SHARE_VERSION
+from barnabas.metadata.records import (
+    Endpoint,
+    FeatureLevelRecord,
+    FeatureRange,
+    MetadataRecord,
+    decode_record,
+    encode_record,
+)
 
 RELEASED = {
     0: "broker_id broker_epoch incarnation_id endpoints features rack fenced in_controlled_shutdown log_dirs",
@@ -45,3 +53,10 @@ def test_new_fields_come_last_and_have_a_default(kind: int) -> None:
 def test_the_parts_of_registrations_stay() -> None:
     assert names(Endpoint) == ["name", "host", "port", "security_protocol"]
     assert names(FeatureRange) == ["name", "min_supported", "max_supported"]
+
+
+@pytest.mark.parametrize(("name", "stored_type"), [(SHARE_VERSION, 12), (BARNABAS_VERSION, 1005)])
+def test_only_the_level_of_barnabas_has_a_type_that_stops_older_nodes(name: str, stored_type: int) -> None:
+    record = FeatureLevelRecord(name=name, feature_level=1)
+    stored = encode_record(record)
+    assert (msgspec.msgpack.decode(stored)[0], decode_record(stored)) == (stored_type, record)

@@ -6,6 +6,7 @@ from typing import Final
 
 from barnabas.controller import features
 from barnabas.controller.state.state import ControllerState
+from barnabas.metadata import records
 from tests.simulation.journeys.plan import Plan
 from tests.simulation.journeys.story import run_journey
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing
@@ -26,7 +27,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "the features are upgraded while nodes have the release before",
-        (Patch(features, "_reason_not_supported", nothing),),
+        (Patch(features, "_reason_not_supported", nothing), Patch(records, "_OWN_LEVEL_TYPE", 12)),
         promise="the features were upgraded, while nodes have",
         seed=2,
         alone=_upgrade,
