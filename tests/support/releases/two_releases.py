@@ -17,7 +17,7 @@ from typing import Literal
 from barnabas.local.layout import Layout, NodeSpec
 from barnabas.local.probe import probe_ready, probe_status
 from barnabas.testing.ports import claimed
-from tests.support.waiting import eventually
+from tests.support.waiting import SECONDS, eventually
 
 Release = Literal["previous", "this"]
 
@@ -29,23 +29,39 @@ class Node:
         self.id = spec.id
         self.spec = spec
         self.release: Release = "previous"
+        command = {"sql": ["sql", "server"], "connect": ["connect", "worker"]}.get(spec.role, [spec.role])
+        self.arguments = [*command, "--config", str(spec.config_file)]
         self._sources = sources
         self._process: subprocess.Popen[bytes] | None = None
 
     def start(self, release: Release, *, wait: bool = True) -> None:
         self.release = release
-        command = [sys.executable, "-P", "-m", "barnabas.cli", self.spec.role, "--config", self.spec.config_file]
+        command = [sys.executable, "-P", "-m", "barnabas.cli", *self.arguments]
         with self.spec.log_file.open("ab") as log:
-            self._process = subprocess.Popen(command, stdout=log, stderr=log, env=environment(self._sources, release))
+            self._process = subprocess.Popen(
+                command, cwd=self.spec.directory, stdout=log, stderr=log, env=environment(self._sources, release)
+            )
         if wait:
             self.wait_ready()
 
     def wait_ready(self) -> None:
         eventually(self._is_ready, f"{self.spec.name} is ready")
 
-    def _is_ready(self) -> bool:
+    def check_alive(self) -> None:
+        if self._process is not None:
+            assert self._process.poll() is None, f"{self.spec.name} has ended:\n{self.log()[-3000:]}"
+
+    def refusal(self, release: Release) -> str:
+        """What the release says when it refuses to run."""
+        known = len(self.log())
+        self.start(release, wait=False)
         assert self._process is not None
-        assert self._process.poll() is None, f"{self.spec.name} has ended:\n{self.log()[-3000:]}"
+        assert self._process.wait(SECONDS) > 0
+        self._process = None
+        return self.log()[known:]
+
+    def _is_ready(self) -> bool:
+        self.check_alive()
         return probe_ready(self.spec.http_port)
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
