@@ -70,7 +70,7 @@ class Sandbox:
         for volume in self._volumes:
             place = folder / volume["name"]
             if source := volume.get("persistentVolumeClaim"):
-                place = disks / self._needed("persistentvolumeclaims", source["claimName"])["metadata"]["uid"]
+                place = _mount_point(disks, self._needed("persistentvolumeclaims", source["claimName"])["metadata"])
             place.mkdir(parents=True, exist_ok=True)
             for container in (*spec.get("initContainers", []), *spec["containers"]):
                 for mount in container.get("volumeMounts", []):
@@ -159,6 +159,17 @@ class Sandbox:
         for step in (*path.split("."), *([key] if key else [])):
             value = value.get(step, {})
         return str(value or "")
+
+
+def _mount_point(disks: Path, claim: Object) -> Path:
+    """A claim that is made again is empty, but has the same path. Nodes remember their paths."""
+    disk, link = disks / str(claim["uid"]), disks.with_name("mounts") / f"{claim['namespace']}_{claim['name']}"
+    disk.mkdir(parents=True, exist_ok=True)
+    link.parent.mkdir(exist_ok=True)
+    if link.resolve() != disk:
+        link.unlink(missing_ok=True)
+        link.symlink_to(disk)
+    return link
 
 
 def _expanded(text: str, variables: Mapping[str, str]) -> str:
