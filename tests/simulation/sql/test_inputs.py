@@ -1,20 +1,23 @@
 """Inputs that other producers have placed, or that retention has trimmed."""
 
+import re
 from functools import wraps
 from unittest import mock
 
 import pytest
 import trio
 
-from barnabas.client import Producer
+from barnabas.client import Consumer, Producer
 from barnabas.client.partitioner import BY_NAME
 from barnabas.sql.errors import SqlError
+from barnabas.sql.functions import LIMITS
 from barnabas.sql.reports import blocks_of
+from barnabas.sql.rest.values import trouble_text
 from tests.simulation.replays.fleets import without_thread
 from tests.simulation.scripted import script
 from tests.simulation.sql.hosts import Host
 from tests.simulation.streams.script import story
-from tests.support.sql.engines import ORDERS, TOTALS, until
+from tests.support.sql.engines import ORDERS, TOTALS, take, until
 
 KEYS = [f"k{number}" for number in range(12)]
 
@@ -86,3 +89,35 @@ async def test_rows_that_were_deleted_before_a_query_read_them_are_counted_and_l
         return [it["missed"] for it in steps], entries.count("deleted before they were read")
 
     await until(told, ([len(KEYS)], 3))
+
+
+@on_server
+async def test_a_push_query_and_print_say_that_records_were_deleted_before_they_read_them(sql):
+    assign = Consumer.assign
+
+    async def too_late(consumer, places, **options):
+        await assign(consumer, {it: 0 if it[0] == "orders" else at for it, at in places.items()}, **options)
+
+    await fill(sql, lambda *_: 0)
+    await sql.engine.context.own.admin.delete_records({("orders", 0): 5})
+    for function, is_told in (assign, False), (too_late, True):
+        with mock.patch.object(Consumer, "assign", function):
+            async with sql.query("SELECT product FROM orders EMIT CHANGES LIMIT 1;") as rows:
+                assert await take(rows) == [("k5",)]
+            lines = await sql.rows("PRINT orders FROM BEGINNING LIMIT 1;")
+        assert ("Records of orders were deleted" in trouble_text(rows)) == is_told
+        assert ("offsets 0 to 4 of partition 0 were deleted" in lines[0][0]) == is_told
+
+
+@on_server
+async def test_a_query_names_the_limits_of_its_aggregates(sql):
+    calls = "COLLECT_LIST(qty) a, ARRAY_LENGTH(COLLECT_SET(qty)) b, HISTOGRAM('x') c, ATTR(qty) d"
+    select = f"SELECT product, {calls} FROM orders GROUP BY product EMIT CHANGES;"
+    with mock.patch.object(LIMITS, "collect_set", 7):
+        created = await sql.run(f"CREATE TABLE t AS {select}")
+        async with sql.query(select) as rows:
+            for text in rows.caution, str(created["warnings"]):
+                found = dict(re.findall(r"(\w+) keeps at most (\S+)", text))
+                assert found == {"COLLECT_LIST": "1,000", "COLLECT_SET": "7", "HISTOGRAM": "1,000"}
+    async with sql.query("SELECT b, ATTR(d) FROM t GROUP BY b EMIT CHANGES;") as rows:
+        assert "ATTR keeps at most 1,000" in rows.caution

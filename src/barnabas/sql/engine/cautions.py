@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from barnabas.sql.catalog import QueryPlan, Source, plans
 from barnabas.sql.engine.commands.state import State
 from barnabas.sql.formats.layouts import innermost, types_in
+from barnabas.sql.functions.limits import LIMITS, MOST_COUNTED
+from barnabas.sql.language.expressions import Call
 
 
 def cautions(state: State, query: QueryPlan) -> Iterator[str]:
@@ -29,6 +31,22 @@ def _about_versions(table: str, before: list[QueryPlan]) -> Iterator[str]:
             f"{table} comes from an aggregate, {effect} For exact ones, drop the aggregate with DELETE TOPIC, "
             "run SET 'barnabas.sql.aggregate.updates'='all'; and create it again."
         )
+
+
+def about_limits(query: QueryPlan) -> Iterator[str]:
+    calls = [it.expression for step in query.steps if isinstance(step, plans.Aggregate) for it in step.calls]
+    names = {it.name for it in calls if isinstance(it, Call)}
+    for name, most in ("COLLECT_LIST", LIMITS.collect_list), ("COLLECT_SET", LIMITS.collect_set):
+        if name in names:
+            yield (
+                f"{name} keeps at most {most:,} values for each group, and drops the rest. "
+                f"The server's ksql.functions.{name.lower()}.limit sets that number."
+            )
+    counted = f"keeps at most {MOST_COUNTED:,} different values for each group"
+    if "HISTOGRAM" in names:
+        yield f"HISTOGRAM {counted}, and drops the rest. To count them all, group by the value too."
+    if "ATTR" in names and all(source.kind == "TABLE" for source in query.sources):
+        yield f"ATTR {counted}. If a group has had more, the result may be wrong after rows leave it."
 
 
 def about_bare_bytes(source: Source) -> Iterator[str]:

@@ -12,6 +12,8 @@ from barnabas.sql.errors import EvaluationError
 _Sized = TypeVar("_Sized", bound=Sized)
 ITEM_SIZE = 16
 """An item of an array or a map counts as this many characters."""
+MOST_COUNTED = 1_000
+"""The most different values that HISTOGRAM and ATTR count."""
 
 
 class Limits(msgspec.Struct):

@@ -26,7 +26,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.service.access.brokers import granted_to
 from barnabas.service.access.owners import ADMINISTER, Owner
 from barnabas.sql.catalog import Catalog, Change, QueryPlan, Source
-from barnabas.sql.engine.cautions import about_bare_bytes, about_formats, about_units, cautions
+from barnabas.sql.engine.cautions import about_bare_bytes, about_formats, about_limits, about_units, cautions
 from barnabas.sql.engine.commands.records import VERSION, Command, Launch
 from barnabas.sql.engine.commands.state import needs_of
 from barnabas.sql.engine.context import Request
@@ -72,6 +72,7 @@ async def change(request: Request, statement: tree.Statement) -> Entity:
         await _delete_topic(request, catalog.sources[command.change.dropped_source])
     if command.change.query is not None:
         result["warnings"] += [{"message": text} for text in cautions(commands.state, command.change.query)]
+        result["warnings"] += [{"message": text} for text in about_limits(command.change.query)]
     written = command.change.source or (command.change.query and command.change.query.target)
     if written:
         result["warnings"] += [{"message": text} for text in (*about_bare_bytes(written), *about_units(written))]

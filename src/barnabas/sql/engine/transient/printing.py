@@ -10,6 +10,7 @@ from typing import Final
 
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
+from barnabas.client.positions import Place
 from barnabas.protocol.acls import AclOperation
 from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.facts import check_open, describe, places_of
@@ -57,15 +58,22 @@ class _Printer:
         """LIMIT counts records, not lines."""
         self._formats: Final[dict[str, str]] = {}
         self.rows: Final = Rows(id, "print", [("LINE", STRING)], self._fetch, 0 if statement.limit == 0 else None)
+        self._gaps: list[str] = []
+        consumer._report_resets(self._note_missed)
+
+    def _note_missed(self, place: Place, start: int, end: int) -> None:
+        if end > start:
+            gap = f"offsets {start} to {end - 1} of partition {place[1]}"
+            self._gaps.append(f"Warning: {gap} were deleted before they were read.")
 
     async def _fetch(self) -> list[Row]:
-        lines: list[str] = []
         try:
             records = await self._consumer.read(_AT_ONCE, 1.0)
         except ClientError as error:
             await outlast(error)
             return []
         await self._watch.check()
+        lines, self._gaps = self._gaps, []
         for record in records:
             if next(self._numbers) % self._interval:
                 continue

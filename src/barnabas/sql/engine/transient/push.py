@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord, Place
-from barnabas.sql.engine.cautions import cautions
+from barnabas.sql.engine.cautions import about_limits, cautions
 from barnabas.sql.engine.commands.state import Origin
 from barnabas.sql.engine.context import Context, Request
 from barnabas.sql.engine.facts import check_open, check_registry, places_of
@@ -117,6 +117,8 @@ class _Push:
         self._resumed: set[Place] = set()
         self._delivered: list[Row] = []
         self._last = Turn(has_worked=True)
+        self._trimmed: Final[set[str]] = set()
+        consumer._report_resets(self._note_missed)
 
     async def start(self) -> None:
         request, query, consumer = self._request, self._query, self._consumer
@@ -132,8 +134,10 @@ class _Push:
             moved = replace(query, plan=replace(query.plan, steps=repartitioned(query.plan.steps)))
             app = await self._worker.run(partial(self._app, moved))
         self._pipeline = await self._worker.run(partial(self._build, app, counts, derived))
+        notes = list(about_limits(query.plan))
         if any(part.timing.gated or part.timing.paced for part in self._pipeline.topology.sub_topologies):
-            self.rows.caution = " ".join(cautions(request.context.commands.state, query.plan))
+            notes += cautions(request.context.commands.state, query.plan)
+        self.rows.caution = " ".join(notes)
         lookout = _Lookout(request.context, self._pipeline)
         idle = max(request.properties["ksql.streams.max.task.idle.ms"], 0)
         ahead = request.properties["barnabas.sql.max.ahead.ms"]
@@ -153,6 +157,11 @@ class _Push:
                 self._folder.rebuild()
             finally:
                 self._folder.close()
+
+    def _note_missed(self, place: Place, start: int, end: int) -> None:
+        if end > start and (topic := place[0]) not in self._trimmed:
+            self._trimmed.add(topic)
+            self.rows.doubts.append(lambda: f"Records of {topic} were deleted before the query could read them.")
 
     async def _has_misplaced_keys(self, app: App, counts: Mapping[str, int], skipped: Collection[str]) -> bool:
         """By the first records of a few partitions. Before the first row, the plan can still change."""

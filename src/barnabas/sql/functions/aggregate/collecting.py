@@ -8,7 +8,7 @@ from typing import Any
 
 from barnabas.sql.errors import SqlError
 from barnabas.sql.functions.aggregate.base import Aggregator, Undoable
-from barnabas.sql.functions.limits import LIMITS
+from barnabas.sql.functions.limits import LIMITS, MOST_COUNTED
 from barnabas.sql.functions.model import Category
 from barnabas.sql.functions.scalar.collections import array_distinct
 from barnabas.sql.functions.scalar.numbers import refuse_booleans
@@ -16,7 +16,6 @@ from barnabas.sql.functions.values import sort_key
 from barnabas.sql.types import ArrayType, Field, SqlType, StructType
 
 define = Category("Aggregates that keep values", "aggregate")
-_MOST_COUNTED = 1000
 _MOST_KEPT = 100_000
 
 
@@ -96,7 +95,7 @@ class Histogram(Undoable):
     def merge(self, earlier: dict[str, int], later: dict[str, int]) -> dict[str, int]:
         counts = dict(earlier)
         for value, count in later.items():
-            if value in counts or len(counts) < _MOST_COUNTED:
+            if value in counts or len(counts) < MOST_COUNTED:
                 counts[value] = counts.get(value, 0) + count
         return counts
 
@@ -124,7 +123,7 @@ class Attribute(Undoable):
         for value, count in later:
             count += sum(pair[1] for pair in earlier if pair[0] == value)
             earlier = [pair for pair in earlier if pair[0] != value] + ([[value, count]] if count > 0 else [])
-        return earlier[:_MOST_COUNTED]
+        return earlier[:MOST_COUNTED]
 
     def result(self, state: list[list[Any]]) -> Any:
         return state[0][0] if len(state) == 1 else None
