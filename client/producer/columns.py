@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import logging
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from datetime import datetime
+from functools import cache
 from operator import itemgetter
 from typing import Any, Final, NamedTuple, TypeAlias
 
@@ -20,6 +22,7 @@ TimestampColumn: TypeAlias = Iterable[int | datetime | None]
 """The timestamp of each record: ms, a datetime, or None for now."""
 
 _INT64: Final = 1 << 63
+_log: Final = logging.getLogger("barnabas.client")
 
 
 class Plain(NamedTuple):
@@ -127,4 +130,13 @@ def _column(given: Any, name: str, count: int | None) -> list[Any]:
     column = list(given)
     if count is not None and len(column) != count:
         raise ConfigurationError(f"the columns differ in length: {count} values, but {len(column)} {name}")
+    dtype: Any = getattr(given, "dtype", None)
+    if getattr(dtype, "kind", None) == "S" and any(isinstance(it, bytes) and len(it) < dtype.itemsize for it in column):
+        _warn_once_of_zeros(name)
     return column
+
+
+@cache
+def _warn_once_of_zeros(name: str) -> None:
+    """The array cannot tell an item's own zeros from its padding, and for text it is right to drop them."""
+    _log.warning("the %s are a NumPy array of bytes, which drops trailing zero bytes: keep binary data in a list", name)

@@ -8,6 +8,7 @@ import ctypes
 from datetime import UTC, datetime
 from functools import partial, wraps
 from numbers import Integral
+from types import SimpleNamespace
 
 import pytest
 
@@ -137,3 +138,14 @@ def test_columns_of_data_libraries(barnabas, kind):
 
     kinds.run(kind, main)
     assert barnabas.values("in") == [b"a", b"b", b"c"]
+
+
+class FixedBytes(list):
+    dtype = SimpleNamespace(kind="S", itemsize=2)
+
+
+def test_an_array_that_may_have_dropped_zero_bytes_is_named_once(barnabas, caplog):
+    with blocking.Producer(barnabas.bootstrap) as producer:
+        for _ in range(2):
+            producer.send_columns("in", FixedBytes([b"ab", b"cd"]), keys=FixedBytes([b"ab", b"c"]))
+    assert [it.args for it in caplog.records if "zero bytes" in it.getMessage()] == [("keys",)]
