@@ -13,6 +13,7 @@ from barnabas.connect.driver import SinkDriver, SourceDriver
 from barnabas.connect.runtime.plugins import Plugins
 from barnabas.connect.runtime.secrets import Secrets
 from barnabas.connect.runtime.settings import WorkerSettings
+from tests.support.connect.captured import warned_of
 from tests.support.connect.samples import plugin
 
 
@@ -132,3 +133,10 @@ def test_the_mistakes_of_a_first_source_are_named(polled, advice):
 
     with SourceDriver(First, {}) as driver, pytest.raises(ConnectError, match=advice):
         driver.poll()
+
+
+def test_a_large_value_that_an_inserted_row_lacks_is_named(tmp_path):
+    config = {"connection.url": f"jdbc:sqlite:{tmp_path}/a.db", "auto.create": True}
+    with warned_of("large value") as fields, SinkDriver(Plugins().load("JdbcSink"), config) as driver:
+        driver.put([SinkRecord("t", {"n": n, "body": "__debezium_unavailable_value"}, partition=0) for n in (1, 2)])
+    assert fields == ["t.body"]

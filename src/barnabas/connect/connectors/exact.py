@@ -190,6 +190,16 @@ class SourceText:
     """For a target that takes no text."""
 
 
+def _name_placeholders(record: SinkRecord, rounded: Collection[str], warn: Warn) -> None:
+    """Debezium writes no notes, so only the value shows what is missing."""
+    is_event = is_change_event(record.value_schema, record.value)
+    prefix, row = ("after.", record.value.get("after")) if is_event else ("", record.value)
+    if isinstance(row, dict):
+        for name, value in row.items():
+            if value in UNAVAILABLE and not may_round(f"{prefix}{name}", rounded):
+                warn(PLACEHOLDER, str(name))
+
+
 def with_true_row(
     record: SinkRecord,
     rounded: Collection[str],
@@ -204,7 +214,11 @@ def with_true_row(
     A sink that `takes_text` gets `SourceText` for such a part. One that `merges` sees to the missing values itself.
     One that `keeps_millis` gets no microseconds in Kafka's own types.
     """
-    if not isinstance(record.value, dict) or (notes := ROW.read(record)) is None:
+    if not isinstance(record.value, dict):
+        return record
+    if (notes := ROW.read(record)) is None:
+        if not merges and record.header(COLUMNS.key) is None:
+            _name_placeholders(record, rounded, warn)
         return record
     schema, is_event = known_schema(record), is_change_event(record.value_schema, record.value)
     schema, row = (inner_schema(schema, "after"), record.value.get("after")) if is_event else (schema, record.value)

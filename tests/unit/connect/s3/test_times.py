@@ -6,7 +6,7 @@ from io import BytesIO
 
 import pytest
 
-from barnabas.connect import Schema
+from barnabas.connect import Schema, SinkRecord
 from barnabas.connect.changes.headers import COLUMNS, SourceColumn
 from tests.support.connect.captured import DAY, MICROS, MILLIS, PRICE, captured, polled, refusals, unscaled, warned_of
 from tests.support.connect.s3_sinks import World, format_class, partitioner
@@ -163,3 +163,13 @@ def test_a_polled_time_without_a_zone_is_named_when_it_becomes_an_instant():
     with capture_logs(every_thread=True) as logs:
         write(World(), {"format.class": format_class("Parquet")}, record)
     assert [each["field"] for each in logs if "db.timezone" in each["event"]] == ["at"]
+
+
+def test_a_placeholder_is_named_without_the_headers_of_our_sources():
+    large = "__debezium_unavailable_value"
+    event = {"op": "u", "before": None, "after": {"n": 1, "b": [large]}, "source": {"connector": "postgresql"}}
+    values = ({"n": 1, "a": large}, event, event, {"allowed": large})
+    records = [SinkRecord("orders", value, partition=0, offset=at) for at, value in enumerate(values)]
+    with warned_of("placeholder") as fields:
+        assert not write(World(), {"round.fields": "allowed"}, *records, captured(4, c=(Schema("string"), large)))
+    assert fields == ["a", "b"]

@@ -7,6 +7,7 @@ from typing import Any, Final, Literal, NamedTuple
 
 from barnabas.connect.changes.events import is_change_event, typed_fields
 from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes, SourceColumn
+from barnabas.connect.connectors.cautions import Warn
 from barnabas.connect.connectors.placeholders import check_complete, forms_of
 from barnabas.connect.connectors.sql.sink_settings import COORDINATES, SinkSettings
 from barnabas.connect.connectors.sql.values.fields import Field
@@ -20,6 +21,7 @@ Action = Literal["insert", "upsert", "update", "patch", "delete", "truncate"]
 _Columns = Mapping[str, SourceColumn]
 
 _COORDINATE_SCHEMAS: Final = (Schema("string"), Schema("int32"), Schema("int64"))
+_LEFT_OUT: Final = "an inserted row lacks an untouched large value; give the source's table REPLICA IDENTITY FULL"
 _NO_NOTES: Final = RowNotes()
 
 
@@ -45,9 +47,10 @@ class Change(NamedTuple):
 class Changes:
     """Reads plain rows, tombstones and Debezium's change events."""
 
-    def __init__(self, settings: SinkSettings) -> None:
+    def __init__(self, settings: SinkSettings, warn: Warn) -> None:
         self._settings = settings
         self._placeholders = forms_of(settings.unavailable_value_placeholder)
+        self._warn = warn
 
     def of(self, record: SinkRecord) -> Change | None:
         """None for a record that changes nothing. Raises DataError."""
@@ -98,6 +101,9 @@ class Changes:
         action: Action = "patch" if len(known) < len(row) and settings.insert_mode == "upsert" else settings.insert_mode
         if not key and not known:
             raise DataError("the record has no field to write")
+        if action == "insert" and len(known) < len(row):
+            for name in sorted(row.keys() - known.keys() - key.keys()):
+                self._warn(_LEFT_OUT, f"{table}.{name}")
         generated = tuple(name for name, column in columns.items() if column.role == "generated")
         return Change(table, action, tuple(key), {**key, **known, **key}, generated)
 

@@ -12,6 +12,7 @@ from sqlalchemy import exc
 from barnabas.connect.api import ConnectError, RetriableError, Sink
 from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.changes.headers import EPOCH, Epoch
+from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.sql.bookkeeping import OffsetsTable, TruncationsTable
 from barnabas.connect.connectors.sql.changes import Changes, TableName
 from barnabas.connect.connectors.sql.database import Database, blames_row, reason
@@ -61,7 +62,7 @@ class SqlSink(Sink[SinkSettings]):
         """By offset, for the records of one `put`."""
         self._warn_of_skip = FieldWarning(_log, _SKIPPED, connector=self.context.connector)
         self._warn = Warnings()
-        self._changes = Changes(self.settings)
+        self._changes = Changes(self.settings, once_a_field(self.context.connector))
         self._tables = Tables(self._database, self.settings)
         self._truncations = TruncationsTable(self._database, self.settings.truncations_table)
         self._offsets = OffsetsTable(self.settings.offsets_table) if self.settings.offsets_table else None
