@@ -84,8 +84,8 @@ connect:
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 2Gi}
-  # How many pods may stop before their successors are ready. 0 avoids a pause, but needs room for a spare pod.
-  maxUnavailable: 1
+  # How many pods may stop before their successors are ready. With 0, a roll needs room for a spare pod.
+  maxUnavailable: 0
   # Another image, with its tag, such as one with a connector's driver. "" is the nodes' image.
   image: ""
   envFromSecrets: []

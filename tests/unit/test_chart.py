@@ -188,9 +188,9 @@ def test_a_pod_runs_one_broker() -> None:
     assert "a pod runs one broker" in done.stderr
 
 
-def test_services_roll_without_a_spare_pod_unless_told_otherwise() -> None:
-    found = [each for each in render(*WITH_SERVICES, "sql.maxUnavailable=0") if each["kind"] == "Deployment"]
-    assert sorted(each["spec"]["strategy"]["rollingUpdate"]["maxUnavailable"] for each in found) == [0, 1, 1, 1]
+def test_services_roll_without_a_spare_pod_if_told_so() -> None:
+    found = [each for each in render(*WITH_SERVICES, "sql.maxUnavailable=1") if each["kind"] == "Deployment"]
+    assert sorted(each["spec"]["strategy"]["rollingUpdate"]["maxUnavailable"] for each in found) == [0, 0, 0, 1]
 
 
 @pytest.mark.parametrize(("values", "kind"), [([], "preferred"), (["requireZones=true"], "required")])

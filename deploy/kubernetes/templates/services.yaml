@@ -46,7 +46,7 @@ metadata:
 spec:
   replicas: {{ dig "replicas" 1 $own }}
   strategy:
-    rollingUpdate: {maxSurge: 1, maxUnavailable: {{ dig "maxUnavailable" 1 $own }}}
+    rollingUpdate: {maxSurge: 1, maxUnavailable: {{ dig "maxUnavailable" 0 $own }}}
   selector:
     matchLabels: {{- $selector | nindent 6 }}
   template:

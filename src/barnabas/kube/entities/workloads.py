@@ -35,6 +35,8 @@ PERMISSIONS: Final[dict[ObjectType, tuple[str, ...]]] = {
     SERVICE_ACCOUNT: (*APPLY, "delete"),
     POD: ("list",),
 }
+_TAKEN_BY_PODS: Final = ("exceeded quota", "Insufficient", "Too many pods", "anti-affinity", "topology spread")
+"""Kubernetes' words for what an old pod may free. Stopping it would not help against a taint or a missing label."""
 FOLDER: Final = "/etc/barnabas/service"
 SCRATCH: Final = "/var/lib/barnabas-scratch"
 PAGES: Final = {"http.listener": f"0.0.0.0:{HTTP_PORT}"}
@@ -117,7 +119,8 @@ async def keep_workload(context: Context, owner: Resource[Any, Any], workload: W
         await context.api.apply({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata})
     pod = await tie.tied(context.api, owner.namespace, deployment["spec"]["template"])
     no_room = await _no_room(context, owner.namespace, workload.name)
-    deployment["spec"] |= {"template": pod, "strategy": _strategy(pod, has_room=not no_room)}
+    has_room = not any(words in (no_room or "") for words in _TAKEN_BY_PODS)
+    deployment["spec"] |= {"template": pod, "strategy": _strategy(pod, has_room=has_room)}
     await Secrets(context, owner).write(
         secret_name(workload.name), workload.entries, annotations={NAMESPACE: owner.namespace}
     )

@@ -52,6 +52,15 @@ async def test_a_pod_stops_first_only_while_there_is_no_room(autojump_clock, typ
         assert await may_stop(api) == 0
 
 
+async def test_a_pod_stays_if_no_machine_would_take_its_successor_anyway(autojump_clock):
+    message = "0/3 nodes are available: 3 node(s) didn't match Pod's node affinity/selector."
+    condition = {"type": "PodScheduled", "reason": "Unschedulable", "message": message}
+    async with workers(item(POD, "c-connect")) as api:
+        api.patch(POD, HOME, "c-connect", {"status": {"conditions": [condition]}})
+        assert await may_stop(api) == 0
+        assert message in verdict(api.get(CONNECT.type, HOME, "c"))
+
+
 async def test_a_pod_frees_its_claim_for_its_successor(autojump_clock):
     volume = {"name": "v", "persistentVolumeClaim": {"claimName": "files"}}
     async with workers(item(VOLUME_CLAIM, "files"), pod={"volumes": [volume]}) as api:
