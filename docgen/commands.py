@@ -92,7 +92,7 @@ def _with_value(option: Any, name: str) -> str:
 
 
 def choices(parameter: Any) -> list[str]:
-    if "|" in (parameter.metavar or "") and not parameter.metavar.isupper():
+    if "|" in (parameter.metavar or ""):
         return list(parameter.metavar.split("|"))
     annotation = parameter.type_descriptor.annotation
     kinds: list[Any] = [kind for kind in (annotation, *get_args(annotation)) if isinstance(kind, EnumType)]
@@ -112,7 +112,7 @@ def _default(parameter: Any) -> str:
 
 def _meaning(parameter: Any) -> str:
     sentences = [prose(parameter.help or "")]
-    if values := choices(parameter):
+    if (values := choices(parameter)) and "FILE" not in values:
         sentences.append(f"Values: {', '.join(map(code, values))}.")
     if parameter.min is not None:
         sentences.append(f"At least {_text(parameter.min)}.")

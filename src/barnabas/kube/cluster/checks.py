@@ -14,6 +14,7 @@ from barnabas.kube.cluster.members import BROKER, CONTROLLER
 from barnabas.kube.cluster.record import Layout, Record
 from barnabas.kube.cluster.settings import MIN_ISR, text_of
 from barnabas.kube.cluster.spec import Listener, PoolSpec, Storage, own_pool
+from barnabas.kube.cluster.template import idle_rules
 from barnabas.operations.features import METADATA_VERSION, metadata_level
 from barnabas.runtime.settings.definitions import is_unneeded, node_definitions
 
@@ -178,6 +179,7 @@ def warnings(record: Record) -> Iterator[str]:
         pod = pool.template.pod or nodes.template.pod
         if pod and pod.security_context and "fsGroup" not in pod.security_context:
             yield f"pool {name}: without securityContext.fsGroup, most volumes let only root write"
+        yield from (f"pool {name}: {why}" for why in idle_rules(pod))
         if pool.jvm_options is not None:
             yield f"pool {name}: jvmOptions has no effect: there is no JVM"
         if "ephemeral" in (pool.storage.type, *(each.type for each in pool.storage.volumes)):

@@ -9,7 +9,7 @@ from barnabas.kube.cluster import names
 from barnabas.kube.cluster.members import BROKER, Member
 from barnabas.kube.cluster.record import Layout
 from barnabas.kube.cluster.spec import Address, BrokerDoor, Door, Listener, ListenerStatus
-from barnabas.kube.cluster.template import ObjectTemplate
+from barnabas.kube.cluster.template import Metadata, ObjectTemplate
 
 _SERVICE_TYPES: Final = {"nodeport": "NodePort", "loadbalancer": "LoadBalancer"}
 _ADDRESS_TYPES: Final = ("ExternalDNS", "ExternalIP", "InternalDNS", "InternalIP", "Hostname")
@@ -64,7 +64,16 @@ def _broker_door(listener: Listener, member: Member) -> BrokerDoor:
 
 
 def _filled(template: str | None, layout: Layout, member: Member) -> str | None:
-    return template and template.format(nodeId=member.id, nodePodName=layout.pod_name(member))
+    return template and template.replace("{nodeId}", str(member.id)).replace("{nodePodName}", layout.pod_name(member))
+
+
+def _per_broker(layout: Layout, listener: Listener, member: Member) -> ObjectTemplate:
+    given = listener.configuration
+    labels, annotations = (
+        {name: _filled(text, layout, member) or "" for name, text in each.items()}
+        for each in (given.per_broker_labels_template, given.per_broker_annotations_template)
+    )
+    return ObjectTemplate(Metadata(labels=labels, annotations=annotations))
 
 
 def ingress_host(layout: Layout, listener: Listener, member: Member | None) -> str | None:
@@ -79,7 +88,8 @@ def _door_objects(
     given, name = listener.configuration, _door_name(layout, listener, member)
     door: Door = _broker_door(listener, member) if member else given.bootstrap
     template = layout.template(member).per_pod_service if member else layout.nodes.template.external_bootstrap_service
-    metadata = layout.metadata(name, member, template, ObjectTemplate(door))
+    own = _per_broker(layout, listener, member) if member else None, ObjectTemplate(door)
+    metadata = layout.metadata(name, member, template, *own)
     service = _service(metadata, selector, {listener.name: listener.port})
     more = {
         "type": _SERVICE_TYPES.get(listener.type, "ClusterIP"),
@@ -91,11 +101,13 @@ def _door_objects(
         "loadBalancerClass": listener.type == "loadbalancer" and given.controller_class,
     }
     service["spec"] |= {field: value for field, value in more.items() if value}
+    if listener.type == "loadbalancer" and given.allocate_load_balancer_node_ports is not None:
+        service["spec"]["allocateLoadBalancerNodePorts"] = given.allocate_load_balancer_node_ports
     if door.node_port:
         service["spec"]["ports"][0]["nodePort"] = door.node_port
     yield service
     if listener.type == "ingress" and (host := ingress_host(layout, listener, member)):
-        metadata = layout.metadata(name, member, ObjectTemplate(door))
+        metadata = layout.metadata(name, member, *own)
         for prefix in ("", "nginx."):
             metadata["annotations"].setdefault(f"{prefix}ingress.kubernetes.io/ssl-passthrough", "true")
         backend = {"service": {"name": name, "port": {"number": listener.port}}}

@@ -88,6 +88,9 @@ class ListenerConfiguration(Spec, frozen=True):
     controller_class: str | None = field(default=None, name="class")
     external_traffic_policy: Literal["Local", "Cluster"] | None = None
     load_balancer_source_ranges: list[str] | None = None
+    allocate_load_balancer_node_ports: bool | None = None
+    per_broker_labels_template: dict[str, str] = field(default_factory=dict)
+    per_broker_annotations_template: dict[str, str] = field(default_factory=dict)
     preferred_node_port_address_type: (
         Literal["ExternalDNS", "ExternalIP", "InternalDNS", "InternalIP", "Hostname"] | None
     ) = None

@@ -1,6 +1,8 @@
 """The pod that all of the operator's programs run in, and the fields with which a resource changes it."""
 
-from collections.abc import Mapping, Sequence
+import json
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Annotated, Any, Final
 
 from msgspec import Meta, field, to_builtins
@@ -73,6 +75,17 @@ class WorkloadTemplate(Spec, frozen=True):
 def check_account(account: ObjectTemplate | None, pod: PodTemplate | None) -> None:
     if account and pod and pod.service_account_name:
         raise ValueError("set either serviceAccount or pod.serviceAccountName")
+
+
+def idle_rules(pod: PodTemplate | None) -> Iterator[str]:
+    """The pods do not get Strimzi's labels, because its Services would then lead to them during a move."""
+    if pod:
+        named = re.findall(r'"(strimzi\.io/[^"]+)"', json.dumps([pod.affinity, pod.topology_spread_constraints]))
+        for label in sorted({*named} - {*pod.metadata.labels}):
+            yield (
+                f"the pods lack the label {label}, so a rule with it does not keep them apart; "
+                "use one from `kubectl get pods --show-labels`"
+            )
 
 
 def container(own: Object, template: ContainerTemplate | None = None) -> Object:

@@ -18,7 +18,7 @@ from barnabas.kube.api.objects import (
 )
 from barnabas.kube.cluster.names import NAMESPACE, RESTORE_PAGE
 from barnabas.kube.cluster.spec import KAFKA
-from barnabas.kube.cluster.template import PodTemplate
+from barnabas.kube.cluster.template import PodTemplate, idle_rules
 from barnabas.kube.connect import groups, tls
 from barnabas.kube.connect.spec import CONNECT, ConnectSpec, ConnectStatus, ConnectTemplate
 from barnabas.kube.entities import workloads
@@ -119,6 +119,7 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
         url = url_of(resource.key, encrypts=encrypts)
         status = ConnectStatus(url, spec.replicas, f"{workloads.NAME_LABEL}={workload.name}")
         warnings += [f"spec.{name} has no effect" for name in _UNUSED if name in to_builtins(spec)]
+        warnings += idle_rules(spec.template.pod)
         if waiting:  # no watch tells of a pod that finds no room
             return Outcome(status, False, "PodsNotReady", waiting, warnings, again_after=5)
         return Outcome(status, True, "Reconciled", "", warnings)

@@ -64,7 +64,7 @@ def test_lag_is_shown_by_partition_and_in_all(run: Run, groups: FakeGroups) -> N
     assert result.words[2:] == [
         ["g", "t", "0", "40", "100", "60", "m-1"],
         ["g", "t", "1", "100", "100", "0", "m-1"],
-        ["total", "lag:", "60"],
+        ["total", "lag:", "at", "most", "60"],
     ]
     only = run("group", "lag", "g", "--topic", "t:1", "--json").json
     assert (only["total"], [p["partition"] for p in only["partitions"]]) == (0, [1])

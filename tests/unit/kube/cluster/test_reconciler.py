@@ -199,6 +199,31 @@ async def test_a_cluster_waits_for_its_load_balancers(autojump_clock):
         assert shop.get(KAFKA.type, "shop")["status"]["listeners"][0]["bootstrapServers"] == "lb-bootstrap.example:9094"
 
 
+async def test_each_brokers_load_balancer_follows_the_templates(autojump_clock):
+    given = {
+        "perBrokerAnnotationsTemplate": {"dns": "b{nodeId}.example", "json": '{"a": 1}', "zone": "any"},
+        "perBrokerLabelsTemplate": {"pod": "{nodePodName}"},
+        "brokers": [{"broker": 0, "annotations": {"zone": "own"}}],
+        "allocateLoadBalancerNodePorts": False,
+    }
+    async with shop_with(listeners=[OUTSIDE | {"type": "loadbalancer", "configuration": given}]) as shop:
+        broker, bootstrap = (shop.get(SERVICE, f"shop-kafka-out-{name}") for name in ("0", "bootstrap"))
+    assert broker["metadata"]["annotations"].items() >= {"dns": "b0.example", "json": '{"a": 1}', "zone": "own"}.items()
+    assert broker["metadata"]["labels"]["pod"] == "shop-kafka-0"
+    assert "dns" not in bootstrap["metadata"].get("annotations", {})
+    assert [each["spec"]["allocateLoadBalancerNodePorts"] for each in (broker, bootstrap)] == [False, False]
+
+
+async def test_a_rule_on_strimzis_labels_causes_a_warning(autojump_clock):
+    labels = {"strimzi.io/name": "shop-kafka"}
+    term = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": labels}}
+    pod = {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
+    async with shop_with(template={"pod": pod}, version="4.4.0") as shop:
+        assert "lack the label strimzi.io/name" in shop.condition("Warning")
+        await shop.apply(replicas=1, template={"pod": pod | {"metadata": {"labels": labels}}}, version="4.4.0")
+        assert "strimzi.io/name" not in shop.condition("Warning")
+
+
 async def test_each_broker_gets_an_ingress(autojump_clock):
     hosts = {"bootstrap": {"host": "all.example"}, "hostTemplate": "b{nodeId}.example"}
     async with shop_with(listeners=[OUTSIDE | {"type": "ingress", "configuration": hosts}]) as shop:
