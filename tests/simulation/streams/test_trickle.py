@@ -73,6 +73,16 @@ async def test_idle_queries(sql):
     (await idle_minute()).check(requests=240, wakeups=1300)
 
 
+@on_server
+async def test_a_server_stops_looking_for_truncations_when_nobody_asks(sql):
+    await sql.run(
+        "CREATE SOURCE TABLE t (k STRING PRIMARY KEY, qty INT) WITH (kafka_topic='orders', value_format='JSON');"
+    )
+    await fill(sql)
+    await sql.until_rows("SELECT qty FROM t WHERE k = 'k0';", [(1,)])
+    assert not (await idle_minute()).requests["OFFSET_FETCH"]
+
+
 @story
 async def test_connectors_with_few_records_and_with_none(shop):
     async def create(herder):

@@ -1,7 +1,7 @@
 """Tells whether rows come from a captured table that was truncated.
 
 The task that reads the event commits a mark with its offsets. Each server follows the offsets of the queries that its
-answers depend on, so that only the first answer waits for a broker.
+recent answers depend on, so that only the first answer waits for a broker.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from barnabas.sql.execution.review import TRUNCATED, TRUNCATED_MARK
 from barnabas.streams.task.checkpoint import Checkpoint
 
 _PAUSE: Final = 1.0
+_FOLLOWS_FOR: Final = 30.0
 _PATIENCE: Final = 10.0
 _UNKNOWN: Final = "A query's offsets cannot be read for now, so a TRUNCATE of a captured table would go unnoticed."
 
@@ -33,25 +34,34 @@ class Truncations:
         self._supervisor: Final = supervisor
         self._warnings: Final[dict[str, str]] = {}
         """By application."""
+        self._asked_at: Final[dict[str, float]] = {}
+        self._was_asked = trio.Event()
         self._catalog: Catalog | None = None
         self._before: Final[dict[str, list[str]]] = {}
 
     async def follow(self) -> None:
         while True:
+            if not self._asked_at:
+                self._was_asked = trio.Event()
+                await self._was_asked.wait()
             await trio.sleep(_PAUSE)
             async with trio.open_nursery() as nursery:
-                for application, warning in list(self._warnings.items()):
-                    if application in self._commands.state.ended:
-                        del self._warnings[application]
-                    elif warning != TRUNCATED:
+                for application, asked_at in list(self._asked_at.items()):
+                    if trio.current_time() - asked_at > _FOLLOWS_FOR:
+                        del self._asked_at[application]
+                    elif self._warnings.get(application) != TRUNCATED:
                         nursery.start_soon(self._look, application)
+            for application in [each for each in self._warnings if each in self._commands.state.ended]:
+                del self._warnings[application]
 
     async def doubt(self, topics: Iterable[str], *, afresh: bool) -> Callable[[], str]:
-        """For the rows of a query that reads these topics."""
+        """For the rows of a query that reads these topics. A query that goes on must ask again and again."""
         applications = [each for topic in topics for each in self._applications(topic)]
         for application in applications:
-            if afresh or application not in self._warnings:
+            if afresh or application not in self._asked_at:
                 await self._look(application)
+            self._asked_at[application] = trio.current_time()
+            self._was_asked.set()
         return partial(self._warning, applications)
 
     def _applications(self, topic: str) -> list[str]:

@@ -181,6 +181,8 @@ class _Push:
         return Census(topology, counts, f"{KEYS_CURE} and send the query again.") if is_checked else None
 
     async def _fetch(self) -> list[Row] | None:
+        topics = (source.topic for source in self._query.plan.sources)
+        await self._request.context.truncations.doubt(topics, afresh=False)
         answered = self._last.calls
         for _, call in answered:
             await call.function()
