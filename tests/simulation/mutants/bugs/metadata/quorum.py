@@ -61,7 +61,7 @@ MUTANTS: Final = (
         "votes go to logs that are behind",
         tuple(wrapped(role, "can_grant", _vote_for_any_log) for role in (Candidate, Follower, Prospective, Unattached)),
         promise="leads the quorum .* though .* is committed",
-        seed=12,
+        seed=31,
         kinds=QUORUM,
     ),
 )

@@ -36,7 +36,7 @@ MUTANTS: Final = (
         "a follower keeps what diverged",
         (Patch(Partition, "truncate_diverged", _keep_what_diverged),),
         promise="is not what was committed there",
-        seed=1,
+        seed=3,
         kinds=("isolated node", "process crash"),
         length=3.0,
         load=DIVERGING,
