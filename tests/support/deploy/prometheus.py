@@ -79,6 +79,8 @@ class Prometheus:
 def watching(nodes: list[str], folder: Path, services: Iterable[str] = ()) -> Iterator[Prometheus]:
     """`nodes`: the addresses of their pages. They are healthy, so no alert fires."""
     rules = re.sub(r"\n +for: \w+", "", RULES.read_text(encoding="utf-8")).replace(":1m]", ":1s]")
+    # The machine's own disk may be nearly full, so only the small disks that tests make are judged.
+    rules = rules.replace("directory_size_bytes > 0", "directory_size_bytes > 0 < 1e9")
     (folder / "rules.yml").write_text(rules)
     config = {
         "global": {"scrape_interval": "1s", "scrape_timeout": "1s", "evaluation_interval": "1s"},
