@@ -35,7 +35,10 @@ class Lines(Layout):
         columns = self._rows.columns
         names, types = [name for name, _ in columns], [str(type) for _, type in columns]
         id = self._rows.id if self._rows.kind == "push" else None
-        return encode({"queryId": id, "columnNames": names, "columnTypes": types})
+        header: dict[str, object] = {"queryId": id, "columnNames": names, "columnTypes": types}
+        if warning := f"{self._rows.caution} {trouble_text(self._rows)}".strip():
+            header["warning"] = warning
+        return encode(header)
 
     def first(self) -> list[bytes]:
         return [self._header() + b"\n"]

@@ -1,5 +1,6 @@
 """What a query tells its user about a captured table."""
 
+import json
 from functools import partial
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from barnabas.client import Producer
 from barnabas.connect.changes.headers import COLUMNS, Form, SourceColumn
 from barnabas.schemas.notes import NO_SECRET, SEAL, Values
+from barnabas.sql.rest.layouts import Lines
 from barnabas.sql.rest.values import trouble_text
 from tests.support.sql.engines import take, until
 
@@ -33,6 +35,8 @@ async def test_a_truncation_is_told_also_after_a_restart(server, barnabas, colum
         await sql.run("CREATE SOURCE " + TABLE.format(column))
         await sql.until_rows("SELECT k FROM t;", [("a",), ("b",)])
         assert await warns(sql)
+        async with sql.query("SELECT k FROM t;") as rows:
+            assert "was truncated" in json.loads(Lines(rows).first()[0])["warning"]
     async with server() as sql:
         assert await warns(sql)
 
