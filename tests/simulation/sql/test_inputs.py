@@ -12,6 +12,7 @@ from barnabas.client.partitioner import BY_NAME
 from barnabas.sql.errors import SqlError
 from barnabas.sql.functions import LIMITS
 from barnabas.sql.reports import blocks_of
+from barnabas.sql.rest.layouts import Lines
 from barnabas.sql.rest.values import trouble_text
 from tests.simulation.replays.fleets import without_thread
 from tests.simulation.scripted import script
@@ -103,9 +104,11 @@ async def test_a_push_query_and_print_say_that_records_were_deleted_before_they_
     for function, is_told in (assign, False), (too_late, True):
         with mock.patch.object(Consumer, "assign", function):
             async with sql.query("SELECT product FROM orders EMIT CHANGES LIMIT 1;") as rows:
+                (layout := Lines(rows)).first()
                 assert await take(rows) == [("k5",)]
             lines = await sql.rows("PRINT orders FROM BEGINNING LIMIT 1;")
         assert ("Records of orders were deleted" in trouble_text(rows)) == is_told
+        assert ("Records of orders were deleted" in layout.untold()) == is_told
         assert ("offsets 0 to 4 of partition 0 were deleted" in lines[0][0]) == is_told
 
 
@@ -121,3 +124,23 @@ async def test_a_query_names_the_limits_of_its_aggregates(sql):
                 assert found == {"COLLECT_LIST": "1,000", "COLLECT_SET": "7", "HISTOGRAM": "1,000"}
     async with sql.query("SELECT b, ATTR(d) FROM t GROUP BY b EMIT CHANGES;") as rows:
         assert "ATTR keeps at most 1,000" in rows.caution
+
+
+@on_server
+async def test_a_full_collection_is_reported_and_the_other_columns_go_on(sql):
+    select = "SELECT product, COLLECT_LIST(qty) a, COUNT(*) n FROM orders GROUP BY product EMIT CHANGES"
+    told = "COLLECT_LIST has reached its limit of 2 values"
+
+    async def is_logged():
+        return told in str(await sql.rows("SELECT message FROM ksql_processing_log;"))
+
+    with mock.patch.object(LIMITS, "collect_list", 2):
+        await sql.run(f"CREATE TABLE t AS {select};")
+        for qty in 1, 2, 3:
+            await sql.run(f"INSERT INTO orders (product, qty) VALUES ('tea', {qty});")
+        await sql.until_rows("SELECT * FROM t;", [("tea", [1, 2], 3)])
+        await until(is_logged)
+        async with sql.query(select.replace("EMIT", "HAVING COUNT(*) = 3 EMIT") + " LIMIT 1;") as rows:
+            assert await take(rows) == [("tea", [1, 2], 3)]
+        assert told in trouble_text(rows)
+        assert rows.skipped == 0

@@ -129,10 +129,12 @@ async def _export(visit: Visit, script: _Script, send: SendEvent, kind: str) -> 
 
 async def _send_rows(rows: Rows, send: SendEvent, *, is_live: bool) -> None:
     await send(json.dumps({"columns": rows.columns or [("Record", "")], "live": is_live}), "columns")
-    if is_live and rows.warning:
-        await send(visible(rows.warning), "note")
-    count = 0
+    told, count = rows.warning, 0
+    if is_live and told:
+        await send(visible(told), "note")
     while batch := await rows.read():
+        if is_live and rows.warning != told and not rows.ending:
+            await send(visible(told := rows.warning), "note")
         shown = batch[-MOST_ROWS:] if is_live else batch[: MOST_ROWS - count]
         count += len(batch)
         cells = [

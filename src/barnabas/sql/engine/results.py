@@ -17,6 +17,7 @@ Kind: TypeAlias = Literal["push", "pull", "print"]
 COMPLETED: Final = "Query Completed"
 LIMIT_REACHED: Final = "Limit Reached"
 TERMINATED: Final = "Query Terminated"
+MISSED: Final = "were deleted before the query could read them."
 
 
 class Row(NamedTuple):
@@ -70,6 +71,13 @@ class Rows:
         self._fetch: Final = fetch
         self._room = limit
         self._waiting = trio.CancelScope()
+
+    def remark(self, *texts: str) -> None:
+        self.remarks = tuple(dict.fromkeys((*self.remarks, *texts)))
+
+    def notes(self) -> list[str]:
+        """The doubts and the remarks so far."""
+        return list(filter(None, dict.fromkeys((*(doubt() for doubt in self.doubts), *self.remarks))))
 
     def close(self) -> None:
         """End the iteration."""

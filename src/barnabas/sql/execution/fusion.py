@@ -14,7 +14,7 @@ from typing import Any, Final, NoReturn
 import msgspec
 
 from barnabas.sql.catalog.plans import Aggregate, Computed, Explode, Expose, Filter, Read, Rekey, Select, Stamp
-from barnabas.sql.errors import EvaluationError, OutOfTime, SqlError
+from barnabas.sql.errors import EvaluationError, OutOfTime, Remark, SqlError
 from barnabas.sql.execution.codecs import time_reader
 from barnabas.sql.expressions import Aggregates, Source, Variable, compile_aggregates, compile_table_functions
 from barnabas.sql.language.expressions import Call, ColumnReference, Expression, walk
@@ -198,6 +198,9 @@ class _Path:
                 f"results = {self._source.constant(aggregates_of(step).results)}(row)",
                 otherwise=f"results = {self._source.constant(with_nulls.results)}(row)",
             )
+            for at, name, most in with_nulls.limits:
+                full = Remark(f"{name} has reached its limit of {most:,} values for a group, and ignores further ones")
+                self._write(f"if len(row[{at}]) >= {most}: failures.append((index, {self._source.constant(full)}))")
             self._variables = _items("results", [call.field for call in step.calls])
             return
         (total,) = step.calls

@@ -6,9 +6,13 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Any, Final
 
-from barnabas.sql.engine.results import COMPLETED, LIMIT_REACHED, Row, Rows
+from barnabas.runtime.logging import get_logger
+from barnabas.sql.engine.results import COMPLETED, LIMIT_REACHED, MISSED, Row, Rows
+from barnabas.sql.execution.review import TRUNCATED
 from barnabas.sql.rest.values import encode, row_converter, trouble_text
 from barnabas.sql.types import Field
+
+log = get_logger("barnabas.sql")
 
 
 class Layout(ABC):
@@ -17,6 +21,17 @@ class Layout(ABC):
     def __init__(self, rows: Rows) -> None:
         self._rows: Final = rows
         self._converted: Final = row_converter([type for _, type in rows.columns])
+        self._told: Final = set[str]()
+
+    def untold(self) -> str:
+        """Why the rows have become wrong, if this form can say that only with an error."""
+        return ""
+
+    def _news(self) -> list[str]:
+        notes = (*self._rows.notes(), self._rows.first_trouble)
+        news = [note for note in notes if note and note not in self._told]
+        self._told.update(news)
+        return news
 
     @abstractmethod
     def first(self) -> list[bytes]: ...
@@ -38,7 +53,16 @@ class Lines(Layout):
         header: dict[str, object] = {"queryId": id, "columnNames": names, "columnTypes": types}
         if warning := f"{self._rows.caution} {trouble_text(self._rows)}".strip():
             header["warning"] = warning
+            self._news()
         return encode(header)
+
+    def untold(self) -> str:
+        """ksqlDB's clients take any object after the header for an error, so lesser doubts go to the log."""
+        news = self._news()
+        for note in news:
+            text = "Some records could not be read or processed." if note == self._rows.first_trouble else note
+            log.warning("a query's warning has come after its header", query=self._rows.id, warning=text)
+        return " ".join(note for note in news if note == TRUNCATED or note.endswith(MISSED))
 
     def first(self) -> list[bytes]:
         return [self._header() + b"\n"]
@@ -83,7 +107,10 @@ class Messages(Layout):
         return [b"[" + encode({"header": header}) + self._after]
 
     def batch(self, rows: Sequence[Row]) -> list[bytes]:
-        return [self._before + encode({"row": self._row(row)}) + self._after for row in rows]
+        messages: list[dict[str, object]] = [{"row": self._row(row)} for row in rows]
+        if messages and self._rows.kind == "push" and self._news():  # its last message may never come
+            messages[0]["warning"] = trouble_text(self._rows)
+        return [self._before + encode(message) + self._after for message in messages]
 
     def _row(self, row: Row) -> dict[str, object]:
         columns = self._converted(row.values)

@@ -51,11 +51,12 @@ async def _run(call: Call, text: str, kind: str, layout_of: Callable[[Rows], Lay
     call.session.statement = text
     async with call.engine.query(call.session, text) as rows:
         layout = layout_of(rows)
-        pieces, is_whole = layout.first(), False
+        pieces, is_whole = list[bytes](), False
         for _ in range(2 if rows.kind == "pull" else 0):
             if is_whole := (batch := await anext(rows, None)) is None:
                 break
             pieces += layout.batch(batch)
+        pieces = layout.first() + pieces  # now the header can warn of these rows
         if is_whole:
             pieces += layout.last(None)
         else:
@@ -90,10 +91,17 @@ async def _stream(call: Call, kind: str, rows: Rows, layout: Layout, first: list
                 async with while_allowed(call.session.caller):
                     await write(first)
                     async for batch in rows:
+                        _refuse_untold(layout)
                         await write(layout.batch(batch))
+                    _refuse_untold(layout)
             except (SqlError, Refused, AccessError) as error:
                 return failure_of(error)[1]
     return None
+
+
+def _refuse_untold(layout: Layout) -> None:
+    if why := layout.untold():
+        raise Refused(409, 40900, f"{why} To go on with a warning, send Accept: {KSQL}.")
 
 
 def _wants_frames(call: Call, kind: str) -> bool:

@@ -34,8 +34,7 @@ def encode(value: object) -> bytes:
 def trouble_text(rows: Rows) -> str:
     """What a query has left out so far or doubts, or nothing."""
     skipped = f"{rows.skipped:,} record{'s' * (rows.skipped > 1)} could not be read or processed. {rows.first_trouble}"
-    notes = dict.fromkeys((*(doubt() for doubt in rows.doubts), *rows.remarks))
-    return " ".join(filter(None, (skipped.strip() if rows.skipped else "", *notes)))
+    return " ".join(filter(None, (skipped.strip() if rows.skipped else "", *rows.notes())))
 
 
 def row_converter(types: Sequence[SqlType]) -> Callable[[Sequence[Any]], Sequence[Any]]:

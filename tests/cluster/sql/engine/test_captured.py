@@ -8,7 +8,7 @@ import pytest
 from barnabas.client import Producer
 from barnabas.connect.changes.headers import COLUMNS, Form, SourceColumn
 from barnabas.schemas.notes import NO_SECRET, SEAL, Values
-from barnabas.sql.rest.layouts import Lines
+from barnabas.sql.rest.layouts import Lines, Messages
 from barnabas.sql.rest.values import trouble_text
 from tests.support.sql.engines import take, until
 
@@ -64,6 +64,22 @@ async def test_derived_tables_and_push_queries_tell_of_a_truncation(server, barn
         assert await warns(sql, "SELECT k FROM t EMIT CHANGES LIMIT 2;")
         await until(partial(warns, sql, "SELECT k FROM v;"))
         await until(partial(warns, sql, "SELECT k FROM v EMIT CHANGES LIMIT 2;"))
+
+
+@pytest.mark.barnabas(topics={"t": 1})
+async def test_a_truncation_during_a_push_query_is_told_with_the_next_rows(server, barnabas):
+    await send(barnabas, (b"a", b"c"))
+    async with server() as sql:
+        await sql.run("CREATE " + TABLE.format("op STRING"))
+        async with sql.query("SELECT k FROM t EMIT CHANGES;") as rows:
+            lines, messages = Lines(rows), Messages(rows)
+            assert b"warning" not in b"".join(lines.first() + messages.first() + messages.batch(await anext(rows)))
+            assert not lines.untold()
+            await send(barnabas, (None, b"t"), (b"b", b"c"))
+            batch = await anext(rows)
+            assert b"was truncated" in messages.batch(batch)[0]
+            assert b"warning" not in messages.batch(batch)[0]
+            assert "was truncated" in lines.untold()
 
 
 @pytest.mark.barnabas(topics={"t": 1})

@@ -257,3 +257,16 @@ def test_kafka_users_log_in_and_read_only_what_they_may():
             for statement, status in ("SELECT n FROM secret;", 400), ("PRINT secret;", 403):
                 assert few.post("/query", json={"ksql": statement}).status_code == status
             assert few.post("/inserts-stream", json={"target": "secret"}).status_code == 400
+
+
+def test_a_truncation_ends_a_query_whose_form_has_no_room_for_a_warning(rest, kafka):
+    stream(rest, "cut")
+    rest.run("CREATE TABLE was_cut (k STRING PRIMARY KEY, op STRING) WITH (kafka_topic='cut', value_format='JSON');")
+    produce(kafka, "cut", b'{"op": "t"}')
+    produce(kafka, "cut", b'{"op": "c"}', b"a")
+    query = {"sql": "SELECT k FROM was_cut EMIT CHANGES LIMIT 1;"}
+    _, error = lines(rest.post("/query-stream", json=query))
+    assert error["error_code"] == 40900
+    _, row, _ = rest.post("/query-stream", json=query, headers=AS_ARRAY).json()
+    assert row["row"]["columns"] == ["a"]
+    assert error["message"].startswith(row["warning"])

@@ -22,6 +22,7 @@ from barnabas.sql.engine.commands.state import Persistent
 from barnabas.sql.engine.results import COMPLETED, Row, Rows
 from barnabas.sql.engine.settings import Properties
 from barnabas.sql.engine.transient.routing import Routing, Search
+from barnabas.sql.errors import Remark
 from barnabas.sql.execution import pull_rows
 from barnabas.sql.formats import codec
 from barnabas.sql.language.expressions import Call, Like, walk
@@ -67,7 +68,8 @@ class Reader:
         values = [self._value_serde.decode(entry.value) for entry in entries]
         failures: list[tuple[int, Exception]] = []
         rows = list(map(Row, self._rows(keys, values, [entry.timestamp for entry in entries], failures)))
-        if failures:
+        query.remark(*(f"{error}." for _, error in failures if isinstance(error, Remark)))
+        if failures := [each for each in failures if not isinstance(each[1], Remark)]:
             query.skipped += len({index for index, _ in failures})
             query.first_trouble = query.first_trouble or str(failures[0][1])
         return rows

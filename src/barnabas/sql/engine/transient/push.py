@@ -21,7 +21,7 @@ from barnabas.sql.engine.commands.state import Origin
 from barnabas.sql.engine.context import Context, Request
 from barnabas.sql.engine.facts import check_open, check_registry, places_of
 from barnabas.sql.engine.persistent.applications import KEYS_CURE, chained
-from barnabas.sql.engine.results import Row, Rows
+from barnabas.sql.engine.results import MISSED, Row, Rows
 from barnabas.sql.engine.statements.changes import begins_at_end
 from barnabas.sql.engine.transient.pipeline import News, Pipeline, Turn
 from barnabas.sql.engine.transient.troubles import TopicWatch, outlast
@@ -161,7 +161,7 @@ class _Push:
     def _note_missed(self, place: Place, start: int, end: int) -> None:
         if end > start and (topic := place[0]) not in self._trimmed:
             self._trimmed.add(topic)
-            self.rows.doubts.append(lambda: f"Records of {topic} were deleted before the query could read them.")
+            self.rows.doubts.append(lambda: f"Records of {topic} {MISSED}")
 
     async def _has_misplaced_keys(self, app: App, counts: Mapping[str, int], skipped: Collection[str]) -> bool:
         """By the first records of a few partitions. Before the first row, the plan can still change."""
@@ -263,9 +263,9 @@ class _Push:
     def _counting(self, policy: Policy) -> Policy:
         def report(error: RecordError, record: ConsumerRecord | None) -> None:
             if isinstance(error.__cause__, Remark):
-                self.rows.remarks = tuple(dict.fromkeys((*self.rows.remarks, f"{error.__cause__}.")))
+                self.rows.remark(f"{error.__cause__}.")
             elif TRUNCATED in str(error):
-                self.rows.remarks = tuple(dict.fromkeys((*self.rows.remarks, TRUNCATED)))
+                self.rows.remark(TRUNCATED)
             else:
                 self.rows.skipped += 1
                 self.rows.first_trouble = self.rows.first_trouble or str(error)

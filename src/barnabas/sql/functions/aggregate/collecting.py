@@ -50,6 +50,9 @@ class CollectList(Undoable):
     def merge(self, earlier: list[Any], later: list[Any]) -> list[Any]:
         return (earlier + later)[: LIMITS.collect_list]
 
+    def most_kept(self) -> int:
+        return LIMITS.collect_list
+
 
 @define("COLLECT_SET", "value T -> ARRAY<T>")
 class CollectSet(Aggregator):
@@ -69,6 +72,9 @@ class CollectSet(Aggregator):
 
     def merge(self, earlier: list[Any], later: list[Any]) -> list[Any]:
         return array_distinct(earlier + later)[: LIMITS.collect_set]
+
+    def most_kept(self) -> int:
+        return LIMITS.collect_set
 
 
 @define("HISTOGRAM", "value STRING -> MAP<STRING, BIGINT>")
@@ -99,6 +105,9 @@ class Histogram(Undoable):
                 counts[value] = counts.get(value, 0) + count
         return counts
 
+    def most_kept(self) -> int:
+        return MOST_COUNTED
+
 
 @define("ATTR", "value T -> T")
 class Attribute(Undoable):
@@ -124,6 +133,9 @@ class Attribute(Undoable):
             count += sum(pair[1] for pair in earlier if pair[0] == value)
             earlier = [pair for pair in earlier if pair[0] != value] + ([[value, count]] if count > 0 else [])
         return earlier[:MOST_COUNTED]
+
+    def most_kept(self) -> int:
+        return MOST_COUNTED
 
     def result(self, state: list[list[Any]]) -> Any:
         return state[0][0] if len(state) == 1 else None
