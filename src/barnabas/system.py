@@ -117,6 +117,19 @@ def drop_cached(fd: int) -> None:
         os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
 
 
+def other_spelling(folder: str, relative: str) -> tuple[str, str] | None:
+    """The first part of a path that a disk which ignores case stores under another name, and that name."""
+    for part in relative.split("/"):
+        if part != part.swapcase() and os.path.exists(os.path.join(folder, part.swapcase())):
+            with suppress(FileNotFoundError, PermissionError):  # the folder may have been removed just now
+                is_found = os.path.exists(os.path.join(folder, part))
+                alike = [each for each in os.listdir(folder) if each.casefold() == part.casefold()]
+                if is_found and alike and part not in alike:
+                    return part, alike[0]
+        folder = os.path.join(folder, part)
+    return None
+
+
 def path_of(fd: int) -> str | None:
     """The name of an open file, if the system reports it."""
     with suppress(OSError):

@@ -9,6 +9,7 @@ from decimal import Decimal
 import pytest
 
 from barnabas.connect import Schema
+from barnabas.connect.api import ConnectError
 from barnabas.connect.connectors.file.sink import FileSink
 from barnabas.connect.connectors.file.tables import Table
 from barnabas.connect.driver import SinkDriver
@@ -131,3 +132,18 @@ def test_half_a_row_swallows_no_others(out, half, end):
     with warned_of("no line end") as files, SinkDriver(FileSink, {"file": out, "format": "csv"}) as driver:
         driver.send("t", [{"a": 2, "b": 3}])
     assert (out.read_text(), files) == (f"a,b\n{half}{end}2,3\n", [str(out)])
+
+
+def test_a_name_that_the_disk_takes_for_another_is_refused(out, monkeypatch):
+    out.write_text("first\n")
+    out.with_name("OUT.TXT").hardlink_to(out)
+    listdir = os.listdir
+    monkeypatch.setattr(os, "listdir", lambda folder: [name for name in listdir(folder) if name != "OUT.TXT"])
+    with (
+        pytest.raises(ConnectError, match=r"is the file out\.txt"),
+        SinkDriver(FileSink, {"file": out.with_name("OUT.TXT")}),
+    ):
+        pass
+    with SinkDriver(FileSink, {"file": out}) as driver:
+        driver.send("t", ["second"])
+    assert out.read_text() == "first\nsecond\n"

@@ -149,6 +149,8 @@ def _open(path: Path, settings: FileSinkSettings) -> int:
             return file  # such as /dev/null
         if not stat.S_ISREG(found.st_mode):
             raise ConnectError(f"{path} is not a regular file")
+        if spellings := system.other_spelling(str(path.parent), path.name):
+            raise ConnectError(f"the disk ignores case, so {path} is the file {spellings[1]}; use that name or another")
         if found.st_size and os.pread(file, 1, found.st_size - 1) != b"\n":
             _log.warning("the last line has no line end; remove it if a crash cut it", file=str(path), at=found.st_size)
             is_quoted = settings.format == "csv" and _ends_in_quotes(file, settings.delimiter or ",")

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 from pathlib import Path
 
+from barnabas import system
 from barnabas.storage.bucket.bucket import OWN_FOLDER
 from barnabas.storage.bucket.errors import Refused
 from barnabas.storage.bucket.folder import FolderBucket
@@ -28,16 +28,9 @@ class ClosedFolder(FolderBucket):
 
     def _check_spelling(self, name: str) -> None:
         """A disk that ignores case would mix the checkpoints of two connectors, or the records of two values."""
-        folder = self._root
-        for part in name.split("/"):
-            if part != part.swapcase() and os.path.exists(os.path.join(folder, part.swapcase())):
-                with suppress(FileNotFoundError):  # a delete may have removed the empty folder just now
-                    is_found = os.path.exists(os.path.join(folder, part))
-                    alike = [each for each in os.listdir(folder) if each.casefold() == part.casefold()]
-                    if is_found and alike and part not in alike:
-                        why = f"the disk ignores case, so {part} cannot be kept beside {alike[0]}"
-                        raise Refused(self.url, name, f"{why}: move the folder to a case-sensitive disk")
-            folder = os.path.join(folder, part)
+        if found := system.other_spelling(self._root, name):
+            why = "the disk ignores case, so {} cannot be kept beside {}".format(*found)
+            raise Refused(self.url, name, f"{why}: move the folder to a case-sensitive disk")
 
     def _prepare(self) -> None:
         for name in (f"{OWN_FOLDER}/new", f"{OWN_FOLDER}/locks"):
