@@ -258,9 +258,7 @@ class Worker:
         store = await self._store(plan)
         stored = await store.read(plan.name, strict=False)  # also teaches the store how Java spelled the keys
         if offsets is None:
-            offsets = Offsets()
-            for partition, _ in stored:
-                offsets.set(partition, None)
+            offsets = requests.reset_of(stored)
         await self._ask(plan, "check_offsets", offsets)
         await store.write(plan.name, offsets)
         if (copy := self._services.copy_of(plan)) is not None:

@@ -4,7 +4,7 @@ import pytest
 
 from barnabas.connect.api import FatalError, Offsets
 from barnabas.connect.connectors.capture.incremental.state import Job, State
-from tests.support.connect.debezium.in_a_driver import PARTITION, Watcher, summary
+from tests.support.connect.debezium.in_a_driver import PARTITION, Watcher, reset, summary
 from tests.support.connect.debezium.signals import LATER, ask, finish
 
 TABLE = "CREATE TABLE t (id int PRIMARY KEY, v text, secret text); INSERT INTO t VALUES (1, 'a', 'clear');"
@@ -120,3 +120,35 @@ def test_other_changes_of_columns_pass(postgres):
         postgres.sql(f"{WRITE} ALTER TABLE t {change}")
     with Watcher(postgres, LATER | MASK, offsets=offsets) as watcher:
         assert summary(watcher.drain()) == [("u", 1)] * 5
+
+
+@pytest.mark.parametrize(
+    ("mode", "change"),
+    [
+        ("initial", RENAME),
+        ("initial", "CREATE TABLE u AS SELECT id, v, secret AS other FROM t; DROP TABLE t"),
+        ("no_data", SWAP + WRITE),
+        ("initial_only", RENAME),
+    ],
+)
+def test_a_reset_does_not_forget_the_old_name(postgres, mode, change):
+    postgres.sql(TABLE)
+    offsets = offsets_after_a_run(postgres, LATER | MASK)
+    postgres.sql(change)
+    for _ in range(2):
+        with Watcher(postgres, MASK | {"snapshot.mode": mode}, offsets=reset(offsets)) as watcher:
+            assert_stops(watcher)
+
+
+def test_a_reset_is_no_way_around_a_stop(postgres):
+    with Watcher(postgres, MASK, offsets=(offsets := Offsets())) as watcher:
+        watcher.drain()
+        postgres.sql(TABLE)
+        watcher.drain()
+    postgres.sql(RENAME + WRITE)
+    for _ in range(2):
+        with Watcher(postgres, MASK, offsets=offsets) as watcher:
+            assert_stops(watcher)
+        reset(offsets)
+    with Watcher(postgres, {STARS: "public.t.(secret|other)"}, offsets=offsets) as watcher:
+        assert watcher.drain()[-1].value["after"]["other"] == "***"

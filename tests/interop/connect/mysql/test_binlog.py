@@ -4,7 +4,7 @@ import pytest
 
 from barnabas.connect.api import ConnectError, FatalError
 from barnabas.connect.changes.headers import COLUMNS, EPOCH
-from tests.support.connect.debezium.in_a_driver import PARTITION, summary
+from tests.support.connect.debezium.in_a_driver import PARTITION, reset, summary
 from tests.support.connect.mysql.cases import ORDERS
 from tests.support.connect.mysql.events import run
 from tests.support.connect.mysql.in_a_driver import Watcher, drained
@@ -200,8 +200,10 @@ def test_an_event_can_have_its_statement(after, flavor):
 )
 def test_a_hidden_column_does_not_come_out_under_another_name(db, statement, table):
     run(db, "CREATE TABLE t (id int PRIMARY KEY, card text)")
-    with Watcher(db, {"column.exclude.list": f"{db.name}.t.card"}) as watcher:
+    with Watcher(db, settings := {"column.exclude.list": f"{db.name}.t.card"}) as watcher:
         watcher.drain()
         run(db, f"{statement}; INSERT INTO {table} VALUES (1, 'secret')")
         with pytest.raises(FatalError, match="hide it too"):
             watcher.drain()
+    with Watcher(db, settings, offsets=reset(watcher.offsets)) as anew, pytest.raises(FatalError, match="hide it too"):
+        anew.drain()

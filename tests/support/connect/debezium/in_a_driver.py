@@ -5,6 +5,7 @@ import time
 from barnabas.connect.api import RetriableError
 from barnabas.connect.connectors.postgres.source import PostgresSource
 from barnabas.connect.driver import SourceDriver
+from barnabas.connect.runtime.offsets import requests
 from tests.support.connect.debezium.events import config_for
 from tests.support.waiting import SECONDS
 
@@ -55,3 +56,8 @@ class Watcher(SourceDriver):
 def summary(records):
     """Each event's operation and `id`. Tombstones are left out."""
     return [(record.value["op"], record.key and record.key["id"]) for record in records if record.value]
+
+
+def reset(offsets):
+    offsets.update(requests.reset_of(offsets))
+    return offsets

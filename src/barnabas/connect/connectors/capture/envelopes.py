@@ -14,6 +14,7 @@ from barnabas.connect.connectors.capture.dialect import Dialect
 from barnabas.connect.connectors.capture.history import ColumnHistory, Truncations
 from barnabas.connect.connectors.capture.names import topic_name
 from barnabas.connect.connectors.capture.settings import CaptureSettings
+from barnabas.connect.connectors.capture.shapes import Shapes
 from barnabas.connect.connectors.capture.tables import Table, Texts, Values
 from barnabas.connect.data import Header, Schema, SourceRecord
 
@@ -37,12 +38,14 @@ class Envelopes(Generic[S_co]):
         )
         self._headers: Final = tuple(headers) if settings.extended_headers_enabled else ()
         self.history: Final = ColumnHistory(settings.topic_prefix)
+        self.shapes: Final = Shapes(settings, self.history)
         self.truncations: Truncations | None = None
         """None if no event tells of truncations."""
         self._shared: Final[dict[str, tuple[Header, Truncations | None, tuple[Header, ...]]]] = {}
         self.set_clock(0)
 
     def table(self, definition: Definition, shared_value: Callable[[str], str | None] = lambda _: None) -> Table:
+        self.shapes.follow(definition)
         return Table(
             self.history.recalled(definition, self.settings.is_hidden, shared_value), self.settings, self.dialect
         )

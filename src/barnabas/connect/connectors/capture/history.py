@@ -60,7 +60,7 @@ class ColumnHistory:
         news, self._news = self._news, Offsets()
         return news
 
-    def note(self, partition: Json, offset: Json) -> None:
+    def note(self, partition: Json, offset: Json | None) -> None:
         for offsets in (self.stored, self._news):
             offsets.set(partition, offset)
 

@@ -33,6 +33,11 @@ class CaptureSettings(SignalSettings):
     column_mask_hash: dict[str, str] = setting(
         "v2.ALGORITHM.with.salt.SALT: the columns to hash.", default={}, group=SELECTION
     )
+    column_reviewed_list: list[str] = setting(
+        "Patterns of schema.table.column that may be seen, although they look like a hidden column after a reset.",
+        default=[],
+        group=SELECTION,
+    )
     message_key_columns: str = setting("Other keys, as schema.table:a,b;...", default="", group=SELECTION)
     snapshot_mode: Literal["initial", "initial_only", "always", "when_needed", "no_data", "never"] = setting(
         "When to read the rows that the tables already have.", default="initial", group=SNAPSHOT
@@ -197,9 +202,12 @@ class CaptureSettings(SignalSettings):
     def hides_columns(self) -> bool:
         return bool(self.hiding_patterns() or self.column_include_list)
 
+    def reveals(self, old: str, new: str) -> bool:
+        """Whether a column's new name shows more of it."""
+        return self._clear_length(new) > self._clear_length(old)
+
     def check_still_hidden(self, old: str, new: str) -> None:
-        """Raises FatalError if a column's new name shows more of it."""
-        if self._clear_length(new) > self._clear_length(old):
+        if self.reveals(old, new):
             raise FatalError(
                 f"{new} may have the values of the hidden column {old}; hide it too, under both names, or exclude "
                 "its table. To reveal the values, stop hiding the old name"
@@ -235,6 +243,7 @@ class CaptureSettings(SignalSettings):
         for subject in self._filters:
             yield from zip((f"{subject}.include.list", f"{subject}.exclude.list"), self._filter(subject), strict=True)
         yield "snapshot.include.collection.list", self.snapshot_include_collection_list
+        yield "column.reviewed.list", self.column_reviewed_list
         yield "message.key.columns", self.key_patterns()
         for prefix, rule, patterns in self._masks():
             yield f"{prefix}.{rule}", _split(patterns)

@@ -49,6 +49,19 @@ class Catalog:
         rows, includes = sorted(self.connection.query(query)), self.connection.settings.includes_table
         return {(database, name): engine for database, name, engine in rows if includes(database, name)}
 
+    def column_names(self) -> dict[Name, list[str]]:
+        """Of all tables, whether the settings include them or not."""
+        query = f"""SELECT table_schema, table_name, column_name FROM information_schema.columns
+            WHERE table_schema NOT IN {SYSTEM_DATABASES} ORDER BY ordinal_position"""
+        names = dict[Name, list[str]]()
+        for database, table, column in self.connection.query(query):
+            names.setdefault((database, table), []).append(column)
+        for database, view in self.connection.query(
+            "SELECT table_schema, table_name FROM information_schema.tables WHERE table_type = 'VIEW'"
+        ):
+            names.pop((database, view), None)
+        return names
+
     def layout(self, table: Name) -> Layout | None:
         """None if the table is gone, or the user may not see it."""
         where = f"table_schema = {literal(table[0])} AND table_name = {literal(table[1])}"

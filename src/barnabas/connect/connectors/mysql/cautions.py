@@ -14,7 +14,7 @@ _log: Final = get_logger("barnabas.connect.mysql")
 
 
 def warn_of_tables(server: Server) -> None:
-    query, tables = server.connection.query, server.catalog.tables()
+    tables = server.catalog.tables()
     _log.warning("the connector cannot see writes with sql_log_bin=0, and a snapshot lacks tables without SELECT")
     if not tables:
         _log.warning("the settings include no table that the user may read")
@@ -32,10 +32,7 @@ def warn_of_tables(server: Server) -> None:
         # MariaDB's information_schema hides foreign keys from a user who may only read.
         warn_of_cascades(server, table, server.catalog.ddl(table))
     if patterns := settings.hiding_patterns():
-        columns = [
-            ".".join(row)
-            for row in query("SELECT table_schema, table_name, column_name FROM information_schema.columns")
-        ]
+        columns = [".".join((*table, name)) for table, names in server.catalog.column_names().items() for name in names]
         for pattern in patterns:
             if not any(matches([pattern], column) for column in columns):
                 _log.warning("a pattern hides no column; it must match all of database.table.column", pattern=pattern)

@@ -117,6 +117,9 @@ class MysqlSource(CaptureSource[MysqlSettings]):
             if self._streams and (reason := server.unfitness()):
                 raise ConnectError(f"Cannot go on: {reason}.")
             warn_of_tables(server)
+            if self.settings.hiding_patterns():
+                begins_anew = self._position is None or not self._streams
+                self._envelopes.shapes.look(server.catalog.column_names(), begins_anew=begins_anew)
             yield server
 
     def _capture(self) -> Batches:

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from barnabas.connect.api import PRIVATE, Json, Offsets, Place
+from barnabas.connect.api.context import LASTING
 from barnabas.connect.runtime.offsets.table import check_flat
 
 Listed = Sequence[Mapping[str, Any]]
@@ -29,6 +30,14 @@ def source_offsets(listed: Listed) -> Offsets:
     offsets = Offsets()
     for partition, offset in _pairs(listed):
         offsets.set(check_flat(partition), None if offset is None else check_flat(offset))
+    return offsets
+
+
+def reset_of(stored: Offsets) -> Offsets:
+    offsets = Offsets()
+    for partition, _ in stored:
+        if LASTING not in partition:
+            offsets.set(partition, None)
     return offsets
 
 

@@ -1,0 +1,52 @@
+"""What a connector that begins anew makes of tables that have changed."""
+
+import pytest
+
+from barnabas.connect.api import FatalError
+from barnabas.connect.connectors.capture.history import ColumnHistory
+from barnabas.connect.connectors.capture.shapes import Shapes
+from barnabas.connect.connectors.postgres.settings import PostgresSettings
+
+BEFORE = {"t": "id v secret w", "near": "id text"}
+BASE = {"database_hostname": "h", "database_user": "u", "database_dbname": "d", "topic_prefix": "p"}
+
+
+def begin_anew(changes, **settings):
+    """A start that fails in the stream comes between."""
+    shapes = Shapes(PostgresSettings(**BASE | {"column_exclude_list": ["s.t.secret"]} | settings), ColumnHistory("p"))
+    for tables, anew in (BEFORE, True), (BEFORE | changes, False), (BEFORE | changes, True):
+        shapes.look({("s", name): each.split() for name, each in tables.items() if each}, begins_anew=anew)
+
+
+@pytest.mark.parametrize(
+    ("changes", "revealed"),
+    [
+        ({"t": "id v other w"}, "t.other"),
+        ({"t": "id v other w secret"}, "t.other"),
+        ({"t": "id secret v w"}, "t.v"),
+        ({"t": "id v w"}, "t.v"),
+        ({"t": "id old v w"}, "t.v"),
+        ({"t": "", "u": "a b c d"}, "u.c"),
+        ({"t": "", "near": "id v secret w"}, "near.secret"),
+        ({"t": "id text", "near": "id v secret w"}, "near.secret"),
+        ({"u": "id v secret w"}, "u.secret"),
+    ],
+)
+def test_it_stops_until_the_column_is_reviewed(changes, revealed):
+    with pytest.raises(FatalError, match=f"s.{revealed} may have"):
+        begin_anew(changes, column_reviewed_list=[f"(?!s.{revealed}).*"])
+    begin_anew(changes, column_reviewed_list=[".*"])
+
+
+@pytest.mark.parametrize(
+    ("changes", "settings"),
+    [
+        ({"t": "id secret w more", "u": "id name", "near": "id title"}, {}),
+        ({"t": ""}, {}),
+        ({"t": "", "u": "id v secret w"}, {"column_exclude_list": [".*secret"]}),
+        ({"t": "id v other w"}, {"column_exclude_list": ["s.t.(secret|other)"]}),
+        ({"u": "id v secret w"}, {"table_exclude_list": ["s.u"]}),
+    ],
+)
+def test_it_goes_on_if_nothing_is_revealed(changes, settings):
+    begin_anew(changes, **settings)
