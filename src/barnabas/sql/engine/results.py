@@ -68,6 +68,8 @@ class Rows:
         """What its user should know before the first row."""
         self.held: dict[str, int] = {}
         """The watermarks of the tasks that wait for earlier ones."""
+        self.check: Callable[[], None] = lambda: None
+        """Runs after each fetch, also one without rows. It may raise Refused."""
         self._fetch: Final = fetch
         self._room = limit
         self._waiting = trio.CancelScope()
@@ -93,6 +95,7 @@ class Rows:
         with translated(), trio.CancelScope() as self._waiting:
             while not self.ending:
                 rows = await self._fetch()
+                self.check()
                 if rows is None:
                     self.ending = COMPLETED
                 elif rows:

@@ -83,6 +83,7 @@ async def _stream(call: Call, kind: str, rows: Rows, layout: Layout, first: list
     async def write(pieces: list[bytes]) -> None:
         await call.reply.write(pieces if _wants_frames(call, kind) else _joined(pieces))
 
+    rows.check = lambda: _refuse_untold(layout)
     writing = trio.CancelScope()
     async with Background() as nursery:
         nursery.start_soon(watch)
@@ -91,9 +92,7 @@ async def _stream(call: Call, kind: str, rows: Rows, layout: Layout, first: list
                 async with while_allowed(call.session.caller):
                     await write(first)
                     async for batch in rows:
-                        _refuse_untold(layout)
                         await write(layout.batch(batch))
-                    _refuse_untold(layout)
             except (SqlError, Refused, AccessError) as error:
                 return failure_of(error)[1]
     return None

@@ -263,10 +263,10 @@ def test_a_truncation_ends_a_query_whose_form_has_no_room_for_a_warning(rest, ka
     stream(rest, "cut")
     rest.run("CREATE TABLE was_cut (k STRING PRIMARY KEY, op STRING) WITH (kafka_topic='cut', value_format='JSON');")
     produce(kafka, "cut", b'{"op": "t"}')
-    produce(kafka, "cut", b'{"op": "c"}', b"a")
     query = {"sql": "SELECT k FROM was_cut EMIT CHANGES LIMIT 1;"}
     _, error = lines(rest.post("/query-stream", json=query))
     assert error["error_code"] == 40900
+    produce(kafka, "cut", b'{"op": "c"}', b"a")
     _, row, _ = rest.post("/query-stream", json=query, headers=AS_ARRAY).json()
     assert row["row"]["columns"] == ["a"]
     assert error["message"].startswith(row["warning"])
