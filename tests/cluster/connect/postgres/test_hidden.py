@@ -152,3 +152,34 @@ def test_a_reset_is_no_way_around_a_stop(postgres):
         reset(offsets)
     with Watcher(postgres, {STARS: "public.t.(secret|other)"}, offsets=offsets) as watcher:
         assert watcher.drain()[-1].value["after"]["other"] == "***"
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "DROP TABLE t;" + TABLE.replace("secret", "other"),
+        "DROP TABLE t;" + TABLE.replace("v text, secret", "secret text, v"),
+        "CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u SELECT * FROM t",
+    ],
+)
+def test_a_restore_or_a_copy_stops_the_task(postgres, change):
+    postgres.sql(TABLE)
+    with Watcher(postgres, MASK) as watcher:
+        watcher.drain()
+        postgres.sql("DROP TABLE t;" + TABLE)
+        watcher.drain()
+        postgres.sql(change)
+        assert_stops(watcher)
+    with Watcher(postgres, MASK, offsets=watcher.offsets) as again:
+        assert_stops(again)
+
+
+def test_a_table_that_has_left_the_filter_is_known_when_it_returns(postgres):
+    postgres.sql(TABLE)
+    offsets = offsets_after_a_run(postgres, only_t := MASK | {"table.include.list": "public.t"})
+    postgres.sql("ALTER TABLE t RENAME TO u")
+    with Watcher(postgres, only_t, offsets=reset(offsets)) as watcher:
+        watcher.drain()
+    postgres.sql("UPDATE u SET id = id")
+    with Watcher(postgres, MASK, offsets=offsets) as watcher:
+        assert_stops(watcher)

@@ -196,6 +196,8 @@ def test_an_event_can_have_its_statement(after, flavor):
         ("ALTER TABLE t CHANGE card pan text", "t"),
         ("RENAME TABLE t TO u", "u"),
         ("CREATE TABLE _t_gho LIKE t", "_t_gho"),
+        ("CREATE TABLE u LIKE t", "u"),
+        ("DROP TABLE t; CREATE TABLE t (id int PRIMARY KEY, pan text)", "t"),
     ],
 )
 def test_a_hidden_column_does_not_come_out_under_another_name(db, statement, table):
@@ -207,3 +209,20 @@ def test_a_hidden_column_does_not_come_out_under_another_name(db, statement, tab
             watcher.drain()
     with Watcher(db, settings, offsets=reset(watcher.offsets)) as anew, pytest.raises(FatalError, match="hide it too"):
         anew.drain()
+
+
+@pytest.mark.parametrize(
+    ("statement", "name"), [("ALTER TABLE t CHANGE card pan text", "t.pan"), ("RENAME TABLE t TO u", "u.card")]
+)
+def test_a_mask_that_follows_a_rename_does_not_reveal_the_backlog(db, statement, name):
+    def hiding(names, **options):
+        return Watcher(db, {"column.exclude.list": f"{db.name}.({names})"}, **options)
+
+    run(db, "CREATE TABLE t (id int PRIMARY KEY, card text); CREATE TABLE always_shown LIKE t")
+    with hiding("t.card") as first:
+        first.drain()
+    run(db, f"INSERT INTO t VALUES (1, 'secret'); {statement}")
+    with hiding(name, offsets=first.offsets) as watcher, pytest.raises(FatalError, match=r"t\.card may have"):
+        watcher.drain()
+    with hiding(f"{name}|t.card", offsets=first.offsets) as watcher:
+        assert [each.value["after"] for each in watcher.drain()] == [{"id": 1}]

@@ -34,7 +34,7 @@ class CaptureSettings(SignalSettings):
         "v2.ALGORITHM.with.salt.SALT: the columns to hash.", default={}, group=SELECTION
     )
     column_reviewed_list: list[str] = setting(
-        "Patterns of schema.table.column that may be seen, although they look like a hidden column after a reset.",
+        "Patterns of schema.table.column that may be seen, although they look like a hidden column under another name.",
         default=[],
         group=SELECTION,
     )

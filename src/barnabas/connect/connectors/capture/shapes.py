@@ -1,11 +1,11 @@
-"""Keeps columns hidden when a connector begins anew, and so has missed the renames. Pure.
+"""Keeps columns hidden where the log shows no rename: after a reset or a gap, and in restored or copied tables. Pure.
 
-The database may have been restored meanwhile. So only the names of each table's columns count, and their order.
+It compares shapes. A table's shape is the names of its columns, in order.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, TypeAlias
 
 import msgspec
@@ -21,67 +21,108 @@ _KIND: Final = "shape"
 
 
 class Shapes:
+    """Its methods raise FatalError if a hidden column may have a visible name."""
+
     def __init__(self, settings: CaptureSettings, history: ColumnHistory) -> None:
         self._settings: Final = settings
         self._history: Final = history
         self._patterns: Final = settings.hiding_patterns()
-
-    def follow(self, table: Definition) -> None:
-        """For a definition that has passed the checks of renames. It may lack unpublished columns."""
-        shape, known = [each.name for each in table.columns], self._recall(str(table))
-        for place, name in enumerate(known):
-            if name in table.present and name not in shape:
-                shape.insert(place, name)
-        if known or self._patterns:
-            self._keep(str(table), shape)
+        self._catalog: Mapping[str, Shape] = {}
+        """As the connection began."""
 
     def look(self, catalog: Mapping[tuple[str, str], Shape], *, begins_anew: bool) -> None:
-        """Takes all tables, captured or not. Raises FatalError if a hidden column may have a visible name now."""
-        now = {".".join(name): shape for name, shape in catalog.items()}
+        """Takes all tables, captured or not."""
+        self._catalog = {".".join(name): shape for name, shape in catalog.items()}
         captured = {".".join(name): shape for name, shape in catalog.items() if self._settings.includes_table(*name)}
-        noted = (partition[LASTING] for partition, _ in self._history.stored if partition.get(PRIVATE) == _KIND)
-        old = {table: shape for table in noted if (shape := self._recall(table))}
-        changed = {table: shape for table, shape in captured.items() if old.get(table) != list(shape)}
-        if not begins_anew:  # the stream has yet to check the changes
-            for table, shape in changed.items():
-                if table not in old and self._hidden(table, shape):
-                    self._keep(table, shape)
+        old = self._recall_all()
+        if begins_anew or not old:
+            self._leap(old, captured)
             return
-        for table, shape in old.items():
-            if hidden := self._hidden(table, shape):
-                is_gone = table not in now
-                heirs = {
-                    other: each
-                    for other, each in (captured if is_gone else changed).items()
-                    if other == table or _resembles(shape, each) or (is_gone and other in changed)
-                }
-                self._check(table, shape, hidden, heirs)
-        for table, shape in changed.items():
-            self._keep(table, shape)
-        for table in old.keys() - now.keys():
-            self._history.note(_partition(table), None)
+        for table, shape in captured.items():  # the stream has yet to check the other changes
+            if table not in old and self._hidden(table, shape):
+                self._keep(table, shape, is_replaced=True)
 
-    def _check(self, table: str, shape: Shape, hidden: Shape, heirs: Mapping[str, Shape]) -> None:
-        settings = self._settings
-        for column in hidden:
-            old = f"{table}.{column}"
-            for new in (f"{heir}.{name}" for heir, now in heirs.items() for name in _successors(column, shape, now)):
-                if settings.reveals(old, new) and not matches(settings.column_reviewed_list, new):
-                    raise FatalError(
-                        f"The connector begins anew, and {new} may have the values of the hidden column {old}; "
-                        "hide it too. If it may be seen, add it to column.reviewed.list, or stop hiding the old name"
-                    )
+    def replace(self, table: str) -> None:
+        """Another table has taken this name."""
+        if self._hidden(table, shape := self._recall(table)):
+            self._keep(table, shape, is_replaced=True)
+
+    def follow(self, definition: Definition) -> None:
+        """For a definition that has passed the checks of renames. It may lack unpublished columns."""
+        table, shape = str(definition), [each.name for each in definition.columns]
+        known = self._recall(table)
+        if not (known or self._patterns):
+            return
+        for place, name in enumerate(known):
+            if name in definition.present and name not in shape:
+                shape.insert(place, name)
+        if (stored := self._history.stored.get(_partition(table))) is None or stored["is_replaced"]:
+            for other, old in self._recall_all().items():
+                is_copy = set(old) <= {*shape, *definition.present}
+                if other == table or (other not in self._catalog and _resembles(old, shape)):
+                    self._check_heirs(other, old, {table: shape})
+                elif is_copy:
+                    self._check_heirs(other, old, {table: old})
+        self._keep(table, shape)
+
+    def check_backlog(self, definition: Definition) -> None:
+        """The settings may already have followed a rename that the stream has yet to reach."""
+        table, shape = str(definition), [each.name for each in definition.columns]
+        lost = [f"{table}.{name}" for name in shape if name not in definition.present]
+        for column in self._hidden(table, [name for name in definition.present if name not in shape]):
+            self._check(f"{table}.{column}", lost)
+        if not definition.present:
+            for other, now in self._catalog.items():
+                if _resembles(shape, now):
+                    self._check_heirs(other, now, {table: shape})
+
+    def _leap(self, old: Mapping[str, Shape], captured: Mapping[str, Shape]) -> None:
+        changed = {table: shape for table, shape in captured.items() if old.get(table) != list(shape)}
+        for table, shape in old.items():
+            if self._hidden(table, shape):
+                is_gone = table not in self._catalog
+                heirs = {
+                    other: now
+                    for other, now in (captured if is_gone else changed).items()
+                    if other == table or _resembles(shape, now) or (is_gone and other in changed)
+                }
+                self._check_heirs(table, shape, heirs)
+        for table, shape in captured.items():
+            self._keep(table, shape)
+        outside = [shape for table, shape in self._catalog.items() if table not in captured]
+        for table in old.keys() - self._catalog.keys():
+            if not any(_resembles(old[table], shape) for shape in outside):  # a later filter may let that one in
+                self._history.note(_partition(table), None)
+
+    def _check_heirs(self, table: str, shape: Shape, heirs: Mapping[str, Shape]) -> None:
+        for column in self._hidden(table, shape):
+            names = (f"{heir}.{name}" for heir, now in heirs.items() for name in _successors(column, shape, now))
+            self._check(f"{table}.{column}", names)
+
+    def _check(self, hidden: str, names: Iterable[str]) -> None:
+        settings, reviewed = self._settings, self._settings.column_reviewed_list
+        if shown := [name for name in names if settings.reveals(hidden, name) and not matches(reviewed, name)]:
+            raise FatalError(
+                f"{' or '.join(shown)} may have the values of the hidden column {hidden}; hide it too, or exclude its "
+                "table. If it may be seen, add it to column.reviewed.list. "
+                "If the hidden column was dropped, stop hiding it"
+            )
 
     def _hidden(self, table: str, shape: Shape) -> Shape:
         return [name for name in shape if matches(self._patterns, f"{table}.{name}")]
+
+    def _recall_all(self) -> dict[str, Shape]:
+        noted = (partition[LASTING] for partition, _ in self._history.stored if partition.get(PRIVATE) == _KIND)
+        return {table: shape for table in noted if (shape := self._recall(table))}
 
     def _recall(self, table: str) -> list[str]:
         stored = self._history.stored.get(_partition(table))
         return [] if stored is None else msgspec.json.decode(stored["columns"], type=list[str])
 
-    def _keep(self, table: str, shape: Shape) -> None:
-        if list(shape) != self._recall(table):
-            self._history.note(_partition(table), {"columns": msgspec.json.encode(shape).decode()})
+    def _keep(self, table: str, shape: Shape, *, is_replaced: bool = False) -> None:
+        note = {"columns": msgspec.json.encode(shape).decode(), "is_replaced": is_replaced}
+        if note != self._history.stored.get(_partition(table)):
+            self._history.note(_partition(table), note)
 
 
 def _partition(table: str) -> Json:

@@ -65,6 +65,7 @@ class Tables:
         if (found := self._mapped.get(description)) is None:
             parsed = TableMap(table_map, self.catalog, is_mariadb=self.catalog.connection.is_mariadb)
             layout = self._completed(parsed.layout)
+            self._envelopes.shapes.check_backlog(self._definition(layout, _Notes()))
             table, has_signals = self.define(layout), str(layout) == self._settings.signal_table
             cells = [
                 parsed.cell(at, each.type, is_used=has_signals or table.uses(at))
@@ -96,6 +97,8 @@ class Tables:
         for description, each in list(self._mapped.items()):
             if (each.layout.database, name[1] and each.layout.name) in (name, effect.former):
                 del self._mapped[description]
+        if effect.verb == "CREATE" or effect.former:
+            self._envelopes.shapes.replace(".".join(name))
         notes = _Notes() if effect.verb == "DROP" else self._notes(effect.former or name)
         births = notes.births | dict.fromkeys(effect.added, place)
         filled = place if any(effect.added.values()) else notes.filled

@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from barnabas.connect.api import PRIVATE, Json
 from barnabas.connect.connectors.capture.definitions import Definition
-from barnabas.connect.connectors.capture.history import ColumnHistory
+from barnabas.connect.connectors.capture.envelopes import Envelopes
 from barnabas.connect.connectors.postgres.catalog import Catalog
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 
@@ -28,20 +28,26 @@ class _Seen(Struct, frozen=True):
 
 
 class Renames:
-    def __init__(self, settings: PostgresSettings, history: ColumnHistory) -> None:
-        self._settings: Final = settings
-        self._history: Final = history
+    def __init__(self, envelopes: Envelopes[PostgresSettings]) -> None:
+        self._settings: Final = envelopes.settings
+        self._history: Final = envelopes.history
+        self._shapes: Final = envelopes.shapes
 
-    def learn(self, catalog: Catalog) -> None:
+    def learn(self, catalog: Catalog, *, begins_anew: bool) -> None:
         """A table may be renamed before its first event."""
         if not self._settings.hides_columns:
             return
+        shapes = {}
         for table in catalog.tables():
+            numbers = catalog.column_numbers(table)
+            shapes[table.schema, table.name] = list(numbers)
             if self._settings.includes_table(table.schema, table.name):
-                old = self._recall(table.oid)
-                numbers = catalog.column_numbers(table).items()
-                now = [_Seen(name, number, self._hidden(f"{table}.{name}")) for name, number in numbers]
+                if not (old := self._recall(table.oid)):
+                    self._shapes.replace(str(table))
+                now = [_Seen(name, number, self._hidden(f"{table}.{name}")) for name, number in numbers.items()]
                 self._keep(table.oid, [*old, *(each for each in now if each.hidden_as or not old)])
+        if self._settings.hiding_patterns():
+            self._shapes.look(shapes, begins_anew=begins_anew)
 
     def check(self, oid: int, table: Definition) -> None:
         """Raises FatalError if events with this definition could reveal a hidden column."""
@@ -53,6 +59,8 @@ class Renames:
             for former in formers:
                 self._settings.check_still_hidden(former, f"{table}.{name}")
             new.append(_Seen(name, number, self._hidden(f"{table}.{name}", *formers)))
+        if not old:
+            self._shapes.replace(str(table))
         # A column that has left the publication may return.
         numbers = {None, *(each.number for each in new)}
         absent = (each for each in old if each.hidden_as and each.number not in numbers)

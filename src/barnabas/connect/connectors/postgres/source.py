@@ -139,7 +139,7 @@ class PostgresSource(CaptureSource[PostgresSettings]):
         if progress is not None:
             with self._connect() as connection:
                 warn_of_settings(connection, self.settings)
-                self._find_hidden(Catalog(connection), begins_anew=True)
+                Renames(self._envelopes).learn(Catalog(connection), begins_anew=True)
                 yield from self._read(Snapshot(connection, self._envelopes, progress, None))
         while self._position is not None:
             self._idle()
@@ -172,7 +172,7 @@ class PostgresSource(CaptureSource[PostgresSettings]):
             if position is None:
                 self._coverage.look(connection, None)
             warn_of_settings(connection, self.settings)
-            self._find_hidden(Catalog(connection), begins_anew=position is None)
+            Renames(self._envelopes).learn(Catalog(connection), begins_anew=position is None)
             warn_of_gaps(connection, self.settings)
             if slot is None:
                 view = create_slot(replication, name, failover=self.settings.slot_failover)
@@ -190,12 +190,6 @@ class PostgresSource(CaptureSource[PostgresSettings]):
             snapshot = Snapshot(connection, self._envelopes, position.snapshot, view)
             self._coverage.look(connection, snapshot.tables)
             return position, snapshot
-
-    def _find_hidden(self, catalog: Catalog, *, begins_anew: bool) -> None:
-        if self.settings.hiding_patterns():
-            tables = {(each.schema, each.name): list(catalog.column_numbers(each)) for each in catalog.tables()}
-            self._envelopes.shapes.look(tables, begins_anew=begins_anew)
-        Renames(self.settings, self._envelopes.history).learn(catalog)
 
     def _wait_until_free(self, connection: Connection) -> None:
         """A new connector must not start on another's slot. A session that has just ended needs a moment to go."""
