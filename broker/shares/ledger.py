@@ -87,7 +87,18 @@ class Claim:
 class Ledger:
     """See the module's text. Times are in seconds."""
 
-    __slots__ = ("_complete", "_decided", "_deleted", "_search_from", "end", "next_deadline", "rules", "spans", "start")
+    __slots__ = (
+        "_complete",
+        "_decided",
+        "_deleted",
+        "_is_ahead",
+        "_search_from",
+        "end",
+        "next_deadline",
+        "rules",
+        "spans",
+        "start",
+    )
 
     def __init__(self, rules: Rules, start: int, stored: Iterable[StateBatch] = ()) -> None:
         """`stored` is in the order of offsets."""
@@ -105,6 +116,8 @@ class Ledger:
         for each in stored:
             self._load(each)
         self._move_start()
+        self._is_ahead = self.start > start
+        """A write whose answer was lost has completed the first records. The stored start must follow, for the lag."""
 
     def _load(self, stored: StateBatch) -> None:
         first, end, state = max(stored.first_offset, self.end), stored.last_offset + 1, State(stored.delivery_state)
@@ -336,7 +349,7 @@ class Ledger:
     @property
     def has_decisions(self) -> bool:
         """Whether `next_write` has something new."""
-        return bool(self._decided)
+        return bool(self._decided) or self._is_ahead
 
     def next_write(self) -> Write:
         """The decisions so far, as many as fit. The previous write must have been replayed or rolled back."""
@@ -363,6 +376,7 @@ class Ledger:
 
     def replay(self, write: Write) -> None:
         """The write is durable."""
+        self._is_ahead = False
         for span in write.spans:
             assert span.target is not None
             span.state, span.target, span.owner = span.target, None, None

@@ -97,3 +97,21 @@ async def test_the_queue_can_be_drained_afterwards(tmp_path, monkeypatch, seed):
             while (await queue.state("summarize")).start_offset < 60:
                 for first, end, _ in acquired(await last.fetch(max_wait_ms=50)):
                     assert await last.acknowledge((first, end, ACCEPT)) == ErrorCode.NONE
+
+
+async def test_the_stored_start_passes_records_whose_write_had_no_answer(tmp_path, monkeypatch):
+    async with new_queue(tmp_path) as queue:
+        await queue.put(6)
+        shares, member = queue.shares(), await queue.member("a")
+        write, failure = shares.states.write, WireError(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+        assert acquired(await member.fetch(max_wait_ms=60_000)) == [(0, 5, 1)]
+        with monkeypatch.context() as patch:
+            patch.setattr(shares.states, "write", lambda key, change, then: write(key, change, lambda _: then(failure)))
+            assert await member.acknowledge((3, 5, ACCEPT)) == failure.code
+        assert await member.acknowledge((0, 2, ACCEPT)) == ErrorCode.NONE
+        member.connection.close()
+        await until(lambda: not shares.partitions)
+        last = await queue.member("last")
+        with trio.fail_after(120):
+            while (await queue.state("summarize")).start_offset < 6:
+                assert not acquired(await last.fetch(max_wait_ms=50))
