@@ -49,7 +49,7 @@ def installed(release):
             partial = folder.with_name(f"{folder.name}-partial")
             shutil.rmtree(partial, ignore_errors=True)
             options = ("--quiet", "--disable-pip-version-check", "--no-compile", f"--target={partial}")
-            fetch(sys.executable, "-m", "pip", "install", *options, f"pyspark=={release}")
+            fetch(sys.executable, "-m", "pip", "install", *options, f"pyspark=={release}", seconds=3600)
             partial.rename(folder)
     return folder / "pyspark"
 

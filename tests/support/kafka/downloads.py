@@ -24,7 +24,7 @@ def alone(directory: Path) -> Iterator[None]:
         yield
 
 
-def fetch(*command: str | Path, directory: Path | None = None) -> None:
+def fetch(*command: str | Path, directory: Path | None = None, seconds: float = MOST_SECONDS) -> None:
     """Run a command until it succeeds.
 
     Raises:
@@ -39,10 +39,10 @@ def fetch(*command: str | Path, directory: Path | None = None) -> None:
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
                 text=True,
-                timeout=MOST_SECONDS,
+                timeout=seconds,
             )
         except subprocess.TimeoutExpired:
-            said = f"not done after {MOST_SECONDS:.0f} s"
+            said = f"not done after {seconds:.0f} s"
         else:
             if done.returncode == 0:
                 return
