@@ -105,9 +105,9 @@ def test_a_partition_blocks_a_roll_and_a_bad_image_stops_one_node(shop: Shop) ->
 
 
 def test_the_first_controller_loses_its_disk_and_gets_a_new_vote(shop: Shop) -> None:
-    before = voters(shop)
+    before, conditions = voters(shop), shop.status()["conditions"]
     shop.plane.kubectl("delete", "pvc/data-shop-kafka-0", "pod/shop-kafka-0", "--wait=false")
-    shop.until(lambda: not shop.is_ready(), "the operator has seen the loss")
+    shop.until(lambda: shop.status()["conditions"] != conditions, "the operator has seen the loss")
     shop.settle()
     after = voters(shop)
     assert [node for node in before if before[node] != after[node]] == [0]

@@ -26,6 +26,13 @@ def javas(tmp_path_factory):
         yield worker.url, kafka.bootstrap
 
 
+@pytest.fixture(scope="module")
+def server_in_utc(running):
+    """In another zone of MySQL, Debezium shifts the default of a timestamp."""
+    with running("--default-time-zone=+00:00") as server:
+        yield server
+
+
 @pytest.mark.parametrize("name", CASES)
 def test_the_events_are_those_that_debezium_gave(db, flavor, name):
     prepare(CASES[name], db)
@@ -36,7 +43,8 @@ def test_the_events_are_those_that_debezium_gave(db, flavor, name):
 
 @pytest.mark.proof
 @pytest.mark.parametrize("name", CASES)
-def test_debezium_gives_the_recorded_events(javas, db, flavor, name, request):
+def test_debezium_gives_the_recorded_events(javas, server_in_utc, flavor, name, request):
+    db = server_in_utc.new_database()
     events = steady(records_of(CASES[name], *javas, db, flavor), db.name)
     if request.config.getoption("rewrite"):
         record(f"{flavor}_{name}", events, RECORDED)
