@@ -22,7 +22,7 @@ def offsets_after_a_run(postgres, settings):
 
 
 def assert_stops(watcher):
-    with pytest.raises(FatalError, match=r"hidden column public\.t\.secret; hide it"):
+    with pytest.raises(FatalError, match=r"hidden column public\.t\.secret\b.*; hide it"):
         watcher.poll_until(lambda: "clear" in repr([each.value for each in watcher.records]))
 
 
@@ -68,7 +68,7 @@ def test_a_hidden_primary_key_stays_out_of_the_first_snapshots_offsets(postgres)
         {"column.mask.hash.v2.SHA-256.with.salt.s": "public.t.secret"},
         {"column.truncate.to.1.chars": "public.t.secret"},
         {"column.exclude.list": "public.t.secret"},
-        MASK | {"column.truncate.to.99.chars": "public.t.(secret|other)"},
+        MASK | {"column.truncate.to.99.chars": ".*(secret|other)"},
         {"column.include.list": "public.t.(id|other)"},
     ],
 )
@@ -138,6 +138,13 @@ def test_a_reset_does_not_forget_the_old_name(postgres, mode, change):
     for _ in range(2):
         with Watcher(postgres, MASK | {"snapshot.mode": mode}, offsets=reset(offsets)) as watcher:
             assert_stops(watcher)
+
+
+@pytest.mark.parametrize("change", [RENAME, "ALTER TABLE t RENAME TO u"])
+def test_a_new_connector_is_no_way_around_a_stop(postgres, change):
+    postgres.sql(TABLE + change)
+    with Watcher(postgres, MASK) as watcher:
+        assert_stops(watcher)
 
 
 def test_a_reset_is_no_way_around_a_stop(postgres):

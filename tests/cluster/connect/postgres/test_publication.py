@@ -176,14 +176,14 @@ def test_the_start_says_what_will_not_be_copied(postgres):
     postgres.sql("""CREATE TABLE a (id int PRIMARY KEY DEFERRABLE, at timestamp, coarse time(3), shape box);
         CREATE TABLE b (id int); CREATE UNLOGGED TABLE u (id int);
         CREATE PUBLICATION dbz_publication FOR TABLE a WITH (publish = 'insert')""")
-    settings = {"table.include.list": "public.[abu],c", "column.exclude.list": "a.id", "time.precision.mode": "connect"}
+    settings = {"table.include.list": "public.[abu],c", "column.exclude.list": "id", "time.precision.mode": "connect"}
     with capture_logs(every_thread=True) as logs, Watcher(postgres, settings) as watcher:
         watcher.drain()
     for text, named in {
         "deferrable key": ["public.a"],
         "reports no changes": ["public.b"],
         "table.include.list has": ["c"],
-        "hide nothing": ["a.id"],
+        "hide nothing": ["id"],
         "only in the headers": "public.a.shape",
         "to milliseconds": ["public.a.at"],
         "leaves out": ["update", "delete"],

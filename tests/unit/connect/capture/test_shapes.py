@@ -43,10 +43,27 @@ def test_it_stops_until_the_column_is_reviewed(changes, revealed):
     [
         ({"t": "id secret w more", "u": "id name", "near": "id title"}, {}),
         ({"t": ""}, {}),
+        ({}, {"column_exclude_list": [".*password", "s.later.card", "S.T.(V|W)"]}),
         ({"t": "", "u": "id v secret w"}, {"column_exclude_list": [".*secret"]}),
-        ({"t": "id v other w"}, {"column_exclude_list": ["s.t.(secret|other)"]}),
+        ({"t": "id v other w"}, {"column_exclude_list": ["s.t.secret", ".*other"]}),
         ({"u": "id v secret w"}, {"table_exclude_list": ["s.u"]}),
     ],
 )
 def test_it_goes_on_if_nothing_is_revealed(changes, settings):
     begin_anew(changes, **settings)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "revealed"),
+    [
+        ("s.t.old", "t.w"),
+        (r"^S\.T\.OLD$", "t.w"),
+        ("s.t.(v|old)", "t.w"),
+        ("s.old.v", "t.v"),
+        ("near.text", "near.text"),
+    ],
+)
+def test_a_new_connector_stops_at_a_hidden_column_that_does_not_exist(pattern, revealed):
+    with pytest.raises(FatalError, match=f"s.{revealed} may have .*, which does not exist"):
+        begin_anew({}, column_exclude_list=[pattern])
+    begin_anew({}, column_exclude_list=[pattern], column_reviewed_list=[".*"])

@@ -5,7 +5,8 @@ It compares shapes. A table's shape is the names of its columns, in order.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, TypeAlias
 
 import msgspec
@@ -18,6 +19,7 @@ from barnabas.connect.connectors.capture.settings import CaptureSettings, matche
 
 Shape: TypeAlias = Sequence[str]
 _KIND: Final = "shape"
+_PLAIN_PATTERN: Final = re.compile(r"([\w.-]+)\.(\w+|\([\w|]+\))")
 
 
 class Shapes:
@@ -35,6 +37,8 @@ class Shapes:
         self._catalog = {".".join(name): shape for name, shape in catalog.items()}
         captured = {".".join(name): shape for name, shape in catalog.items() if self._settings.includes_table(*name)}
         old = self._recall_all()
+        if begins_anew and not old:
+            self._check_absent(captured)
         if begins_anew or not old:
             self._leap(old, captured)
             return
@@ -76,6 +80,15 @@ class Shapes:
                 if _resembles(shape, now):
                     self._check_heirs(other, now, {table: shape})
 
+    def _check_absent(self, captured: Mapping[str, Shape]) -> None:
+        """A new connector has no shapes, but its settings may still have a name from before a rename."""
+        existing = {f"{table}.{name}".lower() for table, shape in self._catalog.items() for name in shape}
+        for table, column in _spelled_out(self._patterns):
+            if f"{table}.{column}" not in existing:
+                own = [f"{it}.{name}" for it, shape in captured.items() if it.lower() == table for name in shape]
+                alike = (f"{it}.{name}" for it, shape in captured.items() for name in shape if name.lower() == column)
+                self._check(f"{table}.{column}", own or alike, ", which does not exist")
+
     def _leap(self, old: Mapping[str, Shape], captured: Mapping[str, Shape]) -> None:
         changed = {table: shape for table, shape in captured.items() if old.get(table) != list(shape)}
         for table, shape in old.items():
@@ -99,12 +112,12 @@ class Shapes:
             names = (f"{heir}.{name}" for heir, now in heirs.items() for name in _successors(column, shape, now))
             self._check(f"{table}.{column}", names)
 
-    def _check(self, hidden: str, names: Iterable[str]) -> None:
+    def _check(self, hidden: str, names: Iterable[str], remark: str = "") -> None:
         settings, reviewed = self._settings, self._settings.column_reviewed_list
         if shown := [name for name in names if settings.reveals(hidden, name) and not matches(reviewed, name)]:
             raise FatalError(
-                f"{' or '.join(shown)} may have the values of the hidden column {hidden}; hide it too, or exclude its "
-                "table. If it may be seen, add it to column.reviewed.list. "
+                f"{' or '.join(shown)} may have the values of the hidden column {hidden}{remark}; hide it too, or "
+                "exclude its table. If it may be seen, add it to column.reviewed.list. "
                 "If the hidden column was dropped, stop hiding it"
             )
 
@@ -128,6 +141,13 @@ class Shapes:
 def _partition(table: str) -> Json:
     """Without the topics' prefix, which may change along with a reset."""
     return {PRIVATE: _KIND, LASTING: table}
+
+
+def _spelled_out(patterns: Iterable[str]) -> Iterator[tuple[str, str]]:
+    """The tables and columns in patterns such as s.t.a and s.t.(a|b), in lower case."""
+    for pattern in patterns:
+        if found := _PLAIN_PATTERN.fullmatch(pattern.replace("\\.", ".").strip("^$").lower()):
+            yield from ((found[1], column) for column in found[2].strip("()").split("|"))
 
 
 def _resembles(old: Shape, now: Shape) -> bool:
