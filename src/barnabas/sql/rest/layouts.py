@@ -1,4 +1,4 @@
-"""The forms in which a query's header, rows and end are written. No I/O."""
+"""The forms in which a query's header, rows and end are written."""
 
 from __future__ import annotations
 
