@@ -1,4 +1,4 @@
-"""constraints.txt pins every package that pyproject.toml names."""
+"""The packages that pyproject.toml names are those that the tests run with."""
 
 import tomllib
 from pathlib import Path
@@ -15,3 +15,13 @@ def test_the_lock_is_complete():
     named = {canonicalize_name(Requirement(line).name) for lines in lists for line in lines}
     pinned = {line.partition("==")[0] for line in (ROOT / "constraints.txt").read_text().splitlines()}
     assert named - pinned == {"barnabas"}, "run `make lock`"
+
+
+def test_the_proof_of_the_lowest_versions_gets_those_that_users_may_have():
+    """Applications pin protobuf and Arrow, so those two stay lower than the tests' own tools allow."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    extras = project["optional-dependencies"]
+    of_tests = {each.name: each.specifier for each in map(Requirement, extras.pop("dev"))}
+    of_users = [Requirement(line) for lines in (project["dependencies"], *extras.values()) for line in lines]
+    raised = {each.name for each in of_users if of_tests.get(each.name, each.specifier) != each.specifier}
+    assert raised <= {"grpcio-tools", "pyarrow"}
