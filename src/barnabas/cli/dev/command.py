@@ -53,7 +53,7 @@ def dev(
     controllers: Annotated[int, typer.Option(metavar="NUMBER", help="How many controllers.")] = 3,
     brokers: Annotated[int, typer.Option(metavar="NUMBER", help="How many brokers.")] = 3,
     base_port: Annotated[
-        int, typer.Option(metavar="NUMBER", help="The first broker's port. Controller ports start 100 higher.")
+        int, typer.Option(metavar="NUMBER", help="The first broker's port. The other ports are up to 400 higher.")
     ] = 9092,
     override: Annotated[
         list[str] | None,
