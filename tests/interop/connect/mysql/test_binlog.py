@@ -183,6 +183,18 @@ def test_statements_about_users_and_other_tables_stay_out(after, db):
     assert after(script, {"include.schema.changes": "true", "table.include.list": ".*orders"}) == []
 
 
+def test_ddl_lacks_the_defaults_of_hidden_columns(db):
+    run(db, "CREATE TABLE t (id int PRIMARY KEY, card char(9) DEFAULT 'secret', item char(9) DEFAULT 'egg')")
+    hiding = {"column.exclude.list": ".*card", "column.mask.with.3.chars": ".*pin"}
+    with Watcher(db, hiding | {"include.schema.changes": "true"}) as watcher:
+        [created] = watcher.drain()
+        run(db, "ALTER TABLE t ADD pin char(9) DEFAULT 'secret' NOT NULL")
+        [altered] = watcher.drain()
+    assert "DEFAULT 'egg'" in created.value["ddl"]
+    assert "secret" not in created.value["ddl"]
+    assert altered.value["ddl"] == "ALTER TABLE t ADD pin char(9) NOT NULL"
+
+
 def test_an_event_can_have_its_statement(after, flavor):
     switch = "binlog_annotate_row_events" if flavor == "mariadb" else "binlog_rows_query_log_events"
     [record] = after(f"SET {switch} = 1; {add(3)}", {"include.query": "true"})

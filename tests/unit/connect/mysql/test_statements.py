@@ -2,7 +2,7 @@
 
 import pytest
 
-from barnabas.connect.connectors.mysql.statements import Effect, effects
+from barnabas.connect.connectors.mysql.statements import Effect, effects, without_defaults
 
 T, U = ("db", "t"), ("db", "u")
 
@@ -56,3 +56,24 @@ def test_only_a_plain_constant_tells_what_older_rows_have(clauses, added):
 
 def test_a_number_fills_bits():
     assert effects("ALTER TABLE t ADD c bit(16) DEFAULT 258", "db")[0].added == {"c": "'b'100000010'"}
+
+
+@pytest.mark.parametrize(
+    "ddl",
+    [
+        "CREATE TABLE t (`a` char(3)< DEFAULT 'x,'')'> NOT NULL, shown decimal(4, 2) DEFAULT 1) DEFAULT CHARSET=utf8",
+        "CREATE TABLE t (a int DEFAULT NULL, modify enum('a', 'b')< default _utf8'a' 'b'> /*!80023 INVISIBLE */)",
+        "CREATE TABLE modify (a text< DEFAULT (concat('x', DEFAULT(b), NULL))>) ENGINE=InnoDB DEFAULT CHARSET=utf8",
+        "ALTER TABLE db.t WAIT 1 ADD COLUMN IF NOT EXISTS a float< DEFAULT -1.5e-3> AFTER shown, DEFAULT CHARSET utf8",
+        "ALTER TABLE t ADD shown int DEFAULT 1, ADD (a date< DEFAULT DATE '2020-01-01'>, b blob< DEFAULT x'00'>)",
+        'ALTER TABLE t CHANGE shown a text< DEFAULT "x">, CHANGE b shown int< DEFAULT 1>, MODIFY c int< DEFAULT 2>;',
+        "ALTER TABLE t ALTER a DROP DEFAULT, ADD FOREIGN KEY (a) REFERENCES u (a) ON DELETE SET DEFAULT",
+    ],
+)
+def test_only_the_defaults_of_hidden_columns_are_left_out(ddl):
+    parts = ddl.replace(">", "<").split("<")
+    assert without_defaults("".join(parts), "shown".__ne__) == "".join(parts[::2])
+
+
+def test_a_new_hidden_default_becomes_none():
+    assert without_defaults("ALTER TABLE t ALTER a SET DEFAULT 1", "a".__eq__) == "ALTER TABLE t ALTER a DROP DEFAULT"

@@ -19,6 +19,8 @@ from barnabas.connect.connectors.capture.settings import CaptureSettings, matche
 
 Shape: TypeAlias = Sequence[str]
 _KIND: Final = "shape"
+_IF_KNOWN: Final = "; hide it too, or exclude its table"
+_IF_ABSENT: Final = ", which does not exist. If it was renamed, replace its old name in the settings with the new one"
 _PLAIN_PATTERN: Final = re.compile(r"([\w.-]+)\.(\w+|\([\w|]+\))")
 
 
@@ -87,7 +89,7 @@ class Shapes:
             if f"{table}.{column}" not in existing:
                 own = [f"{it}.{name}" for it, shape in captured.items() if it.lower() == table for name in shape]
                 alike = (f"{it}.{name}" for it, shape in captured.items() for name in shape if name.lower() == column)
-                self._check(f"{table}.{column}", own or alike, ", which does not exist")
+                self._check(f"{table}.{column}", own or alike, _IF_ABSENT)
 
     def _leap(self, old: Mapping[str, Shape], captured: Mapping[str, Shape]) -> None:
         changed = {table: shape for table, shape in captured.items() if old.get(table) != list(shape)}
@@ -112,12 +114,12 @@ class Shapes:
             names = (f"{heir}.{name}" for heir, now in heirs.items() for name in _successors(column, shape, now))
             self._check(f"{table}.{column}", names)
 
-    def _check(self, hidden: str, names: Iterable[str], remark: str = "") -> None:
+    def _check(self, hidden: str, names: Iterable[str], advice: str = _IF_KNOWN) -> None:
         settings, reviewed = self._settings, self._settings.column_reviewed_list
         if shown := [name for name in names if settings.reveals(hidden, name) and not matches(reviewed, name)]:
             raise FatalError(
-                f"{' or '.join(shown)} may have the values of the hidden column {hidden}{remark}; hide it too, or "
-                "exclude its table. If it may be seen, add it to column.reviewed.list. "
+                f"{' or '.join(shown)} may have the values of the hidden column {hidden}{advice}. "
+                "If a column may be seen, add it to column.reviewed.list. "
                 "If the hidden column was dropped, stop hiding it"
             )
 

@@ -35,7 +35,11 @@ def warn_of_tables(server: Server) -> None:
         columns = [".".join((*table, name)) for table, names in server.catalog.column_names().items() for name in names]
         for pattern in patterns:
             if not any(matches([pattern], column) for column in columns):
-                _log.warning("a pattern hides no column; it must match all of database.table.column", pattern=pattern)
+                _log.warning(
+                    "a pattern hides no column; it must match all of database.table.column, as it is named today",
+                    pattern=pattern,
+                    topic_prefix=settings.topic_prefix,
+                )
 
 
 def check_still_hidden(settings: MysqlSettings, old: str, new: str) -> None:

@@ -9,7 +9,7 @@ from barnabas.connect.connectors.capture.envelopes import Envelopes
 from barnabas.connect.connectors.capture.schemas import INT64, OPTIONAL_STRING, STRING
 from barnabas.connect.connectors.capture.tables import Values
 from barnabas.connect.connectors.mysql.settings import MysqlSettings
-from barnabas.connect.connectors.mysql.statements import Name
+from barnabas.connect.connectors.mysql.statements import Name, without_defaults
 from barnabas.connect.data import Schema, SourceRecord
 
 _INT32: Final = Schema("int32")
@@ -47,6 +47,8 @@ class MysqlEnvelopes(Envelopes[MysqlSettings]):
         return self.common_source(time, table[0]) | own | {"thread": None, "query": None}
 
     def schema_change(self, verb: str, ddl: str, source: Values) -> SourceRecord:
+        if source["table"] and self.settings.hides_columns:
+            ddl = without_defaults(ddl, lambda it: self.settings.is_hidden(f"{source['db']}.{source['table']}.{it}"))
         name, key = f"connector.{self.dialect.name}.SchemaChange", {"databaseName": source["db"]}
         change = {"type": verb, "id": f'"{source["db"]}"."{source["table"]}"', "table": None}
         value = {"source": source, "ts_ms": self.now // 1000, **key, "schemaName": None, "ddl": ddl}

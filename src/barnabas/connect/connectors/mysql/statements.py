@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final, Literal, TypeAlias
 
 from msgspec import Struct
@@ -24,6 +24,10 @@ _CONDITION: Final = ("IF", "NOT", "EXISTS")
 _NO_COLUMNS: Final = (
     *("INDEX", "KEY", "UNIQUE", "PRIMARY", "FOREIGN"),
     *("CONSTRAINT", "CHECK", "FULLTEXT", "SPATIAL", "PARTITION"),
+)
+_AFTER_DEFAULT: Final = (
+    *(",", ")", ";", "NOT", "NULL", "ON", "COMMENT", "COLLATE", "FIRST", "AFTER", "VISIBLE", "INVISIBLE", "WITH"),
+    *("WITHOUT", "AUTO_INCREMENT", "COLUMN_FORMAT", "STORAGE", "SRID", "REFERENCES", *_NO_COLUMNS),
 )
 _MOVES_ROWS: Final = re.compile(
     r"^ALTER (ONLINE )?IGNORE "
@@ -191,6 +195,47 @@ def _implicit_filling(outline: str) -> str | None:
     if re.match(r"(TINY|SMALL|MEDIUM|BIG)?INT|BOOL|DEC|NUMERIC|FLOAT|DOUBLE", outline):
         return "'0"
     return "'" if re.match(r"\w*(CHAR|TEXT)", outline) else "()"
+
+
+def without_defaults(ddl: str, is_hidden: Callable[[str], bool]) -> str:
+    """Leaves out the defaults of hidden columns, because rows have those values."""
+    tokens = [each for each in _TOKEN.finditer(ddl) if each[1]]
+    words = [each[1] for each in tokens]
+    starts, kept, copied = [0], "", 0  # where the current clause starts, at each depth of brackets
+    for at, word in enumerate(words):
+        if word == "(":
+            starts.append(at + 1)
+        elif word == ")" and starts[1:]:
+            starts.pop()
+        elif word == ",":
+            starts[-1] = at + 1
+        elif word.upper() == "DEFAULT" and tokens[at].start() >= copied:
+            columns = _columns_of(_Words(words[starts[-1] : at]), in_brackets=len(starts) > 1)
+            if any(map(is_hidden, columns)) and (last := _end_of_default(words, at)) > at:
+                before = tokens[at - 1]
+                kept += ddl[copied : before.start()] + ("DROP DEFAULT" if before[1].upper() == "SET" else before[1])
+                copied = tokens[last].end()
+    return kept + ddl[copied:]
+
+
+def _columns_of(clause: _Words, *, in_brackets: bool) -> list[str]:
+    """The names of the column that the clause defines."""
+    if in_brackets:
+        return [clause.identifier()]
+    if "TABLE" in str(clause).split():
+        _ = clause.seek("TABLE"), clause.skip(*_CONDITION), clause.table()
+    if not (verb := clause.seek("ADD", "MODIFY", "CHANGE", "ALTER")):
+        return []
+    clause.skip("COLUMN", *_CONDITION)
+    return [clause.identifier() for _ in range(2 if verb == "CHANGE" else 1)]
+
+
+def _end_of_default(words: list[str], at: int) -> int:
+    depth = 0
+    while at + 1 < len(words) and (depth or words[at + 1].upper() not in _AFTER_DEFAULT):
+        at += 1
+        depth += (words[at] == "(") - (words[at] == ")")
+    return at
 
 
 def cascades(ddl: str) -> bool:

@@ -44,7 +44,11 @@ def _warn_of_idle_masks(connection: Connection, settings: PostgresSettings) -> N
         tables = [table for table in catalog.tables() if settings.includes_table(table.schema, table.name)]
         columns = [f"{table}.{column}" for table in tables for column in catalog.column_numbers(table)]
         if idle := [each for each in hiding if not any(matches([each], column) for column in columns)]:
-            _log.warning("patterns hide nothing, because they match no SCHEMA.TABLE.COLUMN", patterns=idle)
+            _log.warning(
+                "patterns hide nothing, because they match no SCHEMA.TABLE.COLUMN",
+                patterns=idle,
+                topic_prefix=settings.topic_prefix,
+            )
 
 
 def warn_of_gaps(connection: Connection, settings: PostgresSettings) -> None:
