@@ -18,10 +18,10 @@ def test_the_lock_is_complete():
 
 
 def test_the_proof_of_the_lowest_versions_gets_those_that_users_may_have():
-    """Applications pin protobuf and Arrow, so those two stay lower than the tests' own tools allow."""
+    """Applications pin protobuf, so users may have an older compiler. It refuses the newest edition."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     extras = project["optional-dependencies"]
     of_tests = {each.name: each.specifier for each in map(Requirement, extras.pop("dev"))}
     of_users = [Requirement(line) for lines in (project["dependencies"], *extras.values()) for line in lines]
     raised = {each.name for each in of_users if of_tests.get(each.name, each.specifier) != each.specifier}
-    assert raised <= {"grpcio-tools", "pyarrow"}
+    assert raised == {"grpcio-tools"}
