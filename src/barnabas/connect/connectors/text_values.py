@@ -11,6 +11,7 @@ from typing import Any, Final
 from barnabas.connect.api import setting
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import (
+    UNAVAILABLE,
     SourceText,
     inner_schema,
     known_schema,
@@ -72,6 +73,7 @@ def _readable(value: Any, schema: Schema | None) -> Any:
     if isinstance(value, dict):
         return {name: _readable(item, inner_schema(schema, name)) for name, item in value.items()}
     if isinstance(value, list):
+        schema = None if value in UNAVAILABLE else schema
         return [_readable(item, schema and schema.values) for item in value]
     if isinstance(value, float) and not math.isfinite(value):
         return scalar_text(value)

@@ -90,6 +90,14 @@ def test_captured_values_say_what_they_are(out, format, line):
     assert out.read_text().splitlines()[-1] == line
 
 
+@pytest.mark.parametrize("name", ["Interval", "ZonedTimestamp"])
+def test_a_placeholder_is_not_read_as_a_time(out, name):
+    column = Schema.array(Schema("string", name=f"io.debezium.time.{name}")), ["__debezium_unavailable_value"]
+    sink = SinkDriver(FileSink, {"file": out, "format": "jsonl", "readable.values": True, "round.fields": "a"})
+    assert refusals(sink, captured(0, notes={"missing": ["a"]}, a=column)) == {}
+    assert out.read_text() == '{"a":["__debezium_unavailable_value"]}\n'
+
+
 def test_by_default_captured_values_keep_the_form_of_their_records(out):
     record = captured(0, plain=True, a=(DAY, 19753), b=(PRICE, "Alg="))
     assert refusals(SinkDriver(FileSink, {"file": out, "format": "csv"}), record) == {}
