@@ -11,6 +11,7 @@ import trio
 
 from barnabas.client import Producer
 from barnabas.client.errors import AuthenticationFailed, BrokerError
+from barnabas.protocol.records.loops import COMPILED
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.dev_harness import COMMAND, SECONDS
 from tests.support.clusters import forked
@@ -55,7 +56,7 @@ def test_the_page_makes_a_secure_cluster(tmp_path: Path) -> None:
         doctor, user, permission = check.splitlines()
         doctor = f"{doctor} --between 0"
         eventually(lambda: not forked.run([*COMMAND, *doctor.split()[1:]], cwd=tmp_path).returncode)
-        assert "0 errors, 0 warnings, 0 notes" in run(doctor, tmp_path)
+        assert f"0 errors, 0 warnings, {0 if COMPILED else 1} note" in run(doctor, tmp_path)
         run(user, tmp_path, "hush\n")
         with pytest.raises(BrokerError, match="TOPIC_AUTHORIZATION_FAILED"):
             trio.run(_send, ports[0], tmp_path / "secure" / "authority.pem", "hush")
