@@ -148,7 +148,8 @@ class LogLoader:
     async def _take(self, load: LogLoad, found: PartitionLog | Unclaimed) -> None:
         newer = self._newer(load)
         has_moved = newer is not None and newer.topic_id == found.topic_id != ZERO_UUID
-        if has_moved or self._given_up(load.topic, load.partition, found.topic_id):
+        is_outdated = has_moved and (load.topic, load.partition) not in self._logs.loaded
+        if is_outdated or self._given_up(load.topic, load.partition, found.topic_id):
             log.info(
                 "removing the log of a replica that the cluster has removed", topic=load.topic, partition=load.partition
             )

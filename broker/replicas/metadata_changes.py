@@ -275,6 +275,9 @@ class ReplicaChanges:
             return found
         directory_id = state.directory(self._broker_id) or ZERO_UUID
         is_copy = self._broker_id not in state.isr and (state.is_reassigning or self._broker_id in state.lost_replicas)
+        is_new = self._is_new(state)
+        if not (is_new or is_copy) and len(manager.logs.online) < len(manager.logs.directories):
+            directory_id = ZERO_UUID  # the log may have moved to the failed disk before the controller heard of it
         created = manager.logs.create(
             topic,
             state.index,
@@ -282,7 +285,7 @@ class ReplicaChanges:
             manager.log_config(topic),
             manager.wall_clock_ms(),
             directory_id=directory_id,
-            is_new=self._is_new(state),
+            is_new=is_new,
             with_room=partial(self._with_room, is_copy=is_copy),
         )
         self._copies[manager.logs.directory_of(created)] += is_copy

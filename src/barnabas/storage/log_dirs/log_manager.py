@@ -46,6 +46,8 @@ class LogManager:
         """Logs that are not added yet. Their entries in the checkpoints stay."""
         self._left: dict[TopicPartition, LogDirectory] = {}
         """The old directories of logs that have moved. Their old folders may still count after a crash."""
+        self.loaded: set[TopicPartition] = set()
+        """Logs that this process has not created. A directory that is offline may have newer ones."""
         self._preferred: dict[TopicPartition, LogDirectory] = {}
         self._cleaned: dict[TopicPartition, int] = {}
         """The offsets up to which logs were cleaned."""
@@ -104,7 +106,7 @@ class LogManager:
             except StorageError as error:
                 failed(directory, error)
         try:
-            for load, topic_id, mark in left_behind(loads, place_of):
+            for load, topic_id, mark in left_behind(loads, place_of, [each.directory_id for each in self.online]):
                 load.directory.mark(load.folder, topic_id, mark)
                 loads.remove(load)
         except StorageError as error:
@@ -144,6 +146,7 @@ class LogManager:
                 f"{load.folder} is both in {self._places[key].path} and in {load.directory.path}: remove one of them"
             )
         self._keep(key, log, load.directory)
+        self.loaded.add(key)
         self._unloaded.pop(key, None)
         if key in load.directory.cleaner_offsets:
             self._cleaned[key] = load.directory.cleaner_offsets[key]
@@ -251,6 +254,7 @@ class LogManager:
         log.topic_id = topic_id
         log.sync_with_next_flush(f"{folder}/{PARTITION_METADATA}")
         self._keep(key, log, directory)
+        self.loaded.discard(key)
         self._preferred.pop(key, None)
         return log
 

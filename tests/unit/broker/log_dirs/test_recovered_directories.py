@@ -217,6 +217,19 @@ async def test_logs_that_are_not_needed_any_more(world: World, autojump_clock: M
     assert [path.name.endswith("-stray") for path in world.path.glob("unknown-0*")] == [True]
 
 
+async def test_a_second_log_is_kept_if_the_one_in_use_may_be_older(world, tmp_path, autojump_clock):
+    fill(world.broker, 3)
+    shutil.copytree(world.path / "t-0", tmp_path / "a" / "t-0")
+    fill(world.broker, 3)
+    async with trio.open_nursery() as nursery:
+        world.returned.start(nursery)
+        world.fail()
+        world.broker.logs.load_all(world.broker.log_config, 0)  # as a start would
+        await trio.sleep(INTERVAL * 1.5)
+    world.broker.settle()
+    assert [path.name.endswith("-stray") for path in world.path.glob("t-0*")] == [True]
+
+
 async def test_the_log_says_once_why_a_directory_stays_offline(
     world: World, tmp_path: Path, autojump_clock: MockClock
 ) -> None:

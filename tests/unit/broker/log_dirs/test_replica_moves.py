@@ -16,6 +16,8 @@ from trio.testing import MockClock
 from barnabas.broker.handlers.cluster.alter_replica_log_dirs import AlterReplicaLogDirsHandler
 from barnabas.broker.handlers.cluster.describe_log_dirs import DescribeLogDirsHandler
 from barnabas.broker.log_dirs.replica_moves import ReplicaMoves
+from barnabas.metadata.delta import MetadataDelta
+from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_replica_log_dirs import AlterReplicaLogDirsRequest
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest
@@ -112,6 +114,22 @@ async def test_after_a_restart_the_log_is_where_it_was(disks: Disks, tmp_path: P
     again.broker.create_topic()
     assert again.place is again.b
     assert (again.broker.partition().log.log_start_offset, again.read()) == (2, [b"\2"])
+
+
+@pytest.mark.parametrize("is_added", [False, True])
+def test_no_empty_log_replaces_one_that_may_have_moved_to_a_failed_disk(disks, tmp_path, is_added):
+    """The broker has stopped before the controller heard of the move."""
+    (tmp_path / "again").mkdir()
+    again = Disks(tmp_path / "again")
+    again.broker.logs.mark_offline(again.b, "unplugged")
+    here = (again.a.directory_id,)
+    added = {"replicas": (1, 2), "isr": (2,), "leader": 2, "adding_replicas": (1,), "directories": 2 * here}
+    disks.broker.change(**added if is_added else {"directories": here})
+    first = MetadataDelta(EMPTY_IMAGE)
+    for record in disks.broker.cache.image.records():
+        first.replay(record)
+    again.broker.cache.publish(first.apply(100, 1), first)
+    assert (again.broker.logs.get("t", 0) is not None) == is_added
 
 
 async def test_what_is_refused(disks: Disks) -> None:
