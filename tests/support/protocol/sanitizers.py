@@ -31,9 +31,7 @@ def fuzz(script, source, first, seeds):
         )
         library = subprocess.check_output([*COMPILER, "-print-file-name=libasan.so"], text=True).strip()
         # Python does not free everything at its end, and its own allocator would hide overruns from the sanitizer.
-        # Recording the stack of each allocation would double the time.
-        options = "detect_leaks=0:malloc_context_size=0"
-        variables = {"LD_PRELOAD": library, "ASAN_OPTIONS": options, "PYTHONMALLOC": "malloc"}
+        variables = {"LD_PRELOAD": library, "ASAN_OPTIONS": "detect_leaks=0", "PYTHONMALLOC": "malloc"}
         command = [sys.executable, "-m", f"{__package__}.{Path(script).stem}", str(first), str(seeds), module]
         return subprocess.run(
             command, cwd=ROOT, env=os.environ | variables, capture_output=True, text=True, check=False
