@@ -53,7 +53,7 @@ class Application:
         self._directory = directory
         self._built = builds.build("streams")
         self._running: dict[int, subprocess.Popen[str]] = {}
-        self._ports = itertools.count(1)
+        self._ports = itertools.count(7)  # so that a short run also has ports of two digits
 
     def start(self, protocol: str) -> None:
         port = next(self._ports)
@@ -84,7 +84,7 @@ class Application:
 
     def is_settled(self) -> bool:
         """Whether each instance runs, and knows the ports of exactly those that run."""
-        return all(self._says(port) == ["RUNNING", *map(str, self._running)] for port in self._running)
+        return all(self._says(port) == ["RUNNING", *sorted(map(str, self._running))] for port in self._running)
 
     def _says(self, port: int) -> list[str]:
         process = self._running[port]
