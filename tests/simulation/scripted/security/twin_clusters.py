@@ -59,7 +59,10 @@ _SETTINGS: Final = {
     "transaction.state.log.min.isr": 1,
     "group.initial.rebalance.delay.ms": 0,
 }
-_BY_CHANCE: Final = ("member_id", "leader", "producer_id", "client_instance_id", "transaction_start_time_ms")
+_BY_CHANCE: Final = (
+    *("member_id", "leader", "producer_id", "transaction_start_time_ms"),
+    *("client_instance_id", "subscription_id"),
+)
 """Fields of answers that come from random numbers, the clock, or a counter that all clients share."""
 _PATIENCE: Final = 30.0
 _UNCOMMITTED: Final = 0.1
@@ -200,6 +203,9 @@ class _Twin:
                 ids += await nursery.start(self._create_slowly, new) * 2
             request = Drawer(seed, names, ids).request(key, version)
             answer = await self._ask(self._client, node, request, version)
+        if key is ApiKey.JOIN_GROUP and answer is not None and not answer.error_code:
+            # The clusters' clocks drift apart, so a later request could find this member in only one of them.
+            await trio.sleep((request.rebalance_timeout_ms if version else request.session_timeout_ms) / 1000 + 0.1)
         await self._settle()
         told = f"{request} v{version} to the {node}"
         after = self._state()
