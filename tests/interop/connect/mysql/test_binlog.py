@@ -188,11 +188,12 @@ def test_ddl_lacks_the_defaults_of_hidden_columns(db):
     hiding = {"column.exclude.list": ".*card", "column.mask.with.3.chars": ".*pin"}
     with Watcher(db, hiding | {"include.schema.changes": "true"}) as watcher:
         [created] = watcher.drain()
-        run(db, "ALTER TABLE t ADD pin char(9) DEFAULT 'secret' NOT NULL")
+        mode = "SET sql_mode = 'NO_BACKSLASH_ESCAPES'"
+        run(db, rf"{mode}; ALTER TABLE t ADD p char(3) DEFAULT 'C:\', ADD pin char(9) DEFAULT'secret'NOT NULL")
         [altered] = watcher.drain()
     assert "DEFAULT 'egg'" in created.value["ddl"]
     assert "secret" not in created.value["ddl"]
-    assert altered.value["ddl"] == "ALTER TABLE t ADD pin char(9) NOT NULL"
+    assert altered.value["ddl"] == r"ALTER TABLE t ADD p char(3) DEFAULT 'C:\\', ADD pin char(9) NOT NULL"
 
 
 def test_an_event_can_have_its_statement(after, flavor):

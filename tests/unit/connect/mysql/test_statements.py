@@ -67,6 +67,10 @@ def test_a_number_fills_bits():
         "ALTER TABLE db.t WAIT 1 ADD COLUMN IF NOT EXISTS a float< DEFAULT -1.5e-3> AFTER shown, DEFAULT CHARSET utf8",
         "ALTER TABLE t ADD shown int DEFAULT 1, ADD (a date< DEFAULT DATE '2020-01-01'>, b blob< DEFAULT x'00'>)",
         'ALTER TABLE t CHANGE shown a text< DEFAULT "x">, CHANGE b shown int< DEFAULT 1>, MODIFY c int< DEFAULT 2>;',
+        "CREATE TABLE t (shown int, --\n a int /*M!100301 COMPRESSED*/< DEFAULT 7>, b int /*!50000< DEFAULT 7> */)",
+        "CREATE TABLE t (a int SERIAL DEFAULT VALUE CHECK (a != DEFAULT(a)), b text COLLATE DEFAULT< DEFAULT 'x'>)",
+        "CREATE TABLE t (a int) PARTITION BY LIST (a) (PARTITION p DEFAULT ENGINE = InnoDB)",
+        "ALTER TABLE shown ADD shown.a int< DEFAULT CASE WHEN b IS NULL THEN 7 END> REMOVE PARTITIONING",
         "ALTER TABLE t ALTER a DROP DEFAULT, ADD FOREIGN KEY (a) REFERENCES u (a) ON DELETE SET DEFAULT",
     ],
 )

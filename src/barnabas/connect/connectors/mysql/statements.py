@@ -13,7 +13,7 @@ Name: TypeAlias = tuple[str, str]
 
 STRING: Final = r"'(?:[^'\\]++|\\.|'')*+'"
 _TOKEN: Final = re.compile(
-    rf"""/\*M?!\d*|\*/|/\*.*?\*/|(?:--\s|\#)[^\n]*|(b?{STRING}|`(?:[^`]|``)*+`|"(?:[^"\\]|\\.|"")*+"
+    rf"""/\*M?!\d*|\*/|/\*.*?\*/|(?:--(?=\s)|\#)[^\n]*|(b?{STRING}|`(?:[^`]|``)*+`|"(?:[^"\\]|\\.|"")*+"
     |-?\d+(?:\.\d+)?(?![\w$])|[\w$\x80-\uffff]+|\S)""",
     re.DOTALL | re.VERBOSE,
 )
@@ -28,6 +28,7 @@ _NO_COLUMNS: Final = (
 _AFTER_DEFAULT: Final = (
     *(",", ")", ";", "NOT", "NULL", "ON", "COMMENT", "COLLATE", "FIRST", "AFTER", "VISIBLE", "INVISIBLE", "WITH"),
     *("WITHOUT", "AUTO_INCREMENT", "COLUMN_FORMAT", "STORAGE", "SRID", "REFERENCES", *_NO_COLUMNS),
+    *("ENGINE_ATTRIBUTE", "SECONDARY_ENGINE_ATTRIBUTE", "REMOVE", "COMPRESSED"),
 )
 _MOVES_ROWS: Final = re.compile(
     r"^ALTER (ONLINE )?IGNORE "
@@ -84,6 +85,11 @@ class _Words:
     def table(self) -> Name:
         first = self.identifier()
         return (first, self.identifier()) if self.take(".") else (self._database, first)
+
+    def column(self) -> str:
+        """Without its table, which MariaDB allows before it."""
+        name = self.identifier()
+        return self.column() if self.take(".") else name
 
     def clauses(self) -> list[_Words]:
         """Splits the rest at the commas outside brackets."""
@@ -150,8 +156,8 @@ def _alteration(words: _Words, *, moves_rows: bool) -> Iterator[Effect]:
         verb = clause.next().upper()
         if verb == "CHANGE" or (verb == "RENAME" and clause.take("COLUMN")):
             clause.skip("COLUMN", *_CONDITION)
-            old, _ = clause.identifier(), clause.take("TO")
-            if (new := clause.identifier()) != old:
+            old, _ = clause.column(), clause.take("TO")
+            if (new := clause.column()) != old:
                 renamed[old] = new
         elif verb == "RENAME" and not clause.take("INDEX", "KEY"):
             clause.take("TO", "AS")
@@ -159,7 +165,7 @@ def _alteration(words: _Words, *, moves_rows: bool) -> Iterator[Effect]:
         elif verb == "ADD" and not clause.take(*_NO_COLUMNS):
             may_exist = "IF" in clause.skip("COLUMN", *_CONDITION)
             for column in clause.clauses() if clause.take("(") else [clause]:
-                name, filling = column.identifier().lower(), _filling(column)
+                name, filling = column.column().lower(), _filling(column)
                 added[name] = filling and "()" if may_exist else filling
         elif verb in ("EXCHANGE", "CONVERT") and clause.seek("TABLE"):
             yield Effect("ALTER", clause.table(), moves_rows=True)
@@ -209,33 +215,48 @@ def without_defaults(ddl: str, is_hidden: Callable[[str], bool]) -> str:
             starts.pop()
         elif word == ",":
             starts[-1] = at + 1
-        elif word.upper() == "DEFAULT" and tokens[at].start() >= copied:
+        elif word.upper() == "DEFAULT" and len(starts) <= 2 and tokens[at].start() >= copied:
             columns = _columns_of(_Words(words[starts[-1] : at]), in_brackets=len(starts) > 1)
-            if any(map(is_hidden, columns)) and (last := _end_of_default(words, at)) > at:
-                before = tokens[at - 1]
-                kept += ddl[copied : before.start()] + ("DROP DEFAULT" if before[1].upper() == "SET" else before[1])
+            before, last = words[at - 1].upper(), _end_of_default(words, at)
+            is_value = before != "COLLATE" and last > at and words[at + 1].upper() != "VALUE"
+            if is_value and any(map(is_hidden, columns)):
+                if before == "SET":
+                    kept += ddl[copied : tokens[at - 1].start()] + "DROP DEFAULT"
+                else:
+                    kept += ddl[copied : tokens[at].start()].removesuffix(" ")
                 copied = tokens[last].end()
+                kept += " " if ddl[copied : copied + 1].isalpha() else ""
     return kept + ddl[copied:]
 
 
 def _columns_of(clause: _Words, *, in_brackets: bool) -> list[str]:
     """The names of the column that the clause defines."""
-    if in_brackets:
-        return [clause.identifier()]
-    if "TABLE" in str(clause).split():
-        _ = clause.seek("TABLE"), clause.skip(*_CONDITION), clause.table()
-    if not (verb := clause.seek("ADD", "MODIFY", "CHANGE", "ALTER")):
-        return []
-    clause.skip("COLUMN", *_CONDITION)
-    return [clause.identifier() for _ in range(2 if verb == "CHANGE" else 1)]
+    verb = ""
+    if not in_brackets:
+        if "TABLE" in str(clause).split():
+            _ = clause.seek("TABLE"), clause.skip(*_CONDITION), clause.table()
+        if not (verb := clause.seek("ADD", "MODIFY", "CHANGE", "ALTER")):
+            return []
+        clause.skip("COLUMN", *_CONDITION)
+    return [] if clause.take(*_NO_COLUMNS) else [clause.column() for _ in range(2 if verb == "CHANGE" else 1)]
 
 
 def _end_of_default(words: list[str], at: int) -> int:
-    depth = 0
-    while at + 1 < len(words) and (depth or words[at + 1].upper() not in _AFTER_DEFAULT):
+    depth = cases = 0
+    for word in map(str.upper, words[at + 1 :]):
+        if not (depth or cases) and word in _AFTER_DEFAULT and words[at].upper() not in ("FOR", "."):
+            break
         at += 1
-        depth += (words[at] == "(") - (words[at] == ")")
+        depth += (word == "(") - (word == ")")
+        cases = max(cases + (word == "CASE") - (word == "END"), 0)
     return at
+
+
+def with_escapes(statement: str) -> str:
+    """A statement of the mode NO_BACKSLASH_ESCAPES, as other sessions would write it."""
+    return re.sub(
+        r"""`[^`]*`|('[^']*'|"[^"]*")""", lambda it: it[0].replace("\\", "\\\\") if it[1] else it[0], statement
+    )
 
 
 def cascades(ddl: str) -> bool:

@@ -56,6 +56,8 @@ FIRST_POSITION: Final = 4
 POSITIONS: Final = 2**32
 """A file can be longer, but the protocol's numbers begin again here."""
 _HEADER: Final = struct.Struct("<IBIIIH")
+_SQL_MODE: Final = 1
+_NO_BACKSLASH_ESCAPES: Final = 1 << 20
 _STATUS_SIZES: Final = {0: 4, 1: 8, 3: 4}
 _CATALOG, _CHARSET = 6, 4
 _STANDALONE, _PREPARED = 1, 64
@@ -92,10 +94,17 @@ class Query(Struct, frozen=True):
     @property
     def collation(self) -> int | None:
         """That of the text."""
+        return self._variable(_CHARSET, 2)
+
+    @property
+    def has_escapes(self) -> bool:
+        return not (self._variable(_SQL_MODE, 8) or 0) & _NO_BACKSLASH_ESCAPES
+
+    def _variable(self, wanted: int, size: int) -> int | None:
         status = Reader(self.status)
         while status and (code := status.fixed(1)) in (*_STATUS_SIZES, _CATALOG, _CHARSET):
-            if code == _CHARSET:
-                return status.fixed(2)
+            if code == wanted:
+                return status.fixed(size)
             status.take(_STATUS_SIZES.get(code) or status.fixed(1))
         return None
 
