@@ -16,7 +16,7 @@ from barnabas.runtime.environment import Threads, in_thread
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
-from barnabas.storage.disk.folder_names import DELETED, STRAY
+from barnabas.storage.disk.folder_names import DELETED, SECOND, STRAY
 from barnabas.storage.disk.log_directory import LogDirectory
 from barnabas.storage.log.blocking_work import Removal
 from barnabas.storage.log.partition_log import PartitionLog
@@ -159,7 +159,7 @@ class LogLoader:
                 log.warning("log repaired", topic=load.topic, partition=load.partition, what=note)
             self._logs.add(load, found)
         elif found.is_log:
-            await self._take_out(load, found, STRAY)
+            await self._take_out(load, found, SECOND if has_moved else STRAY)
         else:
             self._logs.leave(load)
 

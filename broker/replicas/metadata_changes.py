@@ -39,6 +39,8 @@ if TYPE_CHECKING:
 log = get_logger("barnabas.broker.replica_changes")
 
 _RETRY_SECONDS: Final = 1.0
+_SOME_FAILED_DIRECTORY: Final = bytes(15) + b"\x63"
+"""An id that Kafka reserves, so no broker registers it. The controller elects no replica that is reported there."""
 _SHARE_FOR_NEW: Final = 0.5
 _SHARE_FOR_COPY: Final = 0.9
 
@@ -276,8 +278,12 @@ class ReplicaChanges:
         directory_id = state.directory(self._broker_id) or ZERO_UUID
         is_copy = self._broker_id not in state.isr and (state.is_reassigning or self._broker_id in state.lost_replicas)
         is_new = self._is_new(state)
-        if not (is_new or is_copy) and len(manager.logs.online) < len(manager.logs.directories):
-            directory_id = ZERO_UUID  # the log may have moved to the failed disk before the controller heard of it
+        is_added = self._broker_id in state.adding_replicas and not state.counts_on(self._broker_id)
+        online = [each.directory_id for each in manager.logs.online]
+        if not (is_new or is_added) and directory_id in online and len(online) < len(manager.logs.directories):
+            # The log may have moved to the failed disk before the controller heard of it.
+            directory_id = _SOME_FAILED_DIRECTORY
+            manager.directory_assignments.assign(state.key, directory_id)
         created = manager.logs.create(
             topic,
             state.index,

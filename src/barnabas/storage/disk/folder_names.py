@@ -16,6 +16,8 @@ from typing import Final
 DELETED: Final = "-delete"
 STRAY: Final = "-stray"
 FUTURE: Final = "-future"
+SECOND: Final = "_second"
+"""Sets aside a partition's second log, as `orders-0_second.5b1f...-stray`. No broker takes it back."""
 
 _LONGEST: Final = 255
 _PARTITION: Final = re.compile(r"([a-zA-Z0-9._-]{1,249})-(0|[1-9][0-9]{0,9})")
@@ -40,6 +42,8 @@ def marked(folder: str, number: int, mark: str) -> str:
 
     A topic name that is too long is shortened.
     """
+    if mark == SECOND:
+        folder, mark = folder + SECOND, STRAY
     topic, dash, partition = folder.rpartition("-")
     rest = f"{dash}{partition}.{number:032x}{mark}"
     return topic[: _LONGEST - len(rest)] + rest

@@ -20,6 +20,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.environment import WatchedThreads
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import LogDirectory
+from barnabas.storage.log_dirs.stray_logs import wanted_again
 from tests.support.logs import capture_logs
 from tests.support.nodes.broker_harness import CLUSTER_ID, BrokerHarness, fetched, fill, follow, values
 
@@ -228,6 +229,7 @@ async def test_a_second_log_is_kept_if_the_one_in_use_may_be_older(world, tmp_pa
         await trio.sleep(INTERVAL * 1.5)
     world.broker.settle()
     assert [path.name.endswith("-stray") for path in world.path.glob("t-0*")] == [True]
+    assert wanted_again(world.broker.logs.directories[1], world.wanted) == {}
 
 
 async def test_the_log_says_once_why_a_directory_stays_offline(

@@ -116,20 +116,20 @@ async def test_after_a_restart_the_log_is_where_it_was(disks: Disks, tmp_path: P
     assert (again.broker.partition().log.log_start_offset, again.read()) == (2, [b"\2"])
 
 
-@pytest.mark.parametrize("is_added", [False, True])
-def test_no_empty_log_replaces_one_that_may_have_moved_to_a_failed_disk(disks, tmp_path, is_added):
+@pytest.mark.parametrize("adding", [(), (2,), (1,)])
+def test_no_empty_log_replaces_one_that_may_have_moved_to_a_failed_disk(disks, tmp_path, adding):
     """The broker has stopped before the controller heard of the move."""
     (tmp_path / "again").mkdir()
     again = Disks(tmp_path / "again")
     again.broker.logs.mark_offline(again.b, "unplugged")
     here = (again.a.directory_id,)
-    added = {"replicas": (1, 2), "isr": (2,), "leader": 2, "adding_replicas": (1,), "directories": 2 * here}
-    disks.broker.change(**added if is_added else {"directories": here})
+    disks.broker.change(replicas=(1, 2), isr=(), leader=-1, adding_replicas=adding, directories=2 * here)
     first = MetadataDelta(EMPTY_IMAGE)
     for record in disks.broker.cache.image.records():
         first.replay(record)
     again.broker.cache.publish(first.apply(100, 1), first)
-    assert (again.broker.logs.get("t", 0) is not None) == is_added
+    assert (again.broker.logs.get("t", 0) is not None) == (1 in adding)
+    assert [each in here for each in again.broker.assigned.values()] == ([] if 1 in adding else [False])
 
 
 async def test_what_is_refused(disks: Disks) -> None:
