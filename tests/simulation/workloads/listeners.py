@@ -26,11 +26,12 @@ async def move_listener(world: Workload, number: int, name: str, rng: random.Ran
         while not world.stopping:
             await world.pause(rng, world.load.topic_pause)
             first, second = rng.sample(_PORTS, 2)
+            # Only this broker has the second listener. A client that came there by an old address would see no other.
+            second += len(_PORTS)
             listeners = [f"PLAINTEXT://{host_of(broker)}:{first}", f"MORE://{host_of(broker)}:{second}"]
             wanted = rng.choice([listeners[:1], listeners, []])
             if await _listen(world, name, admin, broker, wanted):
                 world.done(name)
-        # Only this broker has the second listener. A client that comes there by an old address sees no other broker.
         while not await _listen(world, name, admin, broker, []):
             await world.pause(rng, world.load.topic_pause)
 
