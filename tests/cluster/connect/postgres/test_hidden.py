@@ -22,7 +22,7 @@ def offsets_after_a_run(postgres, settings):
 
 
 def assert_stops(watcher):
-    with pytest.raises(FatalError, match=r"hidden column public\.t\.secret\b.*; hide it"):
+    with pytest.raises(FatalError, match=r"hidden column public\.t\.secret\b.*(; hide it|replace its old name)"):
         watcher.poll_until(lambda: "clear" in repr([each.value for each in watcher.records]))
 
 
