@@ -34,7 +34,7 @@ _MS: Final = 1000
 _GB: Final = 10**9
 
 EVENT_CPU_MICROSECONDS: Final = 55.0
-"""The CPU of all nodes for one event, as `make hosts` prints it for the real load."""
+"""The CPU of all nodes for one event, in the real load of `make hosts` on a slow machine."""
 _EVENT_TRAFFIC: Final = 500 * (3 + 2 + 3)
 """Such an event's bytes go into three replicas, and out to two followers and three groups."""
 
