@@ -2,7 +2,7 @@
 
 import pytest
 
-from barnabas.connect.connectors.mysql.statements import Effect, effects, without_defaults
+from barnabas.connect.connectors.mysql.statements import Effect, effects, in_default_mode, without_defaults
 
 T, U = ("db", "t"), ("db", "u")
 
@@ -81,3 +81,19 @@ def test_only_the_defaults_of_hidden_columns_are_left_out(ddl):
 
 def test_a_new_hidden_default_becomes_none():
     assert without_defaults("ALTER TABLE t ALTER a SET DEFAULT 1", "a".__eq__) == "ALTER TABLE t ALTER a DROP DEFAULT"
+
+
+@pytest.mark.parametrize(
+    "comment", ["/* it's\n */", "-- it's\n", "# it's\n", "/*!50000 */", "ADD CHECK (2*/* it's */3),"]
+)
+def test_a_quote_in_a_comment_begins_no_string(comment):
+    ddl = in_default_mode(
+        rf"ALTER TABLE t {comment} ADD shown text DEFAULT 'C:\', ADD a text DEFAULT 'secret'", has_escapes=False
+    )
+    assert without_defaults(ddl, "a".__eq__).endswith(r"'C:\\', ADD a text")
+
+
+@pytest.mark.parametrize("has_escapes", [True, False])
+def test_a_name_in_ansi_quotes_has_no_escapes(has_escapes):
+    ddl = in_default_mode(r'ALTER TABLE "t" ADD "a\" int DEFAULT 7', has_escapes=has_escapes, has_ansi_quotes=True)
+    assert without_defaults(ddl, "a\\".__eq__) == r'ALTER TABLE "t" ADD `a\` int'

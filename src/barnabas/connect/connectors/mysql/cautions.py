@@ -32,7 +32,8 @@ def warn_of_tables(server: Server) -> None:
         # MariaDB's information_schema hides foreign keys from a user who may only read.
         warn_of_cascades(server, table, server.catalog.ddl(table))
     if patterns := settings.hiding_patterns():
-        columns = [".".join((*table, name)) for table, names in server.catalog.column_names().items() for name in names]
+        names = server.catalog.column_names()
+        columns = [".".join((*table, name)) for table in tables for name in names.get(table, ())]
         for pattern in patterns:
             if not any(matches([pattern], column) for column in columns):
                 _log.warning(

@@ -22,7 +22,7 @@ from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
 from barnabas.connect.connectors.mysql.errors import Unreadable
 from barnabas.connect.connectors.mysql.server import Server
 from barnabas.connect.connectors.mysql.settings import SYSTEM_DATABASES
-from barnabas.connect.connectors.mysql.statements import Effect, Name, effects, with_escapes
+from barnabas.connect.connectors.mysql.statements import Effect, Name, effects, in_default_mode
 from barnabas.connect.connectors.mysql.tables import Tables
 from barnabas.connect.data import SourceRecord
 from barnabas.runtime.logging import get_logger
@@ -137,7 +137,7 @@ class Changes:
         text = (
             query.text.decode(errors="replace") if charset.startswith("utf8") else catalog.decoder(charset)(query.text)
         )
-        text = text if query.has_escapes else with_escapes(text)
+        text = in_default_mode(text, has_escapes=query.has_escapes, has_ansi_quotes=query.has_ansi_quotes)
         for effect in effects(text, query.database, folds_case=self._server.variables["lower_case_table_names"] == "1"):
             name = effect.table
             if name is None or effect.verb == "WRITE":

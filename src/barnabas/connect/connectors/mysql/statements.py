@@ -12,8 +12,9 @@ Name: TypeAlias = tuple[str, str]
 """A database and a table."""
 
 STRING: Final = r"'(?:[^'\\]++|\\.|'')*+'"
+_COMMENT: Final = r"/\*M?!\d*|\*/(?!\*)|/\*.*?\*/|(?:--(?=\s)|\#)[^\n]*"
 _TOKEN: Final = re.compile(
-    rf"""/\*M?!\d*|\*/|/\*.*?\*/|(?:--(?=\s)|\#)[^\n]*|(b?{STRING}|`(?:[^`]|``)*+`|"(?:[^"\\]|\\.|"")*+"
+    rf"""{_COMMENT}|(b?{STRING}|`(?:[^`]|``)*+`|"(?:[^"\\]|\\.|"")*+"
     |-?\d+(?:\.\d+)?(?![\w$])|[\w$\x80-\uffff]+|\S)""",
     re.DOTALL | re.VERBOSE,
 )
@@ -252,11 +253,20 @@ def _end_of_default(words: list[str], at: int) -> int:
     return at
 
 
-def with_escapes(statement: str) -> str:
-    """A statement of the mode NO_BACKSLASH_ESCAPES, as other sessions would write it."""
-    return re.sub(
-        r"""`[^`]*`|('[^']*'|"[^"]*")""", lambda it: it[0].replace("\\", "\\\\") if it[1] else it[0], statement
-    )
+def in_default_mode(statement: str, *, has_escapes: bool, has_ansi_quotes: bool = False) -> str:
+    """Writes the backslashes of the modes NO_BACKSLASH_ESCAPES and ANSI_QUOTES as other sessions would."""
+    if has_escapes and not has_ansi_quotes:
+        return statement
+
+    def rewritten(found: re.Match[str]) -> str:
+        if "\\" not in (text := found[1] or ""):
+            return found[0]
+        if has_ansi_quotes and text[0] == '"':
+            return "`" + text[1:-1].replace('""', '"').replace("`", "``") + "`"
+        return text if has_escapes else text.replace("\\", "\\\\")
+
+    string = STRING if has_escapes else "'[^']*'"
+    return re.sub(rf"""(?s){_COMMENT}|`[^`]*`|({string}|(?:"[^"]*")+)""", rewritten, statement)
 
 
 def cascades(ddl: str) -> bool:

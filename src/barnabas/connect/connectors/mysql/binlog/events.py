@@ -57,6 +57,7 @@ POSITIONS: Final = 2**32
 """A file can be longer, but the protocol's numbers begin again here."""
 _HEADER: Final = struct.Struct("<IBIIIH")
 _SQL_MODE: Final = 1
+_ANSI_QUOTES: Final = 1 << 2
 _NO_BACKSLASH_ESCAPES: Final = 1 << 20
 _STATUS_SIZES: Final = {0: 4, 1: 8, 3: 4}
 _CATALOG, _CHARSET = 6, 4
@@ -99,6 +100,10 @@ class Query(Struct, frozen=True):
     @property
     def has_escapes(self) -> bool:
         return not (self._variable(_SQL_MODE, 8) or 0) & _NO_BACKSLASH_ESCAPES
+
+    @property
+    def has_ansi_quotes(self) -> bool:
+        return bool((self._variable(_SQL_MODE, 8) or 0) & _ANSI_QUOTES)
 
     def _variable(self, wanted: int, size: int) -> int | None:
         status = Reader(self.status)
