@@ -202,7 +202,6 @@ class Broker:
         replicas.held_back = parts.log_dirs.restored.doubtful()
         replicas.certain_ends.begin(parts.log_dirs.restored.certain_ends, replicas.held_back)
         parts.apply(cache.image, whole_image_delta(cache.image))
-        replicas.held_back = frozenset()
         self._nursery.start_soon(parts.log_dirs.restored.run)
         cache.subscribe(parts.apply)
 

@@ -38,6 +38,7 @@ from barnabas.metadata.records import (
     FencingChange,
     LeaderRecoveryState,
     MetadataRecord,
+    NoOpRecord,
     PartitionChangeRecord,
     RegisterBrokerRecord,
     UnregisterBrokerRecord,
@@ -135,7 +136,9 @@ class Controller:
             self.state.heartbeats.inherit(broker.id, broker.fenced, now)
             if not broker.fenced:
                 self.state.suspicions.inherit(broker.id, now)
-        return Result([*bootstrap_records(self.state, formatted)], None)
+        # A broker whose log reaches the backup's end never fetches the restored snapshot.
+        restored = [NoOpRecord(restored_end=self.image.restored_end)] if self.image.restored_end else []
+        return Result([*restored, *bootstrap_records(self.state, formatted)], None)
 
     def deactivate(self) -> None:
         """This node is no longer the active controller."""

@@ -155,10 +155,10 @@ class ReplicaMoves:
         try:
             is_done = await self._fill(partition, future)
         except (StorageError, CorruptRecords):
-            self._drop(future)
+            self._drop(partition, future)
             raise
         if not is_done:
-            self._drop(future)
+            self._drop(partition, future)
         return is_done
 
     async def _fill(self, partition: Partition, future: FutureLog) -> bool:
@@ -245,7 +245,12 @@ class ReplicaMoves:
                 await self._threads(partial(future.append, records, manager.wall_clock_ms()))
         return None
 
-    def _drop(self, future: FutureLog) -> None:
+    def _drop(self, partition: Partition, future: FutureLog) -> None:
         removal = future.discard()
         if future.target.offline is None:
             self._manager.removals.add(removal)
+        if not partition.error:
+            try:
+                partition.log.stay()
+            except StorageError as error:
+                self._manager.storage_failed(error)

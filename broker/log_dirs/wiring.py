@@ -44,6 +44,7 @@ class LogDirs:
             give_up=self.assignments.report_emptied,
             threads=context.threads,
         )
+        context.cache.subscribe(self.restored.follow)
         ownership = LogOwnership(context.broker_id, context.cache, context.metadata_loader, self.restored.is_heir)
         new_loader = partial(
             LogLoader,

@@ -11,6 +11,7 @@ import msgspec
 import trio
 
 from barnabas.broker.logs.deletion import Removals
+from barnabas.metadata.records import DIRECTORY_LOST
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.runtime.environment import Threads, in_thread
 from barnabas.runtime.logging import get_logger
@@ -100,8 +101,9 @@ class LogLoader:
         self.progress.total = len(loads)
         await self._load_all(loads)
         await self._take_back(now_ms, directories)
-        if directory.offline is None:
-            await self._tell_what_is_set_aside(directory)
+        for each in directories:
+            if each.offline is None:
+                await self._tell_what_is_set_aside(each)
 
     async def _load_all(self, loads: list[LogLoad]) -> None:
         by_directory: dict[str, list[LogLoad]] = {}
@@ -116,7 +118,8 @@ class LogLoader:
         for load in loads:
             if load.directory.offline is None:
                 try:
-                    wanted = None if self._newer(load) else self._wanted(load.topic, load.partition)
+                    key = (load.topic, load.partition)
+                    wanted = None if self._logs.is_used(*key) else self._wanted(*key)
                     found = await self._patiently(partial(load.run_if, wanted), load.folder)
                     if load.directory.offline is None:
                         await self._take(load, found)
@@ -139,26 +142,38 @@ class LogLoader:
                 self._logs.release_idle()
             await trio.sleep(_RETRY_SECONDS)
 
-    def _newer(self, load: LogLoad) -> PartitionLog | None:
-        """The log that this broker has in another directory by now. Only a directory that works again can have an
-        older one.
+    def _keep_other(self, load: LogLoad, found: PartitionLog | Unclaimed) -> PartitionLog | None:
+        """A directory that works again may have a second log of a partition. Returns the first one, or sets it aside
+        if it is older and no replica uses it.
         """
-        return None if load.directory in self._logs.directories else self._logs.get(load.topic, load.partition)
+        other = self._logs.get(load.topic, load.partition)
+        if load.directory in self._logs.directories and self._place_of(load.topic, load.partition) != DIRECTORY_LOST:
+            return None  # no disk has failed, so a second log is the operator's mistake
+        if other is None or isinstance(found, Unclaimed) or self._logs.is_used(load.topic, load.partition):
+            return other
+        if not _is_newer(found, other):
+            return other
+        try:
+            self._logs.set_aside(other, SECOND if other.log_end_offset else DELETED)
+        except StorageError as error:
+            self._fail(error)
+        return None
 
     async def _take(self, load: LogLoad, found: PartitionLog | Unclaimed) -> None:
-        newer = self._newer(load)
+        newer = self._keep_other(load, found)
         has_moved = newer is not None and newer.topic_id == found.topic_id != ZERO_UUID
-        is_outdated = has_moved and (load.topic, load.partition) not in self._logs.loaded
+        is_empty = isinstance(found, PartitionLog) and not found.log_end_offset
+        is_outdated = has_moved and (is_empty or (load.topic, load.partition) not in self._logs.loaded)
         if is_outdated or self._given_up(load.topic, load.partition, found.topic_id):
             log.info(
                 "removing the log of a replica that the cluster has removed", topic=load.topic, partition=load.partition
             )
             await self._take_out(load, found, DELETED)
-        elif isinstance(found, PartitionLog):
+        elif isinstance(found, PartitionLog) and newer is None:
             for note in found.recovery_notes:
                 log.warning("log repaired", topic=load.topic, partition=load.partition, what=note)
             self._logs.add(load, found)
-        elif found.is_log:
+        elif isinstance(found, PartitionLog) or found.is_log:
             await self._take_out(load, found, SECOND if has_moved else STRAY)
         else:
             self._logs.leave(load)
@@ -194,9 +209,10 @@ class LogLoader:
                 folders=len(found),
                 bytes=sum(each.size for each in found),
                 first=[each.folder for each in found[:_NAMED]],
-                why="the cluster's metadata does not assign them to this broker",
-                advice="if the metadata is wrong, restore it and restart this broker, which takes the logs back; "
-                "else delete the folders once nobody needs their records",
+                why="the cluster's metadata does not assign them to this broker, or, if they are marked _second, the "
+                "partition has another log here",
+                advice="if the metadata is wrong, restore it and restart this broker, which takes back the logs "
+                "that it lacks; else delete the folders once nobody needs their records",
             )
 
     def _fail(self, error: StorageError, directories: Sequence[LogDirectory] = ()) -> None:
@@ -230,6 +246,13 @@ class LogLoader:
     def _is_wanted(self, opened: PartitionLog) -> bool:
         wanted = self._wanted(opened.topic, opened.partition)
         return wanted is not None and opened.topic_id in (ZERO_UUID, wanted)
+
+
+def _is_newer(one: PartitionLog, other: PartitionLog) -> bool:
+    """For two logs of the same replica. A log without records may know no epoch."""
+    if one.latest_epoch != other.latest_epoch and min(one.latest_epoch, other.latest_epoch) >= 0:
+        return one.latest_epoch > other.latest_epoch
+    return (one.log_end_offset, one.log_start_offset) > (other.log_end_offset, other.log_start_offset)
 
 
 def _dealt(loads: list[LogLoad], hands: int) -> list[list[LogLoad]]:

@@ -7,6 +7,7 @@ from typing import Final
 
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.metadata.loader import MetadataLoader
+from barnabas.metadata.records import DIRECTORY_LOST
 
 
 class LogOwnership:
@@ -31,6 +32,8 @@ class LogOwnership:
         """The id of the log directory that has this broker's replica, according to the newest image."""
         found = self._cache.image.topics.by_name(topic)
         state = None if found is None else found.partitions.get(partition)
+        if state is not None and self._broker_id in state.emptied:
+            return DIRECTORY_LOST  # the disk with its records may be back
         return None if state is None else state.directory(self._broker_id)
 
     def is_given_up(self, topic: str, partition: int, topic_id: bytes) -> bool:

@@ -14,7 +14,9 @@ from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.metadata.records import RemoveTopicRecord, ResourceType, decode_record
 from barnabas.metadata.topics_delta import TopicsDelta
+from barnabas.runtime.failure import NodeFailure
 from barnabas.server.quorum.committed_batch import CommittedBatch
+from barnabas.server.quorum.driver import OLDER_COPY
 from barnabas.server.quorum.image_snapshots import ImageSnapshots
 
 
@@ -56,6 +58,7 @@ class MetadataLoader:
         """
         known = self._cache.image.offset
         if batches[0].base_offset <= known:
+            self._check_skipped(max(batch.epoch for batch in batches if batch.base_offset <= known))
             batches = [batch for batch in batches if batch.base_offset > known]
             if not batches:
                 return
@@ -76,6 +79,11 @@ class MetadataLoader:
         last = batches[-1]
         self._cache.publish(delta.apply(last.last_offset, last.epoch), delta)
 
+    def _check_skipped(self, epoch: int) -> None:
+        """Within one history, an earlier offset never has a later epoch."""
+        if epoch > self._cache.image.epoch:
+            raise NodeFailure(OLDER_COPY)
+
     def _prepare_snapshot(self, image: MetadataImage) -> Callable[[], None]:
         """In a thread: finds the changes that lead to a snapshot's image."""
         before = self._cache.image
@@ -87,14 +95,16 @@ class MetadataLoader:
         self, before: MetadataImage, image: MetadataImage, delta: MetadataDelta, result: MetadataImage
     ) -> None:
         if self._cache.image.offset >= image.offset:  # other brokers have sent newer metadata
+            self._check_skipped(image.epoch)
             self._cache.image = replace(self._cache.image, log_epochs=image.log_epochs)
         elif self._cache.image is not before:
             self._prepare_snapshot(image)()
+        elif not image.log_epochs.has(before.epoch, before.offset + 1):
+            raise NodeFailure(OLDER_COPY)  # the topics that were made since the backup must not count as deleted
         else:
             if self._deleted is not None:
                 self._deleted.update((topic.id, topic.name) for topic in delta.topics.deleted.values())
-            # After a restore, a snapshot also lacks the topics that were made since the backup.
-            if delta.topics.deleted and image.log_epochs.has(before.epoch, before.offset + 1):
+            if delta.topics.deleted:
                 self.on_deleted({topic.id: _as_it_was(delta, topic.name) for topic in delta.topics.deleted.values()})
             self._cache.publish(result, delta)
 

@@ -272,13 +272,15 @@ class ReplicaChanges:
             log.warning("the log of another topic is set aside", topic=topic, partition=state.index, folder=folder)
             found = None
         if found is not None:
+            self._check_is_newest(found, state)
+            manager.logs.use(found)
             found.config = manager.log_config(topic)
             judge_start(found, self._image)
             return found
         directory_id = state.directory(self._broker_id) or ZERO_UUID
         is_copy = self._broker_id not in state.isr and (state.is_reassigning or self._broker_id in state.lost_replicas)
         is_new = self._is_new(state)
-        is_added = self._broker_id in state.adding_replicas and not state.counts_on(self._broker_id)
+        is_added = self._broker_id in state.adding_replicas and not self._counts(state)
         online = [each.directory_id for each in manager.logs.online]
         if not (is_new or is_added) and directory_id in online and len(online) < len(manager.logs.directories):
             # The log may have moved to the failed disk before the controller heard of it.
@@ -296,6 +298,22 @@ class ReplicaChanges:
         )
         self._copies[manager.logs.directory_of(created)] += is_copy
         return created
+
+    def _check_is_newest(self, found: PartitionLog, state: PartitionImage) -> None:
+        """A replica that may be elected waits if a failed disk may have a newer log (`moved_logs.py`)."""
+        logs = self._manager.logs
+        offline = [each.path for each in logs.directories if each.offline is not None]
+        place = logs.failed_in.get((found.topic, found.partition), state.directory(self._broker_id))
+        is_named = place == logs.directory_of(found).directory_id
+        was_copied = len(state.replicas) > 1 or bool(state.removed)
+        if offline and self._counts(state) and (found.may_have_moved or (was_copied and not is_named)):
+            self._manager.directory_assignments.assign(state.key, _SOME_FAILED_DIRECTORY)
+            text = f"a newer log may be in {offline[0]}, which is offline; repair it, or take it out of log.dirs"
+            raise StorageError("log.dirs", "", OSError(0, text))
+
+    def _counts(self, state: PartitionImage) -> bool:
+        """Whether this replica may lead without catching up first."""
+        return state.counts_on(self._broker_id) or state.key in self._manager.held_back
 
     def _with_room(self, directories: list[LogDirectory], *, is_copy: bool) -> list[LogDirectory]:
         """The best directories for a new log. A copy of another broker's replica may be large, so it gets the most

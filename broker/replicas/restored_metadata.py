@@ -1,8 +1,9 @@
 """Handles logs that are newer than the metadata, because the controllers were restored from a backup.
 
 Each broker notes how far the metadata log was committed. When it starts, the controllers may no longer have all of
-that, or one of its logs may know a later leader epoch than the metadata. Then the broker logs a warning and holds back
-all its replicas, until it is known which broker has the best log of each (`broker/restore/leader_claims.py`).
+that, or they may say that they were restored since, or one of its logs may know a later leader epoch than the metadata.
+Then the broker logs a warning and holds back all its replicas, until it is known which broker has the best log of each
+(`broker/restore/leader_claims.py`).
 
 The list of these replicas is written to disk before the first of them takes a role, and updated before each further
 one. So if the broker stops meanwhile, it does not hold back the replicas that have already resumed.
@@ -25,8 +26,11 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_partition import AlterPartitionRequest, AlterPartitionResponse
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
+from barnabas.raft.log_view import EpochOffset
+from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.logging import get_logger
 from barnabas.server.quorum.commit_checkpoint import CommittedNote
+from barnabas.server.quorum.driver import OLDER_COPY
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
@@ -35,7 +39,6 @@ if TYPE_CHECKING:
     from barnabas.broker.replicas.replica_manager import ReplicaManager
     from barnabas.metadata.image import MetadataImage
     from barnabas.metadata.topics import PartitionImage
-    from barnabas.raft.log_view import EpochOffset
     from barnabas.runtime.environment import Threads
     from barnabas.server.quorum.metadata_log import MetadataLog
 
@@ -92,6 +95,9 @@ class RestoredMetadata:
         self.certain_ends: dict[_Key, int] = {}
         self._in_doubt: frozenset[_Key] | None = None
         """None until the metadata is checked."""
+        self._known = EpochOffset(0, 0)
+        """The end of the last change in the metadata that this broker has acted on."""
+        self._knew_more = False
 
     # Notice the restore
 
@@ -117,18 +123,26 @@ class RestoredMetadata:
 
     def doubtful(self) -> frozenset[_Key]:
         """The partitions whose log on this broker may be newer than the metadata."""
-        before = self._metadata_log.note_before
-        hosted = frozenset(state.key for state in self._cache.image.topics.hosted_by(self._broker_id))
-        if before is not None and not self._is_continued(before.end):
+        before, image = self._metadata_log.note_before, self._cache.image
+        hosted = frozenset(state.key for state in image.topics.hosted_by(self._broker_id))
+        if before is None:
+            logs = self._replicas.logs
+            is_restored = image.restored_end > 0 and (len(logs) > 0 or logs.online != logs.directories)
+        else:
+            is_forgotten = not self._is_continued(before.end)
+            self._knew_more = is_forgotten or (bool(before.in_doubt) and before.knew_more)
+            is_restored = is_forgotten or _is_restored_since(before.end, image)
+        if is_restored:
             log.warning(
-                "the controllers' metadata is older than this broker's: they were restored from a backup; until all"
-                " partitions have leaders with the best logs, some cannot be used",
-                committed_before=str(before.end),
-                metadata_offset=self._cache.image.offset,
+                "the controllers' metadata may be older than this broker's logs: they were restored from a backup;"
+                " until all partitions have leaders with the best logs, some cannot be used",
+                committed_before=before and str(before.end),
+                metadata_offset=image.offset,
             )
             self._in_doubt = hosted
             return hosted
         found = frozenset(self._ahead())
+        self._knew_more |= bool(found)
         if before is not None and before.in_doubt:
             found = hosted & (found | before.in_doubt)
             log.warning("still looking for the best logs after the controllers were restored", partitions=len(found))
@@ -136,6 +150,13 @@ class RestoredMetadata:
             found = hosted
         self._in_doubt = found
         return found
+
+    def follow(self, image: MetadataImage, delta: MetadataDelta) -> None:
+        """Raises NodeFailure at a restore, because only a broker that starts can hold its replicas back."""
+        if self._in_doubt is not None and _is_restored_since(self._known, image):
+            raise NodeFailure(OLDER_COPY)
+        if delta:  # the quorum's own records come before the one that tells of a restore
+            self._known = EpochOffset(image.epoch, image.offset + 1)
 
     def _ahead(self) -> Iterator[_Key]:
         """The partitions whose log has a later leader epoch than the metadata."""
@@ -186,19 +207,23 @@ class RestoredMetadata:
     def write_note(self) -> None:
         """Called in a thread."""
         if self._in_doubt is not None:
-            # This is not the image's offset: the image may have newer metadata from other brokers, and at that offset
-            # this broker's own log may have uncommitted records of an earlier leader.
-            end = self._metadata_log.end_of(self._committed() or 0)
-            self._metadata_log.write_note(CommittedNote(end, self._in_doubt))
+            self._metadata_log.write_note(CommittedNote(self._known, self._in_doubt, self._knew_more))
 
     # Settle the replicas in doubt
 
     async def _settle(self) -> None:
-        """Returns when no replica is in doubt any more."""
+        """Returns when no replica is in doubt any more, not even one on a failed disk."""
         began, pause, was_patient = trio.current_time(), _FIRST_PAUSE, True
-        while doubtful := [partition for partition in self._replicas if partition.held_back and not partition.error]:
-            is_patient = trio.current_time() < began + self._replicas.config.replica_lag_time_max
-            if was_patient and not is_patient:
+        noted, seen, patient_until = self._known, set["Partition"](), began
+        while self._hold_back(state.key for state in self._cache.image.topics.hosted_by(self._broker_id)):
+            if noted != self._known:
+                noted = self._known
+                await self._threads(self.write_note)
+            doubtful = [partition for partition in self._replicas if partition.held_back and not partition.error]
+            if not seen.issuperset(doubtful):  # also when a disk comes back
+                seen, patient_until = set(doubtful), trio.current_time() + self._replicas.config.replica_lag_time_max
+            is_patient = trio.current_time() < patient_until
+            if doubtful and was_patient and not is_patient:
                 log.warning(
                     "partitions cannot be used until more of their replicas are online: the controllers were restored",
                     partitions=len(doubtful),
@@ -208,8 +233,12 @@ class RestoredMetadata:
             if not await self._settle_some(doubtful, is_patient):
                 await trio.sleep(pause)
                 pause = min(2 * pause, _LONGEST_PAUSE)
-        self._in_doubt = frozenset()
         log.warning("all partitions have leaders with the best logs", seconds=round(trio.current_time() - began, 3))
+
+    def _hold_back(self, keys: Iterable[_Key]) -> bool:
+        """Only these replicas stay in doubt. Returns whether any do."""
+        self._in_doubt = self._replicas.held_back = self._replicas.held_back.intersection(keys)
+        return bool(self._in_doubt)
 
     async def _settle_some(self, doubtful: Sequence[Partition], is_patient: bool) -> bool:
         """One round. Returns whether it settled any replica."""
@@ -221,7 +250,9 @@ class RestoredMetadata:
                 continue
             own_end, others = _end_of(partition), answers[partition.key]
             min_isr = min(partition.log.config.min_insync_replicas, len(state.replicas))
-            verdict = judge(state, self._broker_id, own_end, others, min_isr, is_patient=is_patient)
+            verdict = judge(
+                state, self._broker_id, own_end, others, min_isr, is_patient=is_patient, knew_more=self._knew_more
+            )
             if verdict is Verdict.BELIEVE:
                 believed.append(partition)
             elif verdict is Verdict.BEGIN_ANEW:
@@ -263,7 +294,7 @@ class RestoredMetadata:
 
     async def _believe(self, believed: Sequence[Partition]) -> None:
         """Take the roles that the metadata names now."""
-        self._in_doubt = (self._in_doubt or frozenset()).difference(partition.key for partition in believed)
+        self._hold_back(self._replicas.held_back.difference(each.key for each in believed if not each.error))
         await self._threads(self.write_note)
         image = self._cache.image
         delta = MetadataDelta(image)
@@ -354,6 +385,10 @@ class RestoredMetadata:
             for topic in response.topics
             for answer in topic.partitions
         }
+
+
+def _is_restored_since(end: EpochOffset, image: MetadataImage) -> bool:
+    return 0 < end.offset <= image.restored_end
 
 
 def _is_newer(offset: int, image: MetadataImage) -> bool:

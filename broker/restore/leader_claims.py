@@ -13,6 +13,8 @@ These rules hold:
   enough replicas have answered: all but `min.insync.replicas` - 1.
 - A replica that says that it is not in doubt does not say where its log ends. Perhaps its broker has not noticed the
   restore yet. So its answer only counts after a long time.
+- A replica that is empty, or whose broker knew nothing newer than the backup, has no reason to overrule the metadata.
+  If too few answer, it only claims with a log that is as good as the leader's.
 - If too few answer for a long time, the best log among fewer replicas is used. At least as many must have answered as
   are needed to accept writes. An empty log does not count, unless the metadata says that it was in sync.
 - A claimed epoch is higher than all others by `LEAP`. A replica that starts later can tell from this that the partition
@@ -82,17 +84,19 @@ def judge(
     min_isr: int,
     *,
     is_patient: bool,
+    knew_more: bool = True,
 ) -> Verdict:
     """`others`: the replicas that answered, with the ends of their logs, or None if they are not in doubt.
-    `is_patient`: there is still time to wait for more of them.
+    `is_patient`: there is still time to wait for more of them. `knew_more`: the broker knew newer metadata.
     """
     if is_claimed(state.leader_epoch, own_end.epoch):
         return Verdict.BELIEVE
     is_empty = own_end.offset == 0
-    if _has_sure_leader(state, others, alone=is_empty):
-        if is_empty and own_end.epoch <= state.leader_epoch:
-            return Verdict.BELIEVE
-        return Verdict.WAIT if is_patient and not is_empty else Verdict.BEGIN_ANEW
+    may_be_ahead = (knew_more and not is_empty) or own_end.epoch > state.leader_epoch
+    if _has_sure_leader(state, others, alone=is_empty or not may_be_ahead):
+        if is_patient and not is_empty:
+            return Verdict.WAIT
+        return Verdict.BEGIN_ANEW if may_be_ahead else Verdict.BELIEVE
     ends = {broker_id: own_end, **{other: end for other, end in others.items() if end is not None}}
     enough = len(state.replicas) - min_isr + 1
     if len(ends) < enough and is_patient:
@@ -102,7 +106,11 @@ def judge(
         if not is_candidate or len(others) + 1 < min(enough, min_isr):
             return Verdict.WAIT
     best = max(ends, key=lambda each: (ends[each], each == state.leader, -each))
-    return Verdict.CLAIM if best == broker_id else Verdict.WAIT
+    if best != broker_id:
+        return Verdict.WAIT
+    if may_be_ahead or len(ends) >= enough or state.leader in ends:
+        return Verdict.CLAIM
+    return Verdict.BELIEVE if None in others.values() else Verdict.WAIT
 
 
 def _has_sure_leader(state: DoubtfulState, others: Mapping[int, LogEnd | None], *, alone: bool) -> bool:

@@ -68,6 +68,7 @@ class MetadataDelta:
         "mirrors",
         "producer_ids",
         "quotas",
+        "restored_end",
         "topics",
         "users",
     )
@@ -85,6 +86,7 @@ class MetadataDelta:
         self.log_epochs = image.log_epochs
         self.quotas = image.quotas
         self.mirrors = image.mirrors
+        self.restored_end = image.restored_end
 
     def __bool__(self) -> bool:
         return bool(
@@ -99,6 +101,7 @@ class MetadataDelta:
             or self.log_epochs is not self.image.log_epochs
             or self.quotas is not self.image.quotas
             or self.mirrors is not self.image.mirrors
+            or self.restored_end != self.image.restored_end
         )
 
     def replay(self, record: MetadataRecord) -> None:
@@ -142,6 +145,7 @@ class MetadataDelta:
             case MirrorLinkRecord() | RemoveMirrorLinkRecord() | MirrorTopicRecord() | MirrorPartitionRecord():
                 self.mirrors = self.mirrors.changed_by(record)
             case NoOpRecord():
+                self.restored_end = record.restored_end or self.restored_end
                 if record.request_id:
                     self.answered = self.answered.then(record)
             case LogEpochsRecord():
@@ -174,4 +178,5 @@ class MetadataDelta:
             log_epochs=self.log_epochs,
             quotas=self.quotas,
             mirrors=self.mirrors,
+            restored_end=self.restored_end,
         )

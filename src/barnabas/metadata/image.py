@@ -19,7 +19,7 @@ from barnabas.metadata.forwarded_answers import AnsweredImage
 from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.metadata.mirrors import MirrorsImage
 from barnabas.metadata.quotas import QuotasImage
-from barnabas.metadata.records import MetadataRecord, ProducerIdsRecord
+from barnabas.metadata.records import MetadataRecord, NoOpRecord, ProducerIdsRecord
 from barnabas.metadata.topics import TopicsImage
 from barnabas.metadata.users import UsersImage
 
@@ -60,6 +60,8 @@ class MetadataImage:
     """The epochs up to the snapshot from which this node loaded the metadata."""
     quotas: QuotasImage = field(default=QuotasImage())
     mirrors: MirrorsImage = field(default=MirrorsImage())
+    restored_end: int = 0
+    """The end offset of the backup from which the controllers were last restored, or 0."""
 
     def records(self) -> Iterator[MetadataRecord]:
         """The image as records: replayed onto an empty image they give an equal one."""
@@ -74,6 +76,8 @@ class MetadataImage:
         yield from self.log_epochs.records()
         yield from self.quotas.records()
         yield from self.mirrors.records()
+        if self.restored_end:
+            yield NoOpRecord(restored_end=self.restored_end)
 
     def __str__(self) -> str:
         return (

@@ -344,6 +344,8 @@ class NoOpRecord(msgspec.Struct, frozen=True, kw_only=True):
     version: int = -1
     answer: bytes = b""
     """The response, encoded at that version."""
+    restored_end: int = 0
+    """See `MetadataImage`."""
 
 
 class RegisterControllerRecord(msgspec.Struct, frozen=True, kw_only=True):

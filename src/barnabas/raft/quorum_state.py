@@ -216,7 +216,7 @@ class QuorumState:
         """A fetched snapshot is on disk. The log continues after it, unless the log has got that far meanwhile."""
         if isinstance(self.role, Leader) or self.log.has(end):
             return
-        if self.high_watermark is not None and end.offset < self.high_watermark:
+        if self.high_watermark is not None and end.offset <= self.high_watermark:
             raise CommittedDataLost(f"a snapshot ends at {end}: {self}")
         self.start_log_at(end, voters, now)
         self.advance_high_watermark(end.offset)

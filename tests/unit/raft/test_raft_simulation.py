@@ -194,4 +194,4 @@ def test_a_leader_that_checks_no_divergence_is_found(monkeypatch: pytest.MonkeyP
 def test_a_log_that_forgets_the_epoch_of_its_snapshot_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     whole = LogView.start_at
     monkeypatch.setattr(LogView, "start_at", lambda log, start: whole(log, EpochOffset(0, start.offset)))
-    assert_found("leader .* diverges at", quorum(SNAPSHOTS), first=5)
+    assert_found("a snapshot ends at", quorum(SNAPSHOTS), first=5)

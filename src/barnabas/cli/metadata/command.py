@@ -28,7 +28,7 @@ from barnabas.operations.wording import counted
 
 app = noun("Read, back up and restore the cluster's metadata in a node's files.")
 
-_SHOWN: Final = ("offset", "epoch", "features", "cluster", "topics", "configs")
+_SHOWN: Final = ("offset", "epoch", "restored_end", "features", "cluster", "topics", "configs")
 
 MetadataPath = Annotated[
     Path,
@@ -160,6 +160,7 @@ def described(image: MetadataImage) -> dict[str, Any]:
     return {
         "offset": image.offset,
         "epoch": image.epoch,
+        "restored_end": image.restored_end,
         "features": dict(sorted(image.features.levels.items())),
         "controllers": {str(node): _without(each.to_record()) for node, each in sorted(cluster.controllers.items())},
         "brokers": {str(node): _without(each.to_record()) for node, each in sorted(cluster.brokers.items())},

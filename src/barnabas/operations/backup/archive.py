@@ -1,8 +1,8 @@
 """The backup file, and how it is restored into a controller's directory.
 
 It is a tar file with one snapshot of the metadata, under its usual name, and the cluster's id. All controllers are
-restored from the same file, so their logs begin after the same snapshot. Brokers recognise older metadata by the epochs
-that a snapshot lists (`metadata/log_epochs.py`), and find the best log of each partition.
+restored from the same file, so their logs begin after the same snapshot. The restore marks that snapshot, so that
+all brokers look for the best log of each partition (`broker/replicas/restored_metadata.py`).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from barnabas import system
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.mirrors import MirrorsImage
-from barnabas.metadata.records import MetadataRecordError, decode_record, encode_record
+from barnabas.metadata.records import MetadataRecordError, NoOpRecord, decode_record, encode_record
 from barnabas.operations.backup.files import FOLDER, MetadataFiles
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.wording import listed
@@ -38,7 +38,7 @@ from barnabas.raft.checkpoint import (
 )
 from barnabas.raft.log_view import EpochOffset
 from barnabas.raft.voters import VoterSet
-from barnabas.server.quorum.metadata_log import RESTORED_FOLDER
+from barnabas.server.quorum.metadata_log import COMMITTED, RESTORED_FOLDER
 from barnabas.storage.disk.checkpoint import META_PROPERTIES, MetaProperties
 from barnabas.storage.disk.checkpoint import CorruptCheckpoint as CorruptFile
 from barnabas.storage.disk.log_directory import LOCK_FILE
@@ -131,9 +131,11 @@ class Backup:
             disk.make_directory(RESTORED_FOLDER)
             for name, data in (
                 (checkpoint_name(FIRST), encode_checkpoint(self.voters, (), 0)),
-                (checkpoint_name(self.end), self.snapshot),
+                (checkpoint_name(self.end), self._marked_snapshot()),
             ):
                 disk.write_file(f"{RESTORED_FOLDER}/{name}", data)
+            if note := disk.read_file(f"{FOLDER}/{COMMITTED}"):  # of the broker in the same node
+                disk.write_file(f"{RESTORED_FOLDER}/{COMMITTED}", note)
             before = None
             if (directory / FOLDER).exists():
                 before = next(name for name in _names_for_the_old() if not (directory / name).exists())
@@ -141,6 +143,11 @@ class Backup:
             disk.rename(RESTORED_FOLDER, FOLDER)
             disk.fsync_directory()
         return None if before is None else directory / before
+
+    def _marked_snapshot(self) -> bytes:
+        checkpoint = decode_checkpoint(self.snapshot)
+        records = (*checkpoint.records, encode_record(NoOpRecord(restored_end=self.end.offset)))
+        return encode_checkpoint(self.voters, records, checkpoint.last_timestamp_ms, self.end.epoch)
 
 
 def _paused(mirrors: MirrorsImage) -> MirrorsImage:

@@ -63,4 +63,4 @@ def _what_is_lost(backup: Backup, directory: Path) -> list[str]:
         found = [*losses(backup.image, MetadataFiles.find(directory).image())]
     except MetadataRecordError as error:
         return [f"The current metadata cannot be read ({error}), so there is no way to tell what will be lost."]
-    return [f"- {line}" for line in found] or ["Nothing has changed since the backup."]
+    return [f"- {line}" for line in found] or ["Topics, settings, users and ACLs are as in the backup."]

@@ -77,8 +77,8 @@ def _way_to_a_leader(seen: Examination, topic: TopicDescription, numbers: list[i
         else "loses what the new leader lacks"
     )
     return (
-        "their brokers run, but no replica is known to have all records, as after a lost disk. Bring the disk back, "
-        f"or run `barnabas cluster elect-leaders --unclean --topic {topic.name}`, which {result}"
+        "their brokers run, but no replica is known to have all records, as after a lost disk. Bring the disk back "
+        f"if you can. Then run `barnabas cluster elect-leaders --unclean --topic {topic.name}`, which {result}"
     )
 
 

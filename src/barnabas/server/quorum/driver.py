@@ -67,9 +67,9 @@ _READ_BYTES: Final = 1024 * 1024
 _YEAR_2025: Final = 1_735_689_600
 _LAST_EPOCH_BY_CLOCK: Final = 1 << 30
 """Caps the epochs that come from the clock, so that a wrong clock cannot use them all up."""
-_OLDER_COPY: Final = (
-    "the controllers' metadata log is older than what this node knows to be committed: they were restored from a "
-    "backup, or have lost their disks. Start this node again, and it continues with their metadata"
+OLDER_COPY: Final = (
+    "the controllers' metadata log has gone back in time: they were restored from a backup, "
+    "or have lost their disks. Start this node again, and it continues with their metadata"
 )
 
 
@@ -336,7 +336,7 @@ class Quorum:
                 self._carry_out(ready)
         except Exception as error:  # noqa: BLE001 - the caller cannot handle it; `run` raises it
             log.error("the quorum cannot go on", state=str(self._node), error=repr(error))
-            self._failure = NodeFailure(_OLDER_COPY) if isinstance(error, CommittedDataLost) else error
+            self._failure = NodeFailure(OLDER_COPY) if isinstance(error, CommittedDataLost) else error
             self._failed.set()
             return
         self._is_busy = False

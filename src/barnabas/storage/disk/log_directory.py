@@ -99,7 +99,9 @@ class LogDirectory:
     def _check_owner(self, cluster_id: str | None, node_id: int) -> None:
         data = self.disk.read_file(META_PROPERTIES)
         if data is None:
-            raise WrongDirectory(f"{self.path} has no {META_PROPERTIES}: format it first (barnabas format)")
+            raise WrongDirectory(
+                f"{self.path} has no {META_PROPERTIES}: mount its disk, or format it first (barnabas format)"
+            )
         try:
             found = MetaProperties.from_file(data)
         except CorruptCheckpoint as error:

@@ -9,6 +9,7 @@ from collections.abc import Callable
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.storage.config import LogConfig
+from barnabas.storage.disk.checkpoint import MOVING_TO
 from barnabas.storage.disk.disk import Disk, StorageError
 from barnabas.storage.log import leader_epochs as epochs_file
 from barnabas.storage.log.blocking_work import Flush
@@ -41,6 +42,7 @@ class LogFiles:
         "local_starts",
         "log_end_offset",
         "log_start_offset",
+        "may_have_moved",
         "on_rewind",
         "ordered_start",
         "partition",
@@ -93,6 +95,8 @@ class LogFiles:
         self.ordered_start = OrderedStart(disk, directory)
         self.is_moving = False
         """Whether it is being copied to another log directory, and so keeps the segments that the bucket has too."""
+        self.may_have_moved = False
+        """Whether its folder has the note of a move, so that another log directory may have a newer copy."""
         self.log_start_offset = log_start_offset
         """The first offset that readers can fetch, from the segments or from the bucket."""
         self.log_end_offset = log_end_offset
@@ -225,6 +229,13 @@ class LogFiles:
         """The file at `path` in the log's folder was written, and is not durable yet."""
         self._unsynced.append(path)
         self._new_files = True
+
+    def stay(self) -> None:
+        """This folder is still the partition's log, so remove the note of a move. Raises StorageError."""
+        if self.may_have_moved:
+            self._disk.remove(f"{self.directory}/{MOVING_TO}")
+            self._disk.fsync_directory(self.directory)
+            self.may_have_moved = False
 
     def release_idle(self) -> int:
         """Close the files of segments that were not used since the last call. Returns their number."""

@@ -78,6 +78,7 @@ class _Opening:
         self.short_ends: list[str] = []
         self.epochs = LeaderEpochs()
         self.topic_id = ZERO_UUID
+        self.may_have_moved = False
 
     def open(self, topic: str, partition: int, clean: bool, recovery_point: int, log_start_offset: int) -> PartitionLog:
         self.disk.make_directory(self.directory)
@@ -123,6 +124,7 @@ class _Opening:
             now_ms=self.now_ms,
         )
         log.recovery_notes = self.notes
+        log.may_have_moved = self.may_have_moved
         log.ordered_start = self.ordered_start
         log.short_end = self._short_end(end_offset, recovery_point)
         log.doubtful_end = end_offset if end_offset == log_start_offset else log.short_end
@@ -182,9 +184,7 @@ class _Opening:
         self.snapshots = ProducerSnapshots(self.disk, self.directory, offsets)
         if PARTITION_METADATA in sizes:
             self._read_partition_metadata()
-        if MOVING_TO in sizes:  # the log did not move
-            self.disk.remove(f"{self.directory}/{MOVING_TO}")
-            self.disk.fsync_directory(self.directory)
+        self.may_have_moved = MOVING_TO in sizes
 
     def _remove_what_left(self, bases: list[int]) -> None:
         """Remove the segments that were given to the bucket. A power cut may have brought back some of them."""

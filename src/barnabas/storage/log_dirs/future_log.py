@@ -144,6 +144,7 @@ class FutureLog:
         note = f"{log.directory}/{MOVING_TO}"
         log.disk.write_file(note, format_note(self.target.directory_id), sync=False)
         log.sync_with_next_flush(note)
+        log.may_have_moved = True
         left = log.prepare_flush()
         assert left is not None, "somebody else flushes the log"
         return LastStep(copied, checkpoint, left)
@@ -167,7 +168,7 @@ class FutureLog:
         self.copy.ordered_start.copy_from(log.ordered_start)
         self.target.disk.rename(self.folder, folder)
         self._logs.moved(log, self.target)
-        log.is_moving = False
+        log.is_moving = log.may_have_moved = False
         return log.go_on_in(self.copy, folder)
 
     def sync_name(self) -> None:

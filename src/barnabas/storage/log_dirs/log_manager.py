@@ -12,8 +12,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import (
-    CLEANER_OFFSETS,
-    HIGH_WATERMARKS,
     LOG_START_OFFSETS,
     PARTITION_METADATA,
     RECOVERY_POINTS,
@@ -23,10 +21,11 @@ from barnabas.storage.disk.checkpoint import (
 from barnabas.storage.disk.disk import Disk, StorageError
 from barnabas.storage.disk.folder_names import DELETED, STRAY, partition_of
 from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory
-from barnabas.storage.log.blocking_work import Checkpoint, Removal, Write
+from barnabas.storage.log.blocking_work import Checkpoint, Removal
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log
 from barnabas.storage.log_dirs.loading import LogLoad, topic_id_in
+from barnabas.storage.log_dirs.log_checkpoints import LogCheckpoints
 from barnabas.storage.log_dirs.moved_logs import left_behind
 from barnabas.storage.log_dirs.stray_logs import take_back, wanted_again
 
@@ -35,24 +34,18 @@ _MOST_PREFERRED = 100_000
 """The number of directories to remember for logs that do not exist. Clients may name topics that never will."""
 
 
-class LogManager:
+class LogManager(LogCheckpoints):
     """The logs of one broker by topic and partition."""
 
     def __init__(self, disks: Sequence[Disk]) -> None:
-        self.directories = [LogDirectory(disk) for disk in disks]
-        self._logs: dict[TopicPartition, PartitionLog] = {}
-        self._places: dict[TopicPartition, LogDirectory] = {}
-        self._unloaded: dict[TopicPartition, LogDirectory] = {}
-        """Logs that are not added yet. Their entries in the checkpoints stay."""
-        self._left: dict[TopicPartition, LogDirectory] = {}
-        """The old directories of logs that have moved. Their old folders may still count after a crash."""
+        super().__init__(disks)
         self.loaded: set[TopicPartition] = set()
         """Logs that this process has not created. A directory that is offline may have newer ones."""
+        self._unused: set[TopicPartition] = set()
+        """Those of them that no replica has taken yet."""
+        self.failed_in: dict[TopicPartition, bytes] = {}
+        """The ids of the directories that replicas were using when their disks failed."""
         self._preferred: dict[TopicPartition, LogDirectory] = {}
-        self._cleaned: dict[TopicPartition, int] = {}
-        """The offsets up to which logs were cleaned."""
-        self._decided_starts: dict[TopicPartition, int] = {}
-        """The new starts of logs, which take effect once they are on disk."""
 
     def open(self, cluster_id: str | None, node_id: int) -> None:
         """Lock the directories for this process. Raises DirectoryLocked or WrongDirectory, and StorageError if none
@@ -74,10 +67,6 @@ class LogManager:
             raise WrongDirectory(f"two of {paths} have the same directory id: one is a copy of the other")
         if self.directories and not self.online:
             raise StorageError("log.dirs", "", OSError(0, "; ".join(str(d.offline) for d in self.directories)))
-
-    @property
-    def online(self) -> list[LogDirectory]:
-        return [directory for directory in self.directories if directory.offline is None]
 
     @property
     def previous_broker_epoch(self) -> int:
@@ -106,7 +95,7 @@ class LogManager:
             except StorageError as error:
                 failed(directory, error)
         try:
-            for load, topic_id, mark in left_behind(loads, place_of, [each.directory_id for each in self.online]):
+            for load, topic_id, mark in left_behind(loads, place_of):
                 load.directory.mark(load.folder, topic_id, mark)
                 loads.remove(load)
         except StorageError as error:
@@ -126,7 +115,7 @@ class LogManager:
         """The logs to open in a directory that works again. `folders` are its `partition_folders`."""
         loads = _loads(directory, folders, config_of, now_ms)
         for load in loads:
-            if (load.topic, load.partition) not in self._logs:  # else another directory may have a newer log
+            if not self.is_used(load.topic, load.partition):  # else another directory may have a newer log
                 self._unloaded[load.topic, load.partition] = directory
         return loads
 
@@ -147,6 +136,7 @@ class LogManager:
             )
         self._keep(key, log, load.directory)
         self.loaded.add(key)
+        self._unused.add(key)
         self._unloaded.pop(key, None)
         if key in load.directory.cleaner_offsets:
             self._cleaned[key] = load.directory.cleaner_offsets[key]
@@ -214,8 +204,13 @@ class LogManager:
     def get(self, topic: str, partition: int) -> PartitionLog | None:
         return self._logs.get((topic, partition))
 
-    def directory_of(self, log: PartitionLog) -> LogDirectory:
-        return self._places[log.topic, log.partition]
+    def use(self, log: PartitionLog) -> None:
+        """A replica takes this log, so no other log of the partition can replace it. Raises StorageError."""
+        log.stay()
+        self._unused.discard((log.topic, log.partition))
+
+    def is_used(self, topic: str, partition: int) -> bool:
+        return (topic, partition) in self._logs and (topic, partition) not in self._unused
 
     def create(
         self,
@@ -255,6 +250,7 @@ class LogManager:
         log.sync_with_next_flush(f"{folder}/{PARTITION_METADATA}")
         self._keep(key, log, directory)
         self.loaded.discard(key)
+        self._unused.discard(key)
         self._preferred.pop(key, None)
         return log
 
@@ -357,12 +353,12 @@ class LogManager:
         disk = self.directory_of(log).disk
         return Removal(disk, folders=[self._drop(log, DELETED, sync=False)], is_durable=False)
 
-    def set_aside(self, log: PartitionLog) -> str:
+    def set_aside(self, log: PartitionLog, mark: str = STRAY) -> str:
         """Set aside a log that was never deleted. Its folder stays, under the returned name.
 
         Raises StorageError.
         """
-        return self._drop(log, STRAY, sync=True)
+        return self._drop(log, mark, sync=True)
 
     def _drop(self, log: PartitionLog, mark: str, *, sync: bool) -> str:
         key = (log.topic, log.partition)
@@ -375,24 +371,6 @@ class LogManager:
         log.abandon()
         return directory.mark(log.directory, log.topic_id, mark, sync=sync)
 
-    def cleaned_offset(self, log: PartitionLog) -> int | None:
-        """The offset up to which the log was cleaned, or None if it never was."""
-        return self._cleaned.get((log.topic, log.partition))
-
-    def set_cleaned_offset(self, log: PartitionLog, offset: int) -> None:
-        """The log was cleaned up to `offset`, durably."""
-        self._cleaned[log.topic, log.partition] = offset
-
-    def decide_start(self, log: PartitionLog, offset: int) -> None:
-        """The log should start at `offset`. It may do so after `prepare_start_checkpoint`, when `is_start_durable`
-        returns True.
-        """
-        self._decided_starts[log.topic, log.partition] = offset
-
-    def is_start_durable(self, log: PartitionLog, offset: int) -> bool:
-        """Whether the log will start at `offset` or later even after a crash."""
-        return self.directory_of(log).is_written(LOG_START_OFFSETS, (log.topic, log.partition), offset)
-
     # All logs
 
     def mark_offline(self, directory: LogDirectory, reason: Exception | str) -> list[PartitionLog]:
@@ -403,6 +381,8 @@ class LogManager:
         self._left = {key: place for key, place in self._left.items() if place is not directory}
         lost = [self._logs.pop(key) for key, place in self._places.items() if place is directory]
         for log in lost:
+            if (log.topic, log.partition) not in self._unused:
+                self.failed_in[log.topic, log.partition] = directory.directory_id
             self._cleaned.pop((log.topic, log.partition), None)
             self._decided_starts.pop((log.topic, log.partition), None)
             del self._places[log.topic, log.partition]
@@ -415,82 +395,6 @@ class LogManager:
             if directory.path == error.directory:
                 return directory
         return None
-
-    def prepare_checkpoint(self, high_watermarks: Mapping[TopicPartition, int]) -> Checkpoint:
-        """The checkpoints of all recovery points, start offsets, and these high watermarks."""
-        checkpoint = Checkpoint()
-        for directory in self.online:
-            marks = self._still_unloaded(directory, directory.high_watermarks)
-            marks |= {key: high_watermarks[key] for key in self._logs_in(directory) if key in high_watermarks}
-            checkpoint.writes += (
-                (directory, RECOVERY_POINTS, self._recovery_points(directory), directory.rewinds),
-                (directory, LOG_START_OFFSETS, self._log_start_offsets(directory), directory.rewinds),
-                (directory, HIGH_WATERMARKS, marks, directory.rewinds),
-            )
-        return checkpoint
-
-    def prepare_start_checkpoint(self, logs: Iterable[PartitionLog]) -> Checkpoint:
-        """The checkpoints of start offsets in the directories of `logs`."""
-        directories = dict.fromkeys(map(self.directory_of, logs))
-        return Checkpoint(
-            [(each, LOG_START_OFFSETS, self._log_start_offsets(each), each.rewinds) for each in directories]
-        )
-
-    def prepare_cleaner_checkpoint(self, log: PartitionLog) -> Checkpoint:
-        """The checkpoint of cleaned offsets in the directory of `log`. One at a time."""
-        return Checkpoint(self._write_cleaner_offsets(self.directory_of(log)))
-
-    def _write_cleaner_offsets(self, directory: LogDirectory) -> list[Write]:
-        """Does nothing if there is no compacted log."""
-        offsets = self._still_unloaded(directory, directory.cleaner_offsets)
-        offsets |= {key: offset for key, offset in self._cleaned.items() if self._places[key] is directory}
-        return [(directory, CLEANER_OFFSETS, offsets, directory.rewinds)] if offsets else []
-
-    def _logs_in(self, directory: LogDirectory) -> dict[TopicPartition, PartitionLog]:
-        return {key: self._logs[key] for key, place in self._places.items() if place is directory}
-
-    def _is_in(self, directory: LogDirectory, key: TopicPartition) -> bool:
-        """Whether the directory has this log, opened or not."""
-        return directory in (self._places.get(key), self._unloaded.get(key), self._left.get(key))
-
-    def _rewound(self, key: TopicPartition, log: PartitionLog, directory: LogDirectory) -> None:
-        if key in self._cleaned:
-            self._cleaned[key] = min(self._cleaned[key], log.active.base_offset)
-        self._decided_starts.pop(key, None)
-        self._checkpoint_directory(directory)
-        directory.lower_high_watermark(key, log.log_end_offset)
-
-    def _checkpoint_directory(self, directory: LogDirectory) -> None:
-        """A log was rewound to before its checkpoint, and must not count as durable up to the old offset."""
-        directory.rewinds += 1
-        directory.write_offsets(RECOVERY_POINTS, self._recovery_points(directory))
-        directory.write_offsets(LOG_START_OFFSETS, self._log_start_offsets(directory))
-        for _, name, offsets, _ in self._write_cleaner_offsets(directory):
-            directory.write_offsets(name, offsets)
-
-    def _recovery_points(self, directory: LogDirectory) -> dict[TopicPartition, int]:
-        points = self._still_unloaded(directory, directory.recovery_points)
-        return points | {key: log.recovery_point for key, log in self._logs_in(directory).items()}
-
-    def _log_start_offsets(self, directory: LogDirectory) -> dict[TopicPartition, int]:
-        """This includes starts that the first segment's name shows, because earlier segments may come back after a
-        power cut.
-        """
-        starts = self._still_unloaded(directory, directory.log_start_offsets)
-        for key, log in self._logs_in(directory).items():
-            start = max(log.log_start_offset, self._decided_starts.get(key, 0))
-            if start:
-                starts[key] = start
-        return starts
-
-    def _still_unloaded(
-        self, directory: LogDirectory, offsets: Mapping[TopicPartition, int]
-    ) -> dict[TopicPartition, int]:
-        return {
-            key: offset
-            for key, offset in offsets.items()
-            if directory in (self._unloaded.get(key), self._left.get(key))
-        }
 
     def release_idle(self) -> int:
         """Close the files of segments that were not used since the last call. Returns their number."""

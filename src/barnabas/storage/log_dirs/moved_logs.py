@@ -6,16 +6,17 @@ A log that moves to another directory leaves a note in its old folder first:
     b/orders-0             the log from now on
 
 If the broker stops before the old folder is deleted, the next start finds both. Then the log is in the directory that
-the note names. If only the old folder is there, it is the log, and the note is removed when the log is opened.
-But if the other directory is offline and the metadata no longer names the old one, the folder is set aside.
+the note names. If only the old folder is there, it is the log, and the note is removed when a replica uses it.
 
 There may also be two logs without a note: a replica was removed and added again while the disk with its first log was
 offline. Then the log is in the directory that the metadata names.
+
+In both cases the newer log may be on a failed disk. A replica that may be elected then waits for that disk.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable
 
 from barnabas.protocol.types import ZERO_UUID, parse_uuid, uuid_text
 from barnabas.storage.disk.checkpoint import MOVING_TO
@@ -39,7 +40,7 @@ def _read_note(load: LogLoad) -> bytes:
 
 
 def left_behind(
-    loads: Iterable[LogLoad], place_of: Callable[[str, int], bytes | None], online: Collection[bytes]
+    loads: Iterable[LogLoad], place_of: Callable[[str, int], bytes | None]
 ) -> list[tuple[LogLoad, bytes, str]]:
     """The loads whose log is in another directory now, with the topic's id and the mark that their folders should get.
 
@@ -50,12 +51,8 @@ def left_behind(
         by_partition.setdefault((load.topic, load.partition), []).append(load)
     found: list[tuple[LogLoad, bytes, str]] = []
     for (topic, partition), same in by_partition.items():
-        place = place_of(topic, partition)
-        if len(same) == 1:
-            [load] = same
-            if place not in (None, load.directory.directory_id) and _read_note(load) not in (ZERO_UUID, *online):
-                found.append((load, topic_id_in(load.directory.disk, load.folder), STRAY))
-        else:
+        if len(same) > 1:
+            place = place_of(topic, partition)
             ids = {load.directory.directory_id: topic_id_in(load.directory.disk, load.folder) for load in same}
             for load in same:
                 here = load.directory.directory_id

@@ -8,14 +8,20 @@ What such a restore may lose is what the controllers decided since, such as the 
 leader that is alone in sync acknowledges before all replicas are there again; what it was sent may come twice. All else
 must be there. Every record that was acknowledged, before and after, is at its offset on every replica; replicas are the
 same; within 40 seconds all partitions have their full ISR and take records, also from producers with new ids.
+
+Odd seeds pass one copy through `barnabas metadata backup` and `restore`, so that every broker learns of the restore.
+Otherwise a broker can only tell from its note of the newer metadata, and gets the second that it needs to write that.
 """
 
 from __future__ import annotations
 
+import errno
 import random
 from collections import defaultdict
 from collections.abc import Callable
 from copy import deepcopy
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, ClassVar, Final
 
 import trio
@@ -25,11 +31,12 @@ from barnabas.client.admin_types import NewTopic
 from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.errors import ClientError
 from barnabas.client.producer import Producer
+from barnabas.operations.backup.archive import Backup
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.anatomy import image_of, replicas_of
 from tests.simulation.world.cluster import START_MS, Cluster, Node, Violation
-from tests.simulation.world.disk import Folder, Platter
+from tests.simulation.world.disk import Folder, Platter, SimulatedDisk
 
 PARTITIONS: Final = 2
 BOLD: Final = "bold"
@@ -44,6 +51,9 @@ READY_SECONDS: Final = 40.0
 _BROKERS: Final = 3
 _LONE_EVERY: Final = 5
 """One seed in so many is a `LoneReturn`."""
+_NOTE_SECONDS: Final = 1.2
+_RESTORE_SECONDS: Final = 3.0
+"""New quorum epochs come from the clock, which must have passed those of the last elections."""
 _PAUSE: Final = 0.1
 _DELIVERY_SECONDS: Final = 5.0
 _LOOK_SECONDS: Final = 0.05
@@ -70,11 +80,14 @@ class Restored:
         self.acknowledged: dict[Place, dict[str, int]] = defaultdict(dict)
         self._rng = random.Random(f"{seed}/restored")
         self._nursery = nursery
+        self._by_command = seed % 2 == 1
         self._cluster = Cluster(
             seed,
             nursery,
             trace,
             controllers=3,
+            both_roles=seed % 10 == 7,
+            directories=2 if seed % 20 == 16 else 1,
             brokers=_BROKERS,
             clients=1,
             settings=_SETTINGS | (_SNAPSHOTS if snapshots else {}),
@@ -111,9 +124,12 @@ class Restored:
         async with self._client() as client:
             await Admin(client).create_topics([NewTopic(LATER, 1, 2)])
             await Admin(client).delete_topics([DELETED])
-        await trio.sleep(rng.uniform(0.0, 2.0))
+        await trio.sleep(max(rng.uniform(0.0, 2.0), 0.0 if self._by_command else _NOTE_SECONDS))
         self._is_restoring = self._is_restored = True
         await self._restore(copies)
+        await self._end()
+
+    async def _end(self) -> None:
         await self._until("the restore", self._is_in_sync)
         self._is_restoring = False
         self._write("new")
@@ -170,7 +186,10 @@ class Restored:
             if not node.ended.is_set():
                 await self._take_away(node)
         for node in cluster.controllers:
-            node.platters.update(copies[node.id])
+            if self._by_command:
+                restore_by_command(node, *copies[min(copies)].values())
+            else:
+                node.platters.update(copies[node.id])
         self._note("the controllers get the copies of their disks")
         for node in cluster.brokers:
             node.may_fail = True
@@ -335,6 +354,47 @@ class LoneReturn(Restored):
         await self._until("equal replicas", lambda: self._differs() is None, self._differs)
 
 
+class Unnoticed(Restored):
+    """A run in which only the restore itself can tell the brokers: they die before they have noted anything newer."""
+
+    topics: ClassVar = {"safe": TOPICS["safe"]}
+
+    async def play(self) -> None:
+        cluster, rng = self._cluster, self._rng
+        cluster.start()
+        await self._until("the start", cluster.is_ready)
+        async with self._client() as client:
+            configs = {"min.insync.replicas": "2"}
+            await Admin(client).create_topics(
+                [NewTopic(it, PARTITIONS, 3, configs=configs) for it in ("safe", DELETED)]
+            )
+        self._write("old")
+        await self._until("the topics", self._is_in_sync)
+        await trio.sleep(0.1)
+        [copy] = self._copied()[cluster.controllers[0].id].values()
+        leaders = {state.leader for state in image_of(cluster.brokers[0]).topics.by_name("safe")}
+        stale = rng.choice([node for node in cluster.brokers if node.id not in leaders])
+        await stale.stop()
+        await trio.sleep(rng.uniform(0.3, 0.6))
+        for node in cluster.nodes:
+            await node.kill()
+        self._is_restored = True
+        await trio.sleep(_RESTORE_SECONDS)
+        for node in cluster.controllers:
+            restore_by_command(node, copy)
+        late = [
+            node.platters[path] for node in cluster.brokers if node is not stale for path in list(node.platters)[1:]
+        ]
+        for platter in late:
+            platter.failing = errno.EIO
+        for node in cluster.nodes:
+            node.start()
+        await trio.sleep(rng.uniform(0.0, 5.0))
+        for platter in late:
+            platter.failing = None
+        await self._end()
+
+
 def copy_of(platter: Platter) -> Platter:
     """As a backup of a disk that is in use has it: all files at one moment."""
     copy = Platter(random.Random(0))
@@ -343,6 +403,24 @@ def copy_of(platter: Platter) -> Platter:
     for _, inode in copy.files():
         inode.undo.clear()
     return copy
+
+
+def restore_by_command(node: Node, copy: Platter) -> None:
+    [(path, platter)] = node.platters.items()
+    node.platters[path] = Platter(random.Random(0))
+    disk = SimulatedDisk(node.platters[path], path)
+    with TemporaryDirectory() as source, TemporaryDirectory() as target:
+        for folder, each in (source, copy), (target, platter):
+            for name, inode in each.files():
+                Path(folder, name).parent.mkdir(exist_ok=True)
+                Path(folder, name).write_bytes(inode.data)
+        Backup.take(source).restore(Path(target), node.id, is_broker=node.is_broker)
+        for file in sorted(Path(target).rglob("[!.]*")):
+            if file.is_dir():
+                disk.make_directory(file.name)
+            else:
+                disk.write_file(str(file.relative_to(target)), file.read_bytes())
+    disk.sync()
 
 
 def has_snapshots(seed: int) -> bool:
@@ -356,7 +434,7 @@ def run_restored(seed: int, trace: Trace | None = None, *, snapshots: bool = Fal
 
     async def main() -> None:
         async with trio.open_nursery() as nursery:
-            kind = LoneReturn if seed % _LONE_EVERY == 0 else Restored
+            kind = LoneReturn if seed % _LONE_EVERY == 0 else Unnoticed if seed % 10 in (6, 7) else Restored
             await kind(seed, nursery, trace, snapshots=snapshots).play()
             nursery.cancel_scope.cancel()
 

@@ -15,11 +15,16 @@ from trio.testing import MockClock
 
 from barnabas.broker.log_dirs.recovered_directories import Pauses, ReturnedDirectories
 from barnabas.broker.logs.loading import LogLoader
+from barnabas.broker.replicas.metadata_changes import ReplicaChanges
+from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.records import DIRECTORY_LOST
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.environment import WatchedThreads
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import LogDirectory
+from barnabas.storage.disk.real_disk import RealDisk
+from barnabas.storage.log_dirs.log_manager import LogManager
+from barnabas.storage.log_dirs.moved_logs import format_note
 from barnabas.storage.log_dirs.stray_logs import wanted_again
 from tests.support.logs import capture_logs
 from tests.support.nodes.broker_harness import CLUSTER_ID, BrokerHarness, fetched, fill, follow, values
@@ -64,7 +69,7 @@ class World:
             self.wanted,
             lambda topic, _, __: topic in self.deleted,
             failed,
-            place_of=lambda topic, index: None,
+            place_of=lambda topic, index: DIRECTORY_LOST,
             threads=self.threads,
             threads_per_directory=1,
         )
@@ -224,12 +229,68 @@ async def test_a_second_log_is_kept_if_the_one_in_use_may_be_older(world, tmp_pa
     fill(world.broker, 3)
     async with trio.open_nursery() as nursery:
         world.returned.start(nursery)
-        world.fail()
-        world.broker.logs.load_all(world.broker.log_config, 0)  # as a start would
+        start_without_the_second_directory(world, named=DIRECTORY_LOST)
         await trio.sleep(INTERVAL * 1.5)
     world.broker.settle()
     assert [path.name.endswith("-stray") for path in world.path.glob("t-0*")] == [True]
     assert wanted_again(world.broker.logs.directories[1], world.wanted) == {}
+
+
+def start_without_the_second_directory(world, *, named, has_note=False, **state):
+    """What a start does: it opens the first directory's log, and applies the metadata."""
+    world.fail()
+    world.broker.logs.failed_in.clear()
+    if has_note:
+        (world.path.parent / "a/t-0/moving-to").write_bytes(format_note(world.broker.logs.directories[1].directory_id))
+    world.broker.logs.load_all(world.broker.log_config, 0)
+    world.broker.change("t", leader=-1, isr=(), directories=(named, DIRECTORY_LOST), **state)
+    image = world.broker.cache.image
+    ReplicaChanges(world.broker.manager, MetadataDelta(image), image).take_again(*image.topics.by_name("t"))
+
+
+@pytest.mark.parametrize("has_note", [False, True])
+@pytest.mark.parametrize("newer", ["a", "b", "only a"])
+async def test_a_replica_that_may_be_elected_waits_for_its_newest_log(world, tmp_path, autojump_clock, newer, has_note):
+    broker = world.broker
+    fill(broker, 3)
+    shutil.copytree(world.path / "t-0", tmp_path / "older")
+    fill(broker, 3)
+    if newer != "b":
+        (world.path / "t-0").rename(tmp_path / "a/t-0")
+    if newer != "only a":
+        (tmp_path / "older").rename(tmp_path / ("a/t-0" if newer == "b" else "b/t-0"))
+    named = broker.logs.directories[0].directory_id if has_note else DIRECTORY_LOST
+    async with trio.open_nursery() as nursery:
+        world.returned.start(nursery)
+        start_without_the_second_directory(world, named=named, has_note=has_note, last_known_elr=(1,))
+        assert "t" not in broker.manager.by_name
+        assert not {*broker.assigned.values()} & {each.directory_id for each in broker.logs.directories}
+        assert (tmp_path / "a/t-0/moving-to").exists() == has_note, "the next start must wait too"
+    assert broker.partition().log.log_end_offset == 6
+    assert len(list(tmp_path.glob("?/t-0_second.*-stray"))) == (newer != "only a")
+    assert not list(tmp_path.glob("?/t-0/moving-to"))
+
+
+@pytest.mark.parametrize("older", ["a", "b"])
+async def test_a_start_after_the_repair_takes_the_newer_log(world, tmp_path, older):
+    fill(world.broker, 3)
+    shutil.copytree(world.path / "t-0", tmp_path / "older")
+    fill(world.broker, 3)
+    world.broker.logs.close(1, {}, 0)
+    if older == "b":
+        (world.path / "t-0").rename(tmp_path / "a/t-0")
+    (tmp_path / "older").rename(tmp_path / older / "t-0")
+    world.broker.logs = logs = LogManager([RealDisk(str(tmp_path / name)) for name in "ab"])
+    logs.open(CLUSTER_ID, 1)
+    await world.new_loader(logs.mark_offline).load(0)
+    assert logs.get("t", 0).log_end_offset == 6
+    assert [each.parent.name for each in tmp_path.glob("?/t-0_second.*")] == [older]
+
+
+def test_a_replica_that_must_catch_up_anyway_does_not_wait(world, tmp_path):
+    shutil.copytree(world.path / "t-0", tmp_path / "a/t-0")
+    start_without_the_second_directory(world, named=DIRECTORY_LOST, last_known_elr=(2,))
+    assert not world.broker.partition().error
 
 
 async def test_the_log_says_once_why_a_directory_stays_offline(

@@ -1,10 +1,13 @@
 """The loader reports a deletion before it publishes it, and never takes a restored log's silence for one."""
 
+from contextlib import nullcontext
+
 import pytest
 
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.metadata.loader import DeletedTopic, MetadataLoader
 from barnabas.metadata.records import ConfigRecord, RemoveTopicRecord, ResourceType
+from barnabas.runtime.failure import NodeFailure
 from tests.unit.broker.metadata.test_metadata_cache import BROKER, PARTITION, TOPIC, batch
 
 TIERED = ConfigRecord(
@@ -34,5 +37,6 @@ def test_a_snapshot_deletes_only_if_it_continues_the_log(epochs, expected):
     source = MetadataLoader(MetadataCache())
     source.committed([batch(0, *[BROKER] * 6)])
     end, records = source.snapshots.take(epochs)
-    loader.snapshots.read(end, list(records))()
+    with nullcontext() if expected else pytest.raises(NodeFailure, match="restored"):
+        loader.snapshots.read(end, list(records))()
     assert told == expected

@@ -60,7 +60,7 @@ def test_later_as_many_are_enough_as_could_take_records(min_isr, others, is_enou
 def test_an_empty_log_is_not_the_best_for_want_of_others():
     """It may be on a new disk. If the metadata have it in sync, the partition may have had no records."""
     assert verdict(own=EMPTY, min_isr=1, is_patient=False) is Verdict.WAIT
-    assert verdict(State(isr=(2,)), own=EMPTY, min_isr=1, is_patient=False) is Verdict.CLAIM
+    assert verdict(State(leader=2, isr=(2,)), own=EMPTY, min_isr=1, is_patient=False) is Verdict.CLAIM
     assert verdict(own=EMPTY, others={1: EMPTY, 3: EMPTY}, min_isr=1) is Verdict.WAIT
     assert verdict(State(leader=2), own=EMPTY, others={1: EMPTY, 3: EMPTY}, min_isr=1) is Verdict.CLAIM
 
@@ -104,3 +104,15 @@ def test_a_replica_without_doubt_may_not_have_noticed_the_restore_yet():
 def test_a_leader_that_only_the_old_metadata_name_does_not_lead():
     assert verdict(State(leader=2), own=SHORT, others={1: LONG}) is Verdict.WAIT
     assert verdict(State(leader=2), others={1: LONG}) is Verdict.CLAIM
+
+
+@pytest.mark.parametrize(
+    ("others", "expected"),
+    [({}, Verdict.WAIT), ({3: None}, Verdict.BELIEVE), ({1: SHORT, 3: None}, Verdict.CLAIM)],
+)
+def test_a_broker_that_knew_nothing_newer_does_not_overrule_a_missing_leader(others, expected):
+    assert judge(State(), 2, LONG, others, 1, is_patient=False, knew_more=False) is expected
+
+
+def test_a_broker_that_knew_nothing_newer_deposes_no_working_leader():
+    assert judge(State(replicas=(1, 2)), 2, LONG, {1: None}, 2, is_patient=False, knew_more=False) is Verdict.BELIEVE

@@ -7,10 +7,14 @@ from typing import Any
 
 import pytest
 
+from barnabas.broker.metadata.cache import MetadataCache
+from barnabas.broker.metadata.loader import MetadataLoader
 from barnabas.broker.replicas.restored_metadata import RestoredMetadata
 from barnabas.metadata.log_epochs import LogEpochs
+from barnabas.metadata.records import FeatureLevelRecord, NoOpRecord, encode_record
 from barnabas.raft.log_view import EpochOffset
-from barnabas.server.quorum.commit_checkpoint import CommittedNote
+from barnabas.runtime.failure import NodeFailure
+from barnabas.server.quorum.commit_checkpoint import CommittedNote, parse_note
 
 TOPIC = bytes(range(16))
 BOTH = frozenset({(TOPIC, 0), (TOPIC, 1)})
@@ -21,7 +25,7 @@ class Start:
     """A broker with two replicas in leader epoch 5 by the metadata. `epochs`: what their logs know."""
 
     def __init__(
-        self, note: CommittedNote | None, epochs: tuple[int, int] = (5, 5), committed: int = 120, trimmed_to: int = 0
+        self, note: CommittedNote | None, epochs: tuple[int, int] = (5, 5), restored_end: int = 0, trimmed_to: int = 0
     ) -> None:
         self.written: list[CommittedNote] = []
         states = [SimpleNamespace(key=(TOPIC, index), topic_id=TOPIC, index=index, leader_epoch=5) for index in (0, 1)]
@@ -32,21 +36,23 @@ class Start:
             start_offset=trimmed_to,
             epochs=lambda: [(6, 90), (7, 95), (8, 110)],
             has=lambda end: end == KNOWN,
-            end_of=lambda offset: EpochOffset(9, offset),
             write_note=self.written.append,
         )
         parts: dict[str, Any] = dict.fromkeys(("channel", "peers", "broker_epoch", "apply", "give_up", "threads"))
         self.restored = RestoredMetadata(
             metadata_log,  # type: ignore[arg-type]
             SimpleNamespace(  # type: ignore[arg-type]
-                image=SimpleNamespace(topics=topics, offset=119, log_epochs=LogEpochs((1, 6), (0, 80)))
+                image=SimpleNamespace(
+                    topics=topics, offset=119, epoch=9, restored_end=restored_end, log_epochs=LogEpochs((1, 6), (0, 80))
+                )
             ),
             SimpleNamespace(  # type: ignore[arg-type]
                 config=SimpleNamespace(broker_id=1), logs=SimpleNamespace(get=lambda *key: logs.get(key))
             ),
-            committed=lambda: committed,
+            committed=lambda: 120,
             **parts,
         )
+        self.restored.follow(SimpleNamespace(epoch=9, offset=119), "a change")
 
 
 @pytest.mark.parametrize("note", [None, CommittedNote(KNOWN)])
@@ -87,9 +93,41 @@ def test_nothing_is_noted_before_the_metadata_were_looked_at() -> None:
     assert start.written == [CommittedNote(EpochOffset(9, 120), BOTH)]
 
 
-def test_what_other_brokers_told_is_not_noted_as_committed_in_the_own_log() -> None:
-    """There the log may have what an earlier leader wrote in vain."""
-    start = Start(None, committed=100)
+@pytest.mark.parametrize(("restored_end", "doubted"), [(99, frozenset()), (100, BOTH), (110, BOTH)])
+def test_a_restore_casts_doubt_once_even_if_the_broker_knew_nothing_newer(restored_end, doubted):
+    assert Start(CommittedNote(KNOWN), restored_end=restored_end).restored.doubtful() == doubted
+
+
+def test_a_broker_that_knew_nothing_newer_remembers_that():
+    note = CommittedNote(KNOWN)
+    for restored_end in 100, 0:
+        start = Start(note, restored_end=restored_end)
+        start.restored.doubtful()
+        start.restored.write_note()
+        note = parse_note(start.written[0].encode())._replace(end=KNOWN)
+        assert (note.in_doubt, note.knew_more) == (BOTH, False)
+
+
+def test_a_running_broker_stops_at_a_restore_with_a_note_from_before():
+    start, cache = Start(None), MetadataCache()
     start.restored.doubtful()
+    cache.subscribe(start.restored.follow)
+    loader = MetadataLoader(cache)
+    loader.committed([batch(120, 9, FeatureLevelRecord(name="f", feature_level=1))])
+    loader.committed([batch(121, 10)])
+    with pytest.raises(NodeFailure, match="restored"):
+        loader.committed([batch(122, 10, NoOpRecord(restored_end=121))])
     start.restored.write_note()
-    assert start.written == [CommittedNote(EpochOffset(9, 100))]
+    assert [each.end for each in start.written] == [EpochOffset(9, 121)]
+
+
+def test_a_broker_stops_if_the_controllers_have_lost_what_other_brokers_told_it():
+    loader = MetadataLoader(MetadataCache())
+    loader.committed([batch(0, 9), batch(1, 9)])
+    loader.committed([batch(0, 9)])
+    with pytest.raises(NodeFailure, match="restored"):
+        loader.committed([batch(1, 10)])
+
+
+def batch(offset, epoch, *records):
+    return SimpleNamespace(base_offset=offset, last_offset=offset, epoch=epoch, records=map(encode_record, records))

@@ -125,7 +125,8 @@ def test_a_backup_brings_back_what_has_changed_since(controller: Path, tmp_path:
     ]
     aside = backup.restore(controller, 1, is_broker=True)
     assert aside == controller / f"{FOLDER}.before-restore"
-    assert [*MetadataFiles.find(controller).image().records()] == [*backup.image.records()]
+    marked = dataclasses.replace(backup.image, restored_end=5)
+    assert [*MetadataFiles.find(controller).image().records()] == [*marked.records()]
     assert backup.restore(controller, 1, is_broker=True) == controller / f"{FOLDER}.before-restore.2"
 
 

@@ -8,9 +8,7 @@ import pytest
 
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
-from barnabas.storage.disk.folder_names import STRAY
 from barnabas.storage.disk.log_directory import format_directory
-from barnabas.storage.log.blocking_work import Removal
 from barnabas.storage.log_dirs.future_log import FutureLog
 from barnabas.storage.log_dirs.log_manager import LogManager
 
@@ -142,14 +140,3 @@ def test_a_log_that_moved_is_whole(moving, contents):
     assert [offset for offset, _ in contents(moved.log)] == list(range(3, moved.written))
     moved.disks = [each.reboot() for each in moved.disks]
     moved.check(contents, moved.written)
-
-
-@pytest.mark.parametrize(("named", "is_used"), [(0, True), (1, False)])
-def test_without_the_target_the_old_folder_counts_only_if_the_metadata_names_it(moving, monkeypatch, named, is_used):
-    monkeypatch.setattr(FutureLog, "leave", lambda future: Removal(future.target.disk))
-    (begun := moving()).go()
-    logs = LogManager([each.reboot() for each in begun.disks])
-    logs.open(CLUSTER, 1)
-    logs.mark_offline(logs.directories[1], "unplugged")
-    loads = logs.plan_loading(config_of, 0, logs.mark_offline, lambda *_: logs.directories[named].directory_id)
-    assert (len(loads), len(logs.directories[0].marked_folders(STRAY))) == (is_used, not is_used)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from barnabas.broker.replicas.restored_metadata import RestoredMetadata
+from barnabas.operations.backup.archive import Backup
 from tests.simulation.mutants.mutant import Mutant, Patch
 from tests.simulation.scripted.controllers.restored import run_restored
 
@@ -19,6 +20,13 @@ MUTANTS: Final = (
         (Patch(RestoredMetadata, "doubtful", _doubt_nothing),),
         promise="equal replicas: .* differ",
         seed=5,
+        alone=run_restored,
+    ),
+    Mutant(
+        "a restore leaves no mark",
+        (Patch(Backup, "_marked_snapshot", lambda self: self.snapshot),),
+        promise="was acknowledged at",
+        seed=6,
         alone=run_restored,
     ),
 )
