@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import Final, Protocol
 
 import trio
@@ -17,7 +18,7 @@ from barnabas.broker.log_dirs.assignments import (
 )
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import DIRECTORY_LOST
-from barnabas.metadata.topics import PartitionKey
+from barnabas.metadata.topics import PartitionImage, PartitionKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.assign_replicas_to_dirs import AssignReplicasToDirsResponse
@@ -69,7 +70,7 @@ class AssignmentSender:
             self._image(),
             self._broker_id,
             {directory.directory_id for directory in directories},
-            lambda topic, index: logs.get(topic, index) is not None,
+            partial(_has_log, logs),
         )
         states = (self._image().topics.partition(*key) for key in emptied)
         if lost := sum(state is not None and not state.blank for state in states):
@@ -125,3 +126,9 @@ class AssignmentSender:
         for (topic_id, index), _ in core.handle_answer(errors).items():
             error_code = errors.get((topic_id, index), ErrorCode.UNKNOWN_SERVER_ERROR)
             log.info("log directory of a replica refused", topic=topic_id.hex(), partition=index, error=error_code.name)
+
+
+def _has_log(logs: LogManager, topic: str, state: PartitionImage) -> bool:
+    """A log on a disk that was replaced does not count, because its replacement may have taken records since."""
+    found = logs.get(topic, state.index)
+    return found is not None and (found.latest_epoch >= state.emptied_epoch or (topic, state.index) in logs.failed_in)

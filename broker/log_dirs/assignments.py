@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from barnabas.metadata.cluster import is_known
 from barnabas.metadata.records import DIRECTORY_LOST
-from barnabas.metadata.topics import PartitionKey
+from barnabas.metadata.topics import PartitionImage, PartitionKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.assign_replicas_to_dirs import (
     AssignReplicasToDirsRequest,
@@ -103,7 +103,7 @@ class DirectoryAssignments:
 
 
 def emptied_replicas(
-    image: MetadataImage, broker_id: int, directories: Collection[bytes], has_log: Callable[[str, int], bool]
+    image: MetadataImage, broker_id: int, directories: Collection[bytes], has_log: Callable[[str, PartitionImage], bool]
 ) -> list[PartitionKey]:
     """The partitions whose replica on this broker was lost with its disk.
 
@@ -116,7 +116,7 @@ def emptied_replicas(
         for partition in image.topics.hosted_by(broker_id)
         if is_known(directory := partition.directory(broker_id))
         and directory not in directories
-        and not has_log(image.topics.by_id[partition.topic_id].name, partition.index)
+        and not has_log(image.topics.by_id[partition.topic_id].name, partition)
     ]
 
 

@@ -209,8 +209,7 @@ class LogLoader:
                 folders=len(found),
                 bytes=sum(each.size for each in found),
                 first=[each.folder for each in found[:_NAMED]],
-                why="the cluster's metadata does not assign them to this broker, or, if they are marked _second, the "
-                "partition has another log here",
+                why="the cluster's metadata does not assign them to this broker, or their partitions have other logs",
                 advice="if the metadata is wrong, restore it and restart this broker, which takes back the logs "
                 "that it lacks; else delete the folders once nobody needs their records",
             )

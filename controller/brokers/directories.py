@@ -92,10 +92,13 @@ class _Assigned:
     def _change(self, partition: PartitionImage, directory_id: bytes) -> PartitionChangeRecord | None:
         state, broker_id = self._state, self._broker.id
         if directory_id == DIRECTORY_LOST:
+            placed = _placed(partition, broker_id, DIRECTORY_LOST)
+            if len(partition.replicas) == 1:
+                placed = replace(placed, emptied_epoch=partition.leader_epoch + 1)
             return change_partition(
                 partition,
                 rules_for(state, partition, without=broker_id),
-                placed=_placed(partition, broker_id, DIRECTORY_LOST),
+                placed=placed,
                 unclean_shutdown=broker_id,
                 emptied=None if partition.blank else broker_id,
             )

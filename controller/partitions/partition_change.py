@@ -111,7 +111,9 @@ def change_partition(
     elif not in_sync.isr and not rules.elr_enabled:
         in_sync = _InSync(_without(_only(partition.isr, placed.replicas), emptied), ())
     if not clean:
-        recovery_state = LeaderRecoveryState.RECOVERING
+        recovery_state = LeaderRecoveryState.RECOVERING  # even if unchanged: warnings and metrics go by the record
+    elif recovery_state == partition.leader_recovery_state:
+        recovery_state = None
     last_known_elr = _without(_only(_last_known(placed, leader, in_sync, rules), placed.replicas), emptied)
     if rules.notes_cuts and not partition.blank and (not clean or damaged in in_sync.isr):
         next_led = partition.leader_epoch + (2 if leader == NO_LEADER != partition.leader else 1)
@@ -210,12 +212,13 @@ def _record(
         replicas=_news(before.replicas, placed.replicas),
         removing_replicas=_news(before.removing_replicas, placed.removing_replicas),
         adding_replicas=_news(before.adding_replicas, placed.adding_replicas),
-        leader_recovery_state=-1 if recovery_state in (None, before.leader_recovery_state) else recovery_state,
+        leader_recovery_state=-1 if recovery_state is None else recovery_state,
         directories=_news(before.directories, placed.directories),
         elr=_news(before.elr, in_sync.elr),
         last_known_elr=_news(before.last_known_elr, last_known_elr),
         removed=_news(before.removed, removed),
         balancer_rate=_news(before.balancer_rate, placed.balancer_rate),
+        emptied_epoch=_news(before.emptied_epoch, placed.emptied_epoch),
         cuts=_news(before.cuts, placed.cuts),
         cancelled=_news(before.cancelled, placed.cancelled),
     )

@@ -138,7 +138,7 @@ class TopicRecord(msgspec.Struct, frozen=True, kw_only=True):
 class PartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The whole state of a partition.
 
-    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last eight
+    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last nine
     fields. `emptied` are the replicas that restarted from scratch on another disk and have not been in sync since.
     `removed` are the brokers that lost their replica in a reassignment, so that they delete its log even if they were
     down at the time. `balancer_rate` is nonzero during a reassignment that the balancer began: each broker may copy
@@ -172,6 +172,8 @@ class PartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     bucket: str = ""
     uploaded: tuple[int, int, int] = NO_UPLOADS
     """See `uploads.py`."""
+    emptied_epoch: int = -1
+    """The first leader epoch after its only replica last lost its disk. A log that ends earlier is from an old disk."""
 
 
 class ConfigRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -213,6 +215,7 @@ class PartitionChangeRecord(msgspec.Struct, frozen=True, kw_only=True):
     cuts: tuple[tuple[int, int], ...] | None = None
     bucket: str | None = None
     uploaded: tuple[int, int, int] | None = None
+    emptied_epoch: int | None = None
 
 
 class RemoveTopicRecord(msgspec.Struct, frozen=True, kw_only=True):

@@ -55,6 +55,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     partition_epoch: int
     cuts: tuple[Cut, ...] = ()
     emptied: tuple[int, ...] = ()
+    emptied_epoch: int = -1
     removed: tuple[int, ...] = ()
     balancer_rate: int = 0
     """Bytes per second that each broker may copy for a reassignment that the balancer began; otherwise 0."""
@@ -94,6 +95,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             partition_epoch=record.partition_epoch,
             cuts=record.cuts,
             emptied=record.emptied,
+            emptied_epoch=record.emptied_epoch,
             removed=record.removed,
             balancer_rate=record.balancer_rate,
             cancelled=record.cancelled,
@@ -121,6 +123,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             partition_epoch=self.partition_epoch,
             cuts=self.cuts,
             emptied=self.emptied,
+            emptied_epoch=self.emptied_epoch,
             removed=self.removed,
             balancer_rate=self.balancer_rate,
             cancelled=self.cancelled,
@@ -152,6 +155,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             partition_epoch=self.partition_epoch + 1,
             cuts=_changed(change.cuts, self.cuts),
             emptied=_changed(change.emptied, self.emptied),
+            emptied_epoch=_changed(change.emptied_epoch, self.emptied_epoch),
             removed=_changed(change.removed, self.removed),
             balancer_rate=_changed(change.balancer_rate, self.balancer_rate),
             cancelled=_changed(change.cancelled, self.cancelled),

@@ -212,6 +212,7 @@ def test_field_numbers_never_change() -> None:
             "cuts",
             "bucket",
             "uploaded",
+            "emptied_epoch",
         ],
         "PartitionChangeRecord": [
             "partition_id",
@@ -233,6 +234,7 @@ def test_field_numbers_never_change() -> None:
             "cuts",
             "bucket",
             "uploaded",
+            "emptied_epoch",
         ],
         "Endpoint": ["name", "host", "port", "security_protocol"],
     }

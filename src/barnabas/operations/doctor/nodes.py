@@ -148,8 +148,8 @@ def _set_aside(seen: Examination) -> Iterator[Finding]:
         named_brokers(found),
         f"{counted(len(logs), 'log')} that no replica uses, {bytes_text(sum(each.size for each in logs))} in all: "
         + listed((f"{each.log_directory}/{each.folder}" for each in logs), most=2),
-        "the metadata did not know them when the broker started: they may be the last copies of records, or only take "
-        "up room",
+        "the metadata did not know them, or their partitions have other logs by now: they may be the last copies of "
+        "records, or only take up room",
         "if the controllers lost metadata, restore it and restart the brokers, which then take their logs back; "
         "otherwise delete the folders once the records are no longer needed",
     )

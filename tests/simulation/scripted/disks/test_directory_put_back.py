@@ -1,6 +1,5 @@
-"""A directory with a partition's only replica is taken out of `log.dirs`, and put back."""
+"""A disk with a partition's only replica is taken away, and put back."""
 
-import pytest
 import trio
 
 from barnabas.client.admin import Admin
@@ -12,38 +11,66 @@ from tests.simulation.world.anatomy import image_of, replicas_of
 from tests.simulation.world.cluster import START_MS, Cluster
 
 
-@pytest.mark.parametrize("seed", [1, 2])
-def test_its_log_replaces_the_empty_one(seed):
-    trace = Trace()
+async def settled(cluster):
+    """Each partition's end, and whether it has a leader."""
+    [broker] = cluster.brokers
+    with trio.fail_after(60):
+        while not cluster.is_ready() or any(it.lost_replicas for it in image_of(broker).topics.hosted_by(1)):  # noqa: ASYNC110
+            await trio.sleep(0.1)
+    return sorted((each.log.log_end_offset, each.leader is not None) for each in replicas_of(broker))
 
-    async def settled(cluster):
-        [broker] = cluster.brokers
-        with trio.fail_after(60):
-            while not cluster.is_ready() or any(it.lost_replicas for it in image_of(broker).topics.hosted_by(1)):  # noqa: ASYNC110
-                await trio.sleep(0.1)
-        return [each.log.log_end_offset for each in replicas_of(broker)]
+
+async def write(cluster):
+    async with cluster.client("client-0") as client, Producer(client) as producer:
+        for partition in range(2):
+            await producer.send("t", b"v", partition=partition, timestamp=START_MS)
+
+
+def play(script):
+    trace = Trace()
 
     async def main():
         async with trio.open_nursery() as nursery:
             settings = {"http.listener": "none"}
-            cluster = Cluster(
-                seed, nursery, trace, controllers=1, brokers=1, clients=1, settings=settings, directories=2
-            )
+            cluster = Cluster(1, nursery, trace, controllers=1, brokers=1, clients=1, settings=settings, directories=2)
             cluster.start()
             await settled(cluster)
-            async with cluster.client("client-0") as client, Producer(client) as producer:
-                await Admin(client).create_topics([NewTopic("t", 4, 1)])
-                for partition in range(4):
-                    await producer.send("t", b"v", partition=partition, timestamp=START_MS)
-            [broker] = cluster.brokers
-            paths = list(broker.platters)
-            for listed, ends in (paths[:1], [0, 0, 1, 1]), (paths, [1, 1, 1, 1]):
-                await broker.stop()
-                broker.configure({"log.dirs": ",".join(listed)})
-                broker.start()
-                assert sorted(await settled(cluster)) == ends
-            assert not [name for each in broker.platters.values() for name, _ in each.files() if "-stray" in name]
+            async with cluster.client("client-0") as client:
+                await Admin(client).create_topics([NewTopic("t", 2, 1)])
+            await write(cluster)
+            await script(cluster, *cluster.brokers)
             nursery.cancel_scope.cancel()
 
     with trace.takes_logs():
-        scheduler.run(seed, main)
+        scheduler.run(1, main)
+
+
+def test_its_log_replaces_the_empty_one():
+    async def script(cluster, broker):
+        paths = list(broker.platters)
+        for listed, end in (paths[:1], 0), (paths, 1):
+            await broker.stop()
+            broker.configure({"log.dirs": ",".join(listed)})
+            broker.start()
+            assert await settled(cluster) == [(end, False), (1, True)]
+        assert not [name for each in broker.platters.values() for name, _ in each.files() if "-stray" in name]
+
+    play(script)
+
+
+def test_it_does_not_lead_by_itself_after_its_replacement_took_records():
+    async def script(cluster, broker):
+        old = dict(broker.platters)
+        await broker.stop()
+        broker.replace_disks(*old)
+        broker.start()
+        await settled(cluster)
+        async with cluster.client("client-0") as client:
+            await Admin(client).elect_leaders(unclean=True)
+        await write(cluster)
+        await broker.stop()
+        broker.platters.update(old)
+        broker.start()
+        assert await settled(cluster) == [(1, False), (1, False)]
+
+    play(script)
