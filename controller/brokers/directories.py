@@ -28,6 +28,7 @@ from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.cluster import BrokerRegistration, is_known
 from barnabas.metadata.records import (
     DIRECTORY_LOST,
+    NO_LEADER,
     BrokerRegistrationChangeRecord,
     MetadataRecord,
     PartitionChangeRecord,
@@ -148,10 +149,16 @@ def changes_without_directories(
 
 def changes_with_returned_directories(state: ControllerState, broker_id: int) -> Iterator[PartitionChangeRecord]:
     """Log directories of a running broker work again. As after a crash, replicas in them may lack their latest records,
-    so they leave the ELR.
+    so they leave the ELR. The broker keeps its epoch, so leaders need a new one to forget how far they were.
     """
     for partition in state.image.topics.hosted_by(broker_id):
-        if broker_id in partition.lost_replicas and partition.counts_on(broker_id):
+        if broker_id not in partition.lost_replicas:
+            continue
+        if partition.leader != NO_LEADER:
+            yield PartitionChangeRecord(
+                partition_id=partition.index, topic_id=partition.topic_id, leader=partition.leader
+            )
+        if partition.counts_on(broker_id):
             rules = rules_for(state, partition, without=broker_id)
             change = change_partition(partition, rules, unclean_shutdown=broker_id)
             if change is not None:

@@ -328,6 +328,7 @@ def test_replicas_in_a_directory_that_works_again_may_lack_their_latest_records(
     assert (broker.fenced, broker.cordoned) == (False, (OTHER,))
     partitions = [cluster.partition("alone"), *cluster.topic()]
     assert [(partition.elr, partition.leader) for partition in partitions] == [((), NO_LEADER), ((), 2), ((), 1)]
+    assert [partition.leader_epoch for partition in cluster.topic()] == [1, 0], "its leader forgets how far it was"
     cluster.assign(1, NEW, ("alone", 0), ("t", 0))
     assert cluster.partition("alone").leader == 1
     assert cluster.alter_isr("t", 0, 2, 3, 1).isr == [2, 3, 1]
