@@ -8,6 +8,7 @@ an hour to stop.
 from __future__ import annotations
 
 import os
+import select
 import signal
 import sys
 from pathlib import Path
@@ -32,7 +33,8 @@ def behave(behaviour: str, spec: NodeSpec, channel: int) -> int:
         os.write(channel, b"r")
     if behaviour == "fleeting" and spec.role == "broker" and len(lives.read_text()) > 1:
         return 3
-    while os.read(channel, 1):  # until the supervisor is gone, also where a test killed it
+    # Until the supervisor is gone. Python would never handle a signal that came just before an endless read.
+    while not select.select([channel], [], [], 0.05)[0] or os.read(channel, 1):
         pass
     return 0
 
