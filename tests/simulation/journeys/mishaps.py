@@ -54,7 +54,8 @@ async def lose_disk(journey, *, is_old=False, is_alone=False, has_wrong_url=Fals
         backup = {path: copy_of(platter) for path, platter in node.platters.items()} if is_old else {}
         for each in stale:
             await each.stop()
-    if rng.random() < 0.5:
+    has_groups = "__consumer_offsets" in site.cluster.newest_image.topics.ids  # it takes two brokers to create
+    if rng.random() < 0.5 and (has_groups or not stale):
         await journey.apps.drain_all(journey.home)
     await trio.sleep(rng.uniform(0, 1.5))
     journey.note(f"{node} loses its disk")
