@@ -65,7 +65,7 @@ def state_of(value: Any) -> dict[str, Any] | None:
         return msgspec.structs.asdict(value)
     if _is_model(type(value)):
         declared = {name: getattr(value, name, MISSING) for name in type(value).model_fields}
-        return {**declared, **(value.model_extra or {}), **(value.__pydantic_private__ or {})}
+        return {**declared, **(value.model_extra or {}), **(getattr(value, "__pydantic_private__", None) or {})}
     return None
 
 

@@ -76,6 +76,7 @@ def test_a_value_that_fits_arrives_equal(format, family, seed):
 @seeded
 @example(seed=1365)
 @example(seed=17565)
+@example(seed=12400597509652522999)
 def test_any_value_arrives_equal_or_is_refused(format, family, seed):
     drawn = Classes(Random(seed), format, family, 0.1).record(2)
     arrives_or_is_refused(lambda: schema_of(format, drawn.hint), drawn)
