@@ -137,7 +137,7 @@ bench: $(VENV)/installed-dev ## compare the speed with that of a warm Apache Kaf
 		$(if $(SECONDS),--seconds $(SECONDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SMALL),--small)
 	$(if $(PUBLISH),$(BIN)/python -m bench --publish $(BENCH_JSON))
 
-figures: ## measure the manual's comparisons on this commit, and write them; takes two hours
+figures: ## measure the manual's comparisons on this commit, and write them; takes an hour or two
 	$(MAKE) bench ONLY=published MINUTES=120 JSON=.barnabas/figures.json
 	$(BIN)/python -m bench --secure --nodes 1 --only loads java --minutes 60 --json .barnabas/figures-secure.json
 	$(BIN)/python -m bench --publish .barnabas/figures.json
