@@ -6,6 +6,7 @@ from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.capture.history import ColumnHistory
 from barnabas.connect.connectors.capture.shapes import Shapes
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
+from tests.support.logs import capture_logs
 
 BEFORE = {"t": "id v secret w", "near": "id text"}
 BASE = {"database_hostname": "h", "database_user": "u", "database_dbname": "d", "topic_prefix": "p"}
@@ -67,3 +68,9 @@ def test_a_new_connector_stops_at_a_hidden_column_that_does_not_exist(pattern, r
     with pytest.raises(FatalError, match=f"s.{revealed} may have .*, which does not exist"):
         begin_anew({}, column_exclude_list=[pattern])
     begin_anew({}, column_exclude_list=[pattern], column_reviewed_list=[".*"])
+
+
+def test_the_log_says_what_is_hidden_and_which_name_of_a_pattern_is_gone():
+    with capture_logs() as logs:
+        begin_anew({}, column_exclude_list=[r".*\.(secret|ssn)"])
+    assert (logs[0]["columns"], logs[1]["patterns"]) == (["s.t.secret"], [r".*\.ssn"])

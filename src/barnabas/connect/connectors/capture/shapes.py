@@ -1,4 +1,4 @@
-"""Keeps columns hidden where the log shows no rename: after a reset or a gap, and in restored or copied tables. Pure.
+"""Keeps columns hidden where the log shows no rename: after a reset or a gap, and in restored or copied tables.
 
 It compares shapes. A table's shape is the names of its columns, in order.
 """
@@ -16,12 +16,16 @@ from barnabas.connect.api.context import LASTING, PRIVATE, Json
 from barnabas.connect.connectors.capture.definitions import Definition
 from barnabas.connect.connectors.capture.history import ColumnHistory
 from barnabas.connect.connectors.capture.settings import CaptureSettings, matches
+from barnabas.runtime.logging import get_logger
+
+_log: Final = get_logger("barnabas.connect.capture")
 
 Shape: TypeAlias = Sequence[str]
 _KIND: Final = "shape"
 _IF_KNOWN: Final = "; hide it too, or exclude its table"
 _IF_ABSENT: Final = ", which does not exist. If it was renamed, replace its old name in the settings with the new one"
 _PLAIN_PATTERN: Final = re.compile(r"([\w.-]+)\.(\w+|\([\w|]+\))")
+_CHOICE: Final = re.compile(r"([^()|]*[^()|\\])\((?:\?:)?([\w|]+)\)\$?")
 
 
 class Shapes:
@@ -38,6 +42,7 @@ class Shapes:
         """Takes all tables, captured or not."""
         self._catalog = {".".join(name): shape for name, shape in catalog.items()}
         captured = {".".join(name): shape for name, shape in catalog.items() if self._settings.includes_table(*name)}
+        self._report(captured)
         old = self._recall_all()
         if begins_anew and not old:
             self._check_absent(captured)
@@ -81,6 +86,17 @@ class Shapes:
             for other, now in self._catalog.items():
                 if _resembles(shape, now):
                     self._check_heirs(other, now, {table: shape})
+
+    def _report(self, captured: Mapping[str, Shape]) -> None:
+        hidden = [f"{table}.{name}" for table, shape in captured.items() for name in self._hidden(table, shape)]
+        prefix = self._settings.topic_prefix
+        _log.info("masks and column.exclude.list hide only these columns", columns=hidden, topic_prefix=prefix)
+        if idle := [each for each in _choices(self._patterns) if not any(matches([each], name) for name in hidden)]:
+            _log.warning(
+                "patterns hide nothing, because they match no SCHEMA.TABLE.COLUMN as it is named today",
+                patterns=idle,
+                topic_prefix=prefix,
+            )
 
     def _check_absent(self, captured: Mapping[str, Shape]) -> None:
         """A new connector has no shapes, but its settings may still have a name from before a rename."""
@@ -150,6 +166,13 @@ def _spelled_out(patterns: Iterable[str]) -> Iterator[tuple[str, str]]:
     for pattern in patterns:
         if found := _PLAIN_PATTERN.fullmatch(pattern.replace("\\.", ".").strip("^$").lower()):
             yield from ((found[1], column) for column in found[2].strip("()").split("|"))
+
+
+def _choices(patterns: Iterable[str]) -> Iterator[str]:
+    """Splits .*(a|b) into .*a and .*b, because one of them may be outdated."""
+    for pattern in patterns:
+        found = _CHOICE.fullmatch(pattern)
+        yield from (found[1] + name for name in found[2].split("|")) if found else [pattern]
 
 
 def _resembles(old: Shape, now: Shape) -> bool:

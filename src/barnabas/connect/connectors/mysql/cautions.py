@@ -31,16 +31,6 @@ def warn_of_tables(server: Server) -> None:
             )
         # MariaDB's information_schema hides foreign keys from a user who may only read.
         warn_of_cascades(server, table, server.catalog.ddl(table))
-    if patterns := settings.hiding_patterns():
-        names = server.catalog.column_names()
-        columns = [".".join((*table, name)) for table in tables for name in names.get(table, ())]
-        for pattern in patterns:
-            if not any(matches([pattern], column) for column in columns):
-                _log.warning(
-                    "a pattern hides no column; it must match all of database.table.column, as it is named today",
-                    pattern=pattern,
-                    topic_prefix=settings.topic_prefix,
-                )
 
 
 def check_still_hidden(settings: MysqlSettings, old: str, new: str) -> None:

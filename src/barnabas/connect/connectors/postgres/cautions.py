@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.connect.connectors.capture.settings import matches
 from barnabas.connect.connectors.postgres.catalog import Catalog
 from barnabas.connect.connectors.postgres.connection import Connection
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
@@ -28,7 +27,6 @@ _log: Final = get_logger("barnabas.connect.postgres")
 
 
 def warn_of_settings(connection: Connection, settings: PostgresSettings) -> None:
-    _warn_of_idle_masks(connection, settings)
     if unlogged := [".".join(each) for each in connection.query(_UNLOGGED) if settings.includes_table(*each)]:
         _log.warning("unlogged tables are left out; ALTER TABLE ... SET LOGGED lets them in", tables=unlogged)
     if settings.time_precision_mode == "connect":
@@ -36,19 +34,6 @@ def warn_of_settings(connection: Connection, settings: PostgresSettings) -> None
         fine = (f"{tables[oid]}.{name}" for oid, name in connection.query(_FINE_TIMES) if oid in tables)
         if columns := [each for each in fine if settings.includes("column", each)]:
             _log.warning("time.precision.mode=connect cuts these to milliseconds; adaptive does not", columns=columns)
-
-
-def _warn_of_idle_masks(connection: Connection, settings: PostgresSettings) -> None:
-    if hiding := settings.hiding_patterns():
-        catalog = Catalog(connection)
-        tables = [table for table in catalog.tables() if settings.includes_table(table.schema, table.name)]
-        columns = [f"{table}.{column}" for table in tables for column in catalog.column_numbers(table)]
-        if idle := [each for each in hiding if not any(matches([each], column) for column in columns)]:
-            _log.warning(
-                "patterns hide nothing, because they match no SCHEMA.TABLE.COLUMN",
-                patterns=idle,
-                topic_prefix=settings.topic_prefix,
-            )
 
 
 def warn_of_gaps(connection: Connection, settings: PostgresSettings) -> None:
