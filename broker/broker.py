@@ -32,7 +32,7 @@ from barnabas.broker.metrics.replicas import add_replica_metrics
 from barnabas.broker.metrics.topics import add_topic_metrics
 from barnabas.broker.parts import BrokerParts
 from barnabas.metadata.delta import MetadataDelta
-from barnabas.metadata.image import MetadataImage
+from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.runtime.environment import MovableClock
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.http.node_listener import bind_pages
@@ -201,6 +201,7 @@ class Broker:
         parts.log_dirs.loader.remove_leftovers(replicas.removals)
         replicas.held_back = parts.log_dirs.restored.doubtful()
         replicas.certain_ends.begin(parts.log_dirs.restored.certain_ends, replicas.held_back)
+        replicas.noted(EMPTY_IMAGE.topics)
         parts.apply(cache.image, whole_image_delta(cache.image))
         self._nursery.start_soon(parts.log_dirs.restored.run)
         cache.subscribe(parts.apply)

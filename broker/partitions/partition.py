@@ -173,7 +173,7 @@ class Partition:
         return bool(self.log.config.barnabas_restore_source)
 
     def configure(self, config: LogConfig) -> None:
-        """The topic's configuration or the broker's defaults have changed. Call `heed_configuration` once the role is
+        """The topic's configuration or the broker's defaults have changed. Call `commit_more` once the role is
         up to date too. With only one of the two changes the leader could commit too much.
         """
         self.log.config = config
@@ -182,8 +182,8 @@ class Partition:
         if self.leader is not None:
             self.leader.require_in_sync(config.min_insync_replicas)
 
-    def heed_configuration(self, now: float) -> None:
-        """Commit and acknowledge the records that the new configuration allows."""
+    def commit_more(self, now: float) -> None:
+        """Commit and acknowledge the records that a new configuration, or a new note of the metadata, allows."""
         role = self.leader
         if role is not None:
             if not self.syncs:

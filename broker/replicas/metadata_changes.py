@@ -74,7 +74,7 @@ class ReplicaChanges:
             if (restored := self._image.topics.partition(*partition.key)) is not None:
                 self._take_on(restored)
         for partition in configured:
-            partition.heed_configuration(self._manager.clock())
+            partition.commit_more(self._manager.clock())
             if partition.syncs:
                 self._manager.flusher.sync_then(partition, lambda: None)
         if self._delta.cluster:

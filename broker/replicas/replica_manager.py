@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from barnabas.broker.metadata.leader_hints import MetadataView
     from barnabas.broker.partitions.leader import LeaderRole
     from barnabas.broker.partitions.remote_logs import RemoteLogs
-    from barnabas.metadata.topics import PartitionKey
+    from barnabas.metadata.topics import PartitionKey, TopicsImage
     from barnabas.storage.config import LogConfig
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log_dirs.log_manager import LogManager
@@ -165,6 +165,8 @@ class ReplicaManager:
         """Lets tiered storage hold a leader back before anything else learns of it."""
         self.used_buckets: Final = UsedBuckets()
         self.first_records: Final = FirstRecords(self.call_later)
+        self._noted: TopicsImage | None = None
+        self._awaiting_note: dict[PartitionKey, None] = {}
         self._directory_failed = directory_failed
         self._produces = TimedPurgatory(timers, clock)
         self._fetches = TimedPurgatory(timers, clock)
@@ -261,6 +263,24 @@ class ReplicaManager:
         """See `BrokerStates`."""
         broker = self.metadata.image.cluster.brokers.get(broker_id)
         return broker.epoch if broker is not None and broker.active else None
+
+    def is_noted(self, key: PartitionKey, partition_epoch: int) -> bool:
+        """See `BrokerStates`. If not, the leader looks again after the next note."""
+        if self._noted is None:
+            return True
+        state = self._noted.partition(*key)
+        if state is None or state.partition_epoch < partition_epoch:
+            self._awaiting_note[key] = None
+            return False
+        return True
+
+    def noted(self, topics: TopicsImage) -> None:
+        """The note on disk covers these states (`restored_metadata.py`). Leaders wait for it from the first call on."""
+        waiting, self._awaiting_note, self._noted = self._awaiting_note, {}, topics
+        for topic_id, index in waiting:
+            partition = self.by_id.get(topic_id, {}).get(index)
+            if partition is not None and not partition.error:
+                partition.commit_more(self.clock())
 
     def start_checking_isr(self) -> None:
         """Look for followers that are behind, twice in each `replica.lag.time.max.ms`."""

@@ -5,7 +5,10 @@ that, or they may say that they were restored since, or one of its logs may know
 Then the broker logs a warning and holds back all its replicas, until it is known which broker has the best log of each
 (`broker/restore/leader_claims.py`).
 
-The list of these replicas is written to disk before the first of them takes a role, and updated before each further
+A leader commits without a follower only once the note covers the change that allows it. So a broker that has
+acknowledged records which an older ISR lacks always notices.
+
+The list of held replicas is written to disk before the first of them takes a role, and updated before each further
 one. So if the broker stops meanwhile, it does not hold back the replicas that have already resumed.
 """
 
@@ -53,7 +56,8 @@ _ALTER_PARTITION_VERSION: Final = 3
 _FIRST_PAUSE: Final = 0.05
 _LONGEST_PAUSE: Final = 1.0
 _WRITE_INTERVAL: Final = 1.0
-"""Seconds between two notes of the committed offset, while it grows."""
+"""Seconds between two notes of the committed offset, unless a leader may wait for the next one."""
+_WARNING_INTERVAL: Final = 60.0
 _NAMED: Final = 3
 
 _Key = tuple[bytes, int]
@@ -98,6 +102,8 @@ class RestoredMetadata:
         self._known = EpochOffset(0, 0)
         """The end of the last change in the metadata that this broker has acted on."""
         self._knew_more = False
+        self._writing: Final = trio.Lock()
+        self._urgent = trio.Event()
 
     # Notice the restore
 
@@ -157,6 +163,9 @@ class RestoredMetadata:
             raise NodeFailure(OLDER_COPY)
         if delta:  # the quorum's own records come before the one that tells of a restore
             self._known = EpochOffset(image.epoch, image.offset + 1)
+        for _, state in delta.topics.changes():
+            if self._broker_id in state.isr and len(state.isr) < len(state.replicas):
+                self._urgent.set()
 
     def _ahead(self) -> Iterator[_Key]:
         """The partitions whose log has a later leader epoch than the metadata."""
@@ -195,14 +204,24 @@ class RestoredMetadata:
 
     async def run(self) -> None:
         """Settle the replicas in doubt, and note the committed offset, for ever."""
-        if self._in_doubt:
+        async with trio.open_nursery() as nursery:
+            written = await self._note()
+            if self._in_doubt:
+                nursery.start_soon(self._settle)
+            while True:
+                with trio.move_on_after(_WRITE_INTERVAL):
+                    await self._urgent.wait()
+                self._urgent = trio.Event()
+                await self._cache.wait_until(partial(_is_newer, written))
+                written = await self._note()
+
+    async def _note(self) -> int:
+        """Returns the offset of the metadata that the note covers."""
+        async with self._writing:
+            image = self._cache.image
             await self._threads(self.write_note)
-            await self._settle()
-        while True:
-            written = self._cache.image.offset
-            await self._threads(self.write_note)
-            await trio.sleep(_WRITE_INTERVAL)
-            await self._cache.wait_until(partial(_is_newer, written))
+            self._replicas.noted(image.topics)
+        return image.offset
 
     def write_note(self) -> None:
         """Called in a thread."""
@@ -213,45 +232,56 @@ class RestoredMetadata:
 
     async def _settle(self) -> None:
         """Returns when no replica is in doubt any more, not even one on a failed disk."""
-        began, pause, was_patient = trio.current_time(), _FIRST_PAUSE, True
-        noted, seen, patient_until = self._known, set["Partition"](), began
+        began = patient_until = warn_at = trio.current_time()
+        pause, seen = _FIRST_PAUSE, set["Partition"]()
         while self._hold_back(state.key for state in self._cache.image.topics.hosted_by(self._broker_id)):
-            if noted != self._known:
-                noted = self._known
-                await self._threads(self.write_note)
             doubtful = [partition for partition in self._replicas if partition.held_back and not partition.error]
             if not seen.issuperset(doubtful):  # also when a disk comes back
                 seen, patient_until = set(doubtful), trio.current_time() + self._replicas.config.replica_lag_time_max
             is_patient = trio.current_time() < patient_until
-            if doubtful and was_patient and not is_patient:
-                log.warning(
-                    "partitions cannot be used until more of their replicas are online: the controllers were restored",
-                    partitions=len(doubtful),
-                    first=[f"{partition.topic}-{partition.index}" for partition in doubtful[:_NAMED]],
-                )
-            was_patient = is_patient
-            if not await self._settle_some(doubtful, is_patient):
-                await trio.sleep(pause)
-                pause = min(2 * pause, _LONGEST_PAUSE)
+            answers = await self._ask_others(doubtful)
+            if await self._settle_some(doubtful, answers, is_patient):
+                continue
+            if doubtful and not is_patient and trio.current_time() >= warn_at:
+                warn_at = trio.current_time() + _WARNING_INTERVAL
+                self._warn_of_waiting(doubtful, answers)
+            await trio.sleep(pause)
+            pause = min(2 * pause, _LONGEST_PAUSE)
         log.warning("all partitions have leaders with the best logs", seconds=round(trio.current_time() - began, 3))
+
+    def _warn_of_waiting(self, doubtful: Sequence[Partition], answers: _Answers) -> None:
+        states = filter(None, (self._cache.image.topics.partition(*key) for key in answers))
+        silent = {each for state in states for each in state.replicas if each not in answers[state.key]}
+        log.warning(
+            "partitions cannot be used until more of their replicas are online: the controllers were restored",
+            partitions=len(doubtful),
+            first=[f"{partition.topic}-{partition.index}" for partition in doubtful[:_NAMED]],
+            brokers=sorted(silent - {self._broker_id}),
+            advice="start these brokers with all their disks; `barnabas cluster forget-broker` gives up their records",
+        )
 
     def _hold_back(self, keys: Iterable[_Key]) -> bool:
         """Only these replicas stay in doubt. Returns whether any do."""
         self._in_doubt = self._replicas.held_back = self._replicas.held_back.intersection(keys)
         return bool(self._in_doubt)
 
-    async def _settle_some(self, doubtful: Sequence[Partition], is_patient: bool) -> bool:
+    async def _settle_some(self, doubtful: Sequence[Partition], answers: _Answers, is_patient: bool) -> bool:
         """One round. Returns whether it settled any replica."""
-        answers = await self._ask_others(doubtful)
         topics, believed, outdone, claims = self._cache.image.topics, [], [], []
+        registered = self._cache.image.cluster.brokers
         for partition in doubtful:
             state = topics.partition(*partition.key)
             if state is None or partition.error:
                 continue
             own_end, others = _end_of(partition), answers[partition.key]
-            min_isr = min(partition.log.config.min_insync_replicas, len(state.replicas))
             verdict = judge(
-                state, self._broker_id, own_end, others, min_isr, is_patient=is_patient, knew_more=self._knew_more
+                state,
+                self._broker_id,
+                own_end,
+                others,
+                awaited=() if partition.log.config.unclean_leader_election_enable else registered,
+                is_patient=is_patient,
+                knew_more=self._knew_more,
             )
             if verdict is Verdict.BELIEVE:
                 believed.append(partition)
@@ -295,7 +325,7 @@ class RestoredMetadata:
     async def _believe(self, believed: Sequence[Partition]) -> None:
         """Take the roles that the metadata names now."""
         self._hold_back(self._replicas.held_back.difference(each.key for each in believed if not each.error))
-        await self._threads(self.write_note)
+        await self._note()
         image = self._cache.image
         delta = MetadataDelta(image)
         for partition in believed:

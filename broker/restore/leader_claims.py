@@ -9,14 +9,12 @@ claims the partition, in a leader epoch that no log knows, and the others follow
 
 These rules hold:
 
-- The best log has the latest epoch. If several have it, the longest one is best. It has every acknowledged record if
-  enough replicas have answered: all but `min.insync.replicas` - 1.
+- The best log has the latest epoch. If several have it, the longest one is best.
+- Every replica must answer. Any one may have records alone, because `min.insync.replicas` may have been lower since the
+  backup. Only an operator gives a replica up: by unregistering its broker, or by allowing unclean elections.
 - A replica that says that it is not in doubt does not say where its log ends. Perhaps its broker has not noticed the
   restore yet. So its answer only counts after a long time.
-- A replica that is empty, or whose broker knew nothing newer than the backup, has no reason to overrule the metadata.
-  If too few answer, it only claims with a log that is as good as the leader's.
-- If too few answer for a long time, the best log among fewer replicas is used. At least as many must have answered as
-  are needed to accept writes. An empty log does not count, unless the metadata says that it was in sync.
+- A replica that is empty, or whose broker knew nothing newer than the backup, does not overrule the metadata alone.
 - A claimed epoch is higher than all others by `LEAP`. A replica that starts later can tell from this that the partition
   was claimed, and follows the leader.
 - A replica that is not in doubt may have records in epochs that others have too. Before it follows a leader that was
@@ -28,7 +26,7 @@ These rules hold:
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from enum import Enum
 from typing import Final, NamedTuple, Protocol
 
@@ -81,13 +79,14 @@ def judge(
     broker_id: int,
     own_end: LogEnd,
     others: Mapping[int, LogEnd | None],
-    min_isr: int,
     *,
+    awaited: Container[int],
     is_patient: bool,
     knew_more: bool = True,
 ) -> Verdict:
     """`others`: the replicas that answered, with the ends of their logs, or None if they are not in doubt.
-    `is_patient`: there is still time to wait for more of them. `knew_more`: the broker knew newer metadata.
+    `awaited`: the brokers that no operator has given up. `is_patient`: there is still time to wait for any replica.
+    `knew_more`: the broker knew newer metadata.
     """
     if is_claimed(state.leader_epoch, own_end.epoch):
         return Verdict.BELIEVE
@@ -98,19 +97,15 @@ def judge(
             return Verdict.WAIT
         return Verdict.BEGIN_ANEW if may_be_ahead else Verdict.BELIEVE
     ends = {broker_id: own_end, **{other: end for other, end in others.items() if end is not None}}
-    enough = len(state.replicas) - min_isr + 1
-    if len(ends) < enough and is_patient:
+    missing = set(state.replicas).difference(ends, others)
+    if (is_patient and len(ends) < len(state.replicas)) or any(each in awaited for each in missing):
         return Verdict.WAIT
-    if len(others) + 1 < enough:
-        is_candidate = not is_empty or broker_id in state.isr
-        if not is_candidate or len(others) + 1 < min(enough, min_isr):
-            return Verdict.WAIT
-    best = max(ends, key=lambda each: (ends[each], each == state.leader, -each))
-    if best != broker_id:
+    if missing and not others and is_empty and broker_id not in state.isr:
         return Verdict.WAIT
-    if may_be_ahead or len(ends) >= enough or state.leader in ends:
-        return Verdict.CLAIM
-    return Verdict.BELIEVE if None in others.values() else Verdict.WAIT
+    if broker_id != max(ends, key=lambda each: (ends[each], each == state.leader, -each)):
+        return Verdict.WAIT
+    doubts_alone = bool(others) and len(ends) == 1
+    return Verdict.BELIEVE if doubts_alone and not may_be_ahead and state.leader != broker_id else Verdict.CLAIM
 
 
 def _has_sure_leader(state: DoubtfulState, others: Mapping[int, LogEnd | None], *, alone: bool) -> bool:

@@ -145,6 +145,9 @@ class Broker:
         epoch, fenced = self.image.brokers.get(broker_id, (0, True))
         return None if fenced else epoch
 
+    def is_noted(self, key, partition_epoch):
+        return True
+
     # The ISR
 
     def check_isr(self) -> None:

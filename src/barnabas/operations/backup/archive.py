@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import io
 import os
-import shutil
 import tarfile
 from collections.abc import Iterator
 from contextlib import closing
@@ -127,8 +126,10 @@ class Backup:
         disk = RealDisk(str(directory))
         with closing(disk.lock(LOCK_FILE)):
             _claim(disk, MetaProperties(self.cluster_id, node_id, voter.key.directory_id), is_broker=is_broker)
-            shutil.rmtree(directory / RESTORED_FOLDER, ignore_errors=True)
             disk.make_directory(RESTORED_FOLDER)
+            for left in (directory / RESTORED_FOLDER).iterdir():
+                if left.name != COMMITTED or (directory / FOLDER).exists():
+                    left.unlink()
             for name, data in (
                 (checkpoint_name(FIRST), encode_checkpoint(self.voters, (), 0)),
                 (checkpoint_name(self.end), self._marked_snapshot()),

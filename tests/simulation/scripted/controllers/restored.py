@@ -29,6 +29,7 @@ import trio
 from barnabas.client.admin import Admin
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.cluster import Cluster as ClientCluster
+from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import ClientError
 from barnabas.client.producer import Producer
 from barnabas.operations.backup.archive import Backup
@@ -49,8 +50,6 @@ DELETED: Final = "deleted"
 READY_SECONDS: Final = 40.0
 """Where a replica is missing, others wait for it as long as for one that lags."""
 _BROKERS: Final = 3
-_LONE_EVERY: Final = 5
-"""One seed in so many is a `LoneReturn`."""
 _NOTE_SECONDS: Final = 1.2
 _RESTORE_SECONDS: Final = 3.0
 """New quorum epochs come from the clock, which must have passed those of the last elections."""
@@ -185,12 +184,7 @@ class Restored:
         for node in rng.sample(nodes, len(nodes)):
             if not node.ended.is_set():
                 await self._take_away(node)
-        for node in cluster.controllers:
-            if self._by_command:
-                restore_by_command(node, *copies[min(copies)].values())
-            else:
-                node.platters.update(copies[node.id])
-        self._note("the controllers get the copies of their disks")
+        self._put_back(copies)
         for node in cluster.brokers:
             node.may_fail = True
             self._nursery.start_soon(self._supervise, node)
@@ -202,6 +196,14 @@ class Restored:
             node = rng.choice(cluster.brokers)
             if not node.ended.is_set():
                 await self._take_away(node)
+
+    def _put_back(self, copies: dict[int, dict[str, Platter]]) -> None:
+        for node in self._cluster.controllers:
+            if self._by_command:
+                restore_by_command(node, *copies[min(copies)].values())
+            else:
+                node.platters.update(copies[node.id])
+        self._note("the controllers get the copies of their disks")
 
     async def _supervise(self, node: Node) -> None:
         """As systemd does it."""
@@ -395,6 +397,48 @@ class Unnoticed(Restored):
         await self._end()
 
 
+class LastCopy(Restored):
+    """A run in which one broker acknowledges records alone, and dies at once. The stale brokers come back first.
+
+    After the command they come long before it, with a backup whose `min.insync.replicas` says that they are enough.
+    """
+
+    topics: ClassVar = {"safe": TOPICS["safe"]}
+
+    async def play(self) -> None:
+        cluster = self._cluster
+        last, *stale = self._rng.sample(cluster.brokers, 3 if self._by_command else 2)
+        cluster.start()
+        await self._until("the start", cluster.is_ready)
+        places = [[node.id for node in (last, *stale)]] * PARTITIONS
+        async with self._client() as client, Producer(client) as producer:
+            admin, configs = Admin(client), {"min.insync.replicas": str(len(stale))}
+            await admin.create_topics([NewTopic(it, assignments=places, configs=configs) for it in ("safe", DELETED)])
+            await producer.send("safe", b"first", partition=0, timestamp=START_MS)
+            await trio.sleep(_NOTE_SECONDS)
+            copies = self._copied()
+            if self._by_command:
+                await admin.alter_configs(TOPIC, {"safe": {"min.insync.replicas": "1"}})
+            for node in stale:
+                await node.kill()
+            sent = await producer.send("safe", b"alone", partition=0, timestamp=START_MS)
+            self.acknowledged["safe", 0]["alone"] = sent.offset
+            for node in last, *cluster.nodes:
+                await node.kill()
+        await trio.sleep(_RESTORE_SECONDS)
+        self._put_back(copies)
+        for node in cluster.nodes:
+            if node is not last:
+                node.start()
+        await trio.sleep(10.0)
+        last.start()
+        await self._end()
+
+
+_KINDS: Final = {0: LoneReturn, 5: LoneReturn, 6: Unnoticed, 7: Unnoticed, 3: LastCopy, 4: LastCopy}
+"""By the seed's last digit."""
+
+
 def copy_of(platter: Platter) -> Platter:
     """As a backup of a disk that is in use has it: all files at one moment."""
     copy = Platter(random.Random(0))
@@ -434,7 +478,7 @@ def run_restored(seed: int, trace: Trace | None = None, *, snapshots: bool = Fal
 
     async def main() -> None:
         async with trio.open_nursery() as nursery:
-            kind = LoneReturn if seed % _LONE_EVERY == 0 else Unnoticed if seed % 10 in (6, 7) else Restored
+            kind = _KINDS.get(seed % 10, Restored)
             await kind(seed, nursery, trace, snapshots=snapshots).play()
             nursery.cancel_scope.cancel()
 

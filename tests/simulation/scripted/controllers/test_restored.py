@@ -8,7 +8,7 @@ from tests.simulation.fixed_seeds import seeds
 from tests.simulation.scripted.controllers.restored import run_restored
 
 
-@pytest.mark.parametrize("seed", seeds(1, 6, 7, 16, proof=[2, 3]))
+@pytest.mark.parametrize("seed", seeds(1, 3, 4, 6, 7, 16, proof=[2, 9]))
 def test_no_acknowledged_record_is_lost_with_the_controllers_memory(seed: int) -> None:
     run_restored(seed)
 

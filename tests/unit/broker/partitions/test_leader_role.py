@@ -33,6 +33,10 @@ class Brokers:
 
     def __init__(self) -> None:
         self.fenced: set[int] = set()
+        self.noted_epoch = float("inf")
+
+    def is_noted(self, key, partition_epoch):
+        return partition_epoch <= self.noted_epoch
 
     def isr_eligible_epoch(self, broker_id: int) -> int | None:
         return None if broker_id in self.fenced else 10 * broker_id
@@ -388,3 +392,15 @@ def test_roles_tell_what_they_are() -> None:
     leader = Leader(State(isr=(1,)))
     leader.fetch(2, 100)
     assert str(leader.role) == "leader at epoch 5.7 end 100 hwm 100 ISR [1] proposed [1, 2]"
+
+
+def test_a_shrink_counts_once_the_broker_has_noted_it():
+    leader = Leader()
+    leader.brokers.noted_epoch = leader.role.partition_epoch
+    leader.append()
+    leader.now += 2 * LAG
+    leader.commit(leader.role.maybe_shrink(leader.now))
+    assert leader.role.high_watermark == 100
+    leader.brokers.noted_epoch += 1
+    leader.role.advance(leader.now)
+    assert leader.role.high_watermark == 101

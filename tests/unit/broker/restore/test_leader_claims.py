@@ -22,8 +22,11 @@ class State:
 SHORT, LONG, LATER, EMPTY = LogEnd(4, 100), LogEnd(4, 120), LogEnd(6, 90), LogEnd(-1, 0)
 
 
-def verdict(state=None, own=LONG, others=None, *, broker_id=2, min_isr=2, is_patient=True):
-    return judge(state or State(), broker_id, own, others or {}, min_isr, is_patient=is_patient)
+def verdict(state=None, own=LONG, others=None, *, broker_id=2, awaited=(1, 2, 3), is_patient=True, **more):
+    return judge(state or State(), broker_id, own, others or {}, awaited=awaited, is_patient=is_patient, **more)
+
+
+GIVEN_UP = {"awaited": (), "is_patient": False}
 
 
 @pytest.mark.parametrize(
@@ -39,30 +42,24 @@ def verdict(state=None, own=LONG, others=None, *, broker_id=2, min_isr=2, is_pat
 )
 def test_the_latest_epoch_and_then_the_longest_log_claims(own, others, expected):
     """Of equal ones the leader that the metadata name, or else the first broker."""
-    assert verdict(own=own, others=others) is expected
+    assert verdict(own=own, others={1: EMPTY, 3: EMPTY} | others) is expected
 
 
-@pytest.mark.parametrize(
-    ("min_isr", "others", "is_enough"), [(1, 1, False), (1, 2, True), (2, 0, False), (2, 1, True), (3, 0, True)]
-)
-def test_so_many_are_heard_that_one_has_all_that_was_acknowledged(min_isr, others, is_enough):
-    heard = dict(list({1: SHORT, 3: SHORT}.items())[:others])
-    assert verdict(others=heard, min_isr=min_isr) is (Verdict.CLAIM if is_enough else Verdict.WAIT)
-
-
-@pytest.mark.parametrize(("min_isr", "others", "is_enough"), [(1, 0, True), (2, 0, False), (2, 1, True)])
-def test_later_as_many_are_enough_as_could_take_records(min_isr, others, is_enough):
-    heard = dict(list({1: SHORT, 3: SHORT}.items())[:others])
-    expected = Verdict.CLAIM if is_enough else Verdict.WAIT
-    assert verdict(others=heard, min_isr=min_isr, is_patient=False) is expected
+@pytest.mark.parametrize("knew_more", [False, True])
+@pytest.mark.parametrize("others", [{}, {1: SHORT}, {1: None}])
+def test_a_missing_replica_is_awaited_until_an_operator_gives_it_up(others, knew_more):
+    alone = {"state": State(leader=2, isr=(2,)), "others": others, "knew_more": knew_more}
+    assert verdict(**alone, awaited=(3,), is_patient=False) is Verdict.WAIT
+    assert verdict(**alone, awaited=()) is Verdict.WAIT
+    assert verdict(**alone, **GIVEN_UP) is Verdict.CLAIM
 
 
 def test_an_empty_log_is_not_the_best_for_want_of_others():
     """It may be on a new disk. If the metadata have it in sync, the partition may have had no records."""
-    assert verdict(own=EMPTY, min_isr=1, is_patient=False) is Verdict.WAIT
-    assert verdict(State(leader=2, isr=(2,)), own=EMPTY, min_isr=1, is_patient=False) is Verdict.CLAIM
-    assert verdict(own=EMPTY, others={1: EMPTY, 3: EMPTY}, min_isr=1) is Verdict.WAIT
-    assert verdict(State(leader=2), own=EMPTY, others={1: EMPTY, 3: EMPTY}, min_isr=1) is Verdict.CLAIM
+    assert verdict(own=EMPTY, **GIVEN_UP) is Verdict.WAIT
+    assert verdict(State(leader=2, isr=(2,)), own=EMPTY, **GIVEN_UP) is Verdict.CLAIM
+    assert verdict(own=EMPTY, others={1: EMPTY, 3: EMPTY}) is Verdict.WAIT
+    assert verdict(State(leader=2), own=EMPTY, others={1: EMPTY, 3: EMPTY}) is Verdict.CLAIM
 
 
 def test_an_empty_log_follows_a_leader_without_doubt():
@@ -89,30 +86,30 @@ def test_the_epoch_is_later_than_any_that_a_log_knows():
 
 def test_a_leader_without_doubt_is_believed_only_with_others():
     """Its broker was down ever since the backup was made, so it misses what was acknowledged then."""
-    assert verdict(others={1: None}, is_patient=False) is Verdict.CLAIM
-    assert verdict(State(isr=(1, 3)), others={1: None, 3: SHORT}) is Verdict.CLAIM
+    assert verdict(others={1: None}, **GIVEN_UP) is Verdict.CLAIM
+    assert verdict(State(isr=(1, 3)), others={1: None, 3: SHORT}, is_patient=False) is Verdict.CLAIM
     assert verdict(State(isr=(1, 3)), others={1: None, 3: None}) is Verdict.WAIT
     assert verdict(State(isr=(1, 3)), others={1: None, 3: None}, is_patient=False) is Verdict.BEGIN_ANEW
 
 
 def test_a_replica_without_doubt_may_not_have_noticed_the_restore_yet():
     """Simulated restore 9940004: its log was the longer one, and was cut off at the end of the one that claimed."""
-    assert verdict(State(leader=3, isr=(1, 2, 3)), own=SHORT, others={1: None}) is Verdict.WAIT
-    assert verdict(State(leader=3, isr=(1, 2, 3)), own=SHORT, others={1: LONG}) is Verdict.WAIT
+    assert verdict(State(leader=3, isr=(1, 2, 3)), own=SHORT, others={1: None, 3: EMPTY}) is Verdict.WAIT
+    assert verdict(State(leader=3, isr=(1, 2, 3)), own=SHORT, others={1: LONG, 3: EMPTY}) is Verdict.WAIT
 
 
 def test_a_leader_that_only_the_old_metadata_name_does_not_lead():
-    assert verdict(State(leader=2), own=SHORT, others={1: LONG}) is Verdict.WAIT
-    assert verdict(State(leader=2), others={1: LONG}) is Verdict.CLAIM
+    assert verdict(State(leader=2), own=SHORT, others={1: LONG, 3: EMPTY}) is Verdict.WAIT
+    assert verdict(State(leader=2), others={1: LONG, 3: EMPTY}) is Verdict.CLAIM
 
 
 @pytest.mark.parametrize(
     ("others", "expected"),
-    [({}, Verdict.WAIT), ({3: None}, Verdict.BELIEVE), ({1: SHORT, 3: None}, Verdict.CLAIM)],
+    [({}, Verdict.CLAIM), ({3: None}, Verdict.BELIEVE), ({1: SHORT, 3: None}, Verdict.CLAIM)],
 )
-def test_a_broker_that_knew_nothing_newer_does_not_overrule_a_missing_leader(others, expected):
-    assert judge(State(), 2, LONG, others, 1, is_patient=False, knew_more=False) is expected
+def test_a_broker_that_knew_nothing_newer_does_not_overrule_the_others_alone(others, expected):
+    assert verdict(others=others, **GIVEN_UP, knew_more=False) is expected
 
 
 def test_a_broker_that_knew_nothing_newer_deposes_no_working_leader():
-    assert judge(State(replicas=(1, 2)), 2, LONG, {1: None}, 2, is_patient=False, knew_more=False) is Verdict.BELIEVE
+    assert verdict(State(replicas=(1, 2)), others={1: None}, is_patient=False, knew_more=False) is Verdict.BELIEVE

@@ -52,7 +52,9 @@ class Start:
             committed=lambda: 120,
             **parts,
         )
-        self.restored.follow(SimpleNamespace(epoch=9, offset=119), "a change")
+        self.restored.follow(
+            SimpleNamespace(epoch=9, offset=119), SimpleNamespace(topics=SimpleNamespace(changes=list))
+        )
 
 
 @pytest.mark.parametrize("note", [None, CommittedNote(KNOWN)])

@@ -134,6 +134,8 @@ def test_after_half_a_restore_a_controller_does_not_start_without_metadata(
     controller: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     backup, rename = Backup.take(controller), RealDisk.rename
+    note = controller / FOLDER / "committed-checkpoint"
+    note.write_text("0\n1\n1 9\n")
 
     def die_at_the_second(disk: RealDisk, source: str, target: str) -> None:
         if target == FOLDER:
@@ -148,6 +150,7 @@ def test_after_half_a_restore_a_controller_does_not_start_without_metadata(
         MetadataLog.open(RealDisk(str(controller)), LogConfig(), 0)
     assert not (controller / FOLDER).exists()
     assert backup.restore(controller, 1, is_broker=False) is None
+    assert note.read_text() == "0\n1\n1 9\n"
     assert MetadataLog.open(RealDisk(str(controller)), LogConfig(), 0).end_offset == backup.end.offset
 
 

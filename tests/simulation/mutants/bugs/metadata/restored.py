@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from barnabas.broker.replicas import restored_metadata
+from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.broker.replicas.restored_metadata import RestoredMetadata
+from barnabas.broker.restore.leader_claims import judge
 from barnabas.operations.backup.archive import Backup
 from tests.simulation.mutants.mutant import Mutant, Patch
 from tests.simulation.scripted.controllers.restored import run_restored
@@ -27,6 +30,20 @@ MUTANTS: Final = (
         (Patch(Backup, "_marked_snapshot", lambda self: self.snapshot),),
         promise="was acknowledged at",
         seed=6,
+        alone=run_restored,
+    ),
+    Mutant(
+        "a restore goes on without a missing replica",
+        (Patch(restored_metadata, "judge", lambda *facts, **more: judge(*facts, **more | {"awaited": ()})),),
+        promise="was acknowledged at",
+        seed=3,
+        alone=run_restored,
+    ),
+    Mutant(
+        "a leader commits with a smaller ISR before it has noted it",
+        (Patch(ReplicaManager, "is_noted", lambda *_: True),),
+        promise="was acknowledged at",
+        seed=4,
         alone=run_restored,
     ),
 )
