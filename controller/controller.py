@@ -38,7 +38,6 @@ from barnabas.metadata.records import (
     FencingChange,
     LeaderRecoveryState,
     MetadataRecord,
-    NoOpRecord,
     PartitionChangeRecord,
     RegisterBrokerRecord,
     UnregisterBrokerRecord,
@@ -137,8 +136,7 @@ class Controller:
             if not broker.fenced:
                 self.state.suspicions.inherit(broker.id, now)
         # A broker whose log reaches the backup's end never fetches the restored snapshot.
-        restored = [NoOpRecord(restored_end=self.image.restored_end)] if self.image.restored_end else []
-        return Result([*restored, *bootstrap_records(self.state, formatted)], None)
+        return Result([*self.image.restore_marks(), *bootstrap_records(self.state, formatted)], None)
 
     def deactivate(self) -> None:
         """This node is no longer the active controller."""

@@ -71,11 +71,13 @@ class AssignmentSender:
             self._broker_id,
             {directory.directory_id for directory in directories},
             partial(_has_log, logs),
+            logs.vanished,
         )
+        logs.vanished.clear()
         states = (self._image().topics.partition(*key) for key in emptied)
         if lost := sum(state is not None and not state.blank for state in states):
             log.warning(
-                "replicas were lost with their disk",
+                "replicas were lost with their disk or folder",
                 replicas=lost,
                 advice="they are copied from their leaders; barnabas doctor names any partition that has no other copy",
             )

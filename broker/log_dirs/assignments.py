@@ -103,21 +103,26 @@ class DirectoryAssignments:
 
 
 def emptied_replicas(
-    image: MetadataImage, broker_id: int, directories: Collection[bytes], has_log: Callable[[str, PartitionImage], bool]
+    image: MetadataImage,
+    broker_id: int,
+    directories: Collection[bytes],
+    has_log: Callable[[str, PartitionImage], bool],
+    vanished: Collection[tuple[str, int]] = (),
 ) -> list[PartitionKey]:
     """The partitions whose replica on this broker was lost with its disk.
 
     `directories` are the ids of all log directories. All of them must work, because the log may be in a failed one. If
     a log is missing from a directory that was not replaced, it was never written to, or it was lost in a power cut.
-    That is an unclean shutdown, which the metadata already takes into account.
+    That is an unclean shutdown, which the metadata already takes into account. The exceptions are `vanished`: the logs
+    whose folders were removed after a clean shutdown.
     """
-    return [
-        partition.key
-        for partition in image.topics.hosted_by(broker_id)
-        if is_known(directory := partition.directory(broker_id))
-        and directory not in directories
-        and not has_log(image.topics.by_id[partition.topic_id].name, partition)
-    ]
+    found = []
+    for state in image.topics.hosted_by(broker_id):
+        topic, directory = image.topics.by_id[state.topic_id].name, state.directory(broker_id)
+        is_replaced = is_known(directory) and directory not in directories
+        if (is_replaced or (topic, state.index) in vanished) and not has_log(topic, state):
+            found.append(state.key)
+    return found
 
 
 def assignment_request(broker_id: int, broker_epoch: int, assignments: Assignments) -> AssignReplicasToDirsRequest:

@@ -26,6 +26,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.folder_names import SECOND, STRAY
 
 if TYPE_CHECKING:
     from barnabas.broker.replicas.replica_manager import ReplicaManager
@@ -238,6 +239,11 @@ class ReplicaChanges:
         self._remove(state, ErrorCode.KAFKA_STORAGE_ERROR)
         self._take_on(state)
 
+    def begin_anew(self, state: PartitionImage) -> None:
+        """Give a replica that is held back an empty log. Its old one is set aside, and never taken back."""
+        self._remove(state, ErrorCode.NOT_LEADER_OR_FOLLOWER, SECOND)
+        self._take_on(state)
+
     def _take_on(self, state: PartitionImage) -> None:
         """Create this replica after a delay. By now it may exist, or belong to another broker."""
         now = self._manager.metadata.image.topics.partition(state.topic_id, state.index)
@@ -296,6 +302,8 @@ class ReplicaChanges:
             is_new=is_new,
             with_room=partial(self._with_room, is_copy=is_copy),
         )
+        if not is_new and len(state.replicas) == 1 and not state.blank:
+            log.warning("a partition's only replica has no log, and begins empty", topic=topic, partition=state.index)
         self._copies[manager.logs.directory_of(created)] += is_copy
         return created
 
@@ -330,7 +338,7 @@ class ReplicaChanges:
         was = before.topics.partition(state.topic_id, state.index)
         return before is not EMPTY_IMAGE and (was is None or self._broker_id not in was.replicas)
 
-    def _remove(self, state: PartitionImage, error: ErrorCode) -> None:
+    def _remove(self, state: PartitionImage, error: ErrorCode, mark: str = STRAY) -> None:
         manager = self._manager
         partition = manager.by_id.get(state.topic_id, {}).pop(state.index, None)
         if partition is None:
@@ -350,7 +358,7 @@ class ReplicaChanges:
         try:
             if partition.held_back and error is ErrorCode.NOT_LEADER_OR_FOLLOWER:
                 # This log may be better than those that replace it, because the metadata was restored.
-                manager.logs.set_aside(partition.log)
+                manager.logs.set_aside(partition.log, mark)
             else:
                 manager.removals.add(manager.logs.delete(partition.log))
         except StorageError as storage_error:

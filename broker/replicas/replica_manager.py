@@ -274,8 +274,8 @@ class ReplicaManager:
             return False
         return True
 
-    def noted(self, topics: TopicsImage) -> None:
-        """The note on disk covers these states (`restored_metadata.py`). Leaders wait for it from the first call on."""
+    def noted(self, topics: TopicsImage | None) -> None:
+        """The note on disk covers these states (`restored_metadata.py`). With None, leaders wait for no note."""
         waiting, self._awaiting_note, self._noted = self._awaiting_note, {}, topics
         for topic_id, index in waiting:
             partition = self.by_id.get(topic_id, {}).get(index)

@@ -6,7 +6,7 @@ Then the broker logs a warning and holds back all its replicas, until it is know
 (`broker/restore/leader_claims.py`).
 
 A leader commits without a follower only once the note covers the change that allows it. So a broker that has
-acknowledged records which an older ISR lacks always notices.
+acknowledged records which an older ISR lacks notices the restore. If the disk hangs, it warns and commits anyway.
 
 The list of held replicas is written to disk before the first of them takes a role, and updated before each further
 one. So if the broker stops meanwhile, it does not hold back the replicas that have already resumed.
@@ -23,6 +23,7 @@ import trio
 
 from barnabas.broker.channels.controller_channel import ControllerChannel, ControllerUnavailable
 from barnabas.broker.channels.peer_channels import PeerChannels, PeerUnavailable
+from barnabas.broker.replicas.metadata_changes import ReplicaChanges
 from barnabas.broker.restore.agreed_offsets import decode, encode
 from barnabas.broker.restore.leader_claims import LogEnd, Verdict, epoch_to_claim, judge
 from barnabas.metadata.delta import MetadataDelta
@@ -34,7 +35,6 @@ from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.logging import get_logger
 from barnabas.server.quorum.commit_checkpoint import CommittedNote
 from barnabas.server.quorum.driver import OLDER_COPY
-from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
     from barnabas.broker.metadata.cache import MetadataCache
@@ -57,6 +57,7 @@ _FIRST_PAUSE: Final = 0.05
 _LONGEST_PAUSE: Final = 1.0
 _WRITE_INTERVAL: Final = 1.0
 """Seconds between two notes of the committed offset, unless a leader may wait for the next one."""
+_LONGEST_NOTE: Final = 2.0
 _WARNING_INTERVAL: Final = 60.0
 _NAMED: Final = 3
 
@@ -219,9 +220,17 @@ class RestoredMetadata:
         """Returns the offset of the metadata that the note covers."""
         async with self._writing:
             image = self._cache.image
-            await self._threads(self.write_note)
+            timer = self._replicas.timers.call_at(self._replicas.clock() + _LONGEST_NOTE, self._go_on_without_note)
+            try:
+                await self._threads(self.write_note)
+            finally:
+                timer.cancel()
             self._replicas.noted(image.topics)
         return image.offset
+
+    def _go_on_without_note(self) -> None:
+        log.warning("the metadata's disk is slow; until it answers, a crash may hide controllers that were copied back")
+        self._replicas.noted(None)
 
     def write_note(self) -> None:
         """Called in a thread."""
@@ -242,23 +251,24 @@ class RestoredMetadata:
             answers = await self._ask_others(doubtful)
             if await self._settle_some(doubtful, answers, is_patient):
                 continue
-            if doubtful and not is_patient and trio.current_time() >= warn_at:
+            if not is_patient and trio.current_time() >= warn_at and (silent := self._silent(answers)):
                 warn_at = trio.current_time() + _WARNING_INTERVAL
-                self._warn_of_waiting(doubtful, answers)
+                log.warning(
+                    "partitions cannot be used until more of their replicas are online: the controllers were restored",
+                    partitions=len(doubtful),
+                    first=[f"{partition.topic}-{partition.index}" for partition in doubtful[:_NAMED]],
+                    brokers=silent,
+                    advice="start these brokers with all their disks. To give up the records that only they have, take"
+                    " a lost disk out of log.dirs, or run `barnabas cluster forget-broker --force` for a lost broker",
+                )
             await trio.sleep(pause)
             pause = min(2 * pause, _LONGEST_PAUSE)
         log.warning("all partitions have leaders with the best logs", seconds=round(trio.current_time() - began, 3))
 
-    def _warn_of_waiting(self, doubtful: Sequence[Partition], answers: _Answers) -> None:
+    def _silent(self, answers: _Answers) -> list[int]:
         states = filter(None, (self._cache.image.topics.partition(*key) for key in answers))
         silent = {each for state in states for each in state.replicas if each not in answers[state.key]}
-        log.warning(
-            "partitions cannot be used until more of their replicas are online: the controllers were restored",
-            partitions=len(doubtful),
-            first=[f"{partition.topic}-{partition.index}" for partition in doubtful[:_NAMED]],
-            brokers=sorted(silent - {self._broker_id}),
-            advice="start these brokers with all their disks; `barnabas cluster forget-broker` gives up their records",
-        )
+        return sorted(silent - {self._broker_id})
 
     def _hold_back(self, keys: Iterable[_Key]) -> bool:
         """Only these replicas stay in doubt. Returns whether any do."""
@@ -267,10 +277,9 @@ class RestoredMetadata:
 
     async def _settle_some(self, doubtful: Sequence[Partition], answers: _Answers, is_patient: bool) -> bool:
         """One round. Returns whether it settled any replica."""
-        topics, believed, outdone, claims = self._cache.image.topics, [], [], []
-        registered = self._cache.image.cluster.brokers
+        image, believed, outdone, claims = self._cache.image, [], [], []
         for partition in doubtful:
-            state = topics.partition(*partition.key)
+            state = image.topics.partition(*partition.key)
             if state is None or partition.error:
                 continue
             own_end, others = _end_of(partition), answers[partition.key]
@@ -279,22 +288,24 @@ class RestoredMetadata:
                 self._broker_id,
                 own_end,
                 others,
-                awaited=() if partition.log.config.unclean_leader_election_enable else registered,
+                awaited=image.cluster.brokers,
                 is_patient=is_patient,
                 knew_more=self._knew_more,
+                restored_epoch=image.restored_epoch,
             )
             if verdict is Verdict.BELIEVE:
                 believed.append(partition)
             elif verdict is Verdict.BEGIN_ANEW:
                 outdone.append(partition)
             elif verdict is Verdict.CLAIM:
-                claims.append((state, epoch_to_claim(state, own_end, others)))
+                claims.append((state, epoch_to_claim(state, own_end, others, image.restored_epoch)))
                 log.warning(
                     "claiming a partition",
                     topic=partition.topic,
                     partition=partition.index,
                     log_ends_at=str(own_end),
                     others={broker_id: str(end or "not in doubt") for broker_id, end in others.items()},
+                    given_up=sorted(set(state.replicas) - {self._broker_id, *others}),
                 )
         if believed:
             await self._believe(believed)
@@ -307,20 +318,20 @@ class RestoredMetadata:
     async def _begin_anew(self, outdone: Sequence[Partition]) -> None:
         """Copy the leaders' logs again, once the controller no longer relies on these replicas."""
         await self._give_up([partition.key for partition in outdone])
+        image = self._cache.image
         for partition in outdone:
-            if partition.error:
+            state = image.topics.partition(*partition.key)
+            if state is None or partition.error:
                 continue
             log.warning(
-                "a log is copied again from its leader, because it may differ from the leader's",
+                "a log is set aside: the other replicas went on without it, and may lack acknowledged records",
                 topic=partition.topic,
                 partition=partition.index,
                 log_ended_at=str(_end_of(partition)),
             )
-            try:
-                partition.restart_at(0, self._replicas.wall_clock_ms())
-            except StorageError as error:
-                self._replicas.storage_failed(error)
-        await self._believe(outdone)
+            ReplicaChanges(self._replicas, MetadataDelta(image), image).begin_anew(state)
+        old = {partition.key: partition for partition in outdone}
+        await self._believe([each for each in self._replicas if old.get(each.key, each) is not each])
 
     async def _believe(self, believed: Sequence[Partition]) -> None:
         """Take the roles that the metadata names now."""

@@ -368,9 +368,10 @@ class LeaderFetcher:
         fits = not records or self._manager.may_replicate(partition, len(records))
         try:
             if isinstance(outcome, Diverged):
-                before = replica_log.log_end_offset
+                before, committed = replica_log.log_end_offset, partition.high_watermark
                 end = partition.truncate_diverged(outcome.epoch, outcome.end_offset, now_ms)
-                log.info("truncated", topic=partition.topic, partition=partition.index, before=before, end=end)
+                say = log.warning if end < committed else log.info
+                say("truncated", topic=partition.topic, partition=partition.index, before=before, end=end)
             else:
                 result = partition.append_as_follower(records if fits else None, outcome.high_watermark, now_ms)
                 if result is not None:

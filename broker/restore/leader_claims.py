@@ -11,17 +11,19 @@ These rules hold:
 
 - The best log has the latest epoch. If several have it, the longest one is best.
 - Every replica must answer. Any one may have records alone, because `min.insync.replicas` may have been lower since the
-  backup. Only an operator gives a replica up: by unregistering its broker, or by allowing unclean elections.
+  backup. Only an operator gives a replica up, by unregistering its broker. The backup's
+  `unclean.leader.election.enable` does not count, because it may be outdated too.
 - A replica that says that it is not in doubt does not say where its log ends. Perhaps its broker has not noticed the
   restore yet. So its answer only counts after a long time.
 - A replica that is empty, or whose broker knew nothing newer than the backup, does not overrule the metadata alone.
+- A replica that has lost its log claims only after an unclean election.
 - A claimed epoch is higher than all others by `LEAP`. A replica that starts later can tell from this that the partition
-  was claimed, and follows the leader.
+  was claimed, and follows the leader. The epochs in the backup count too, because they may come from older claims.
 - A replica that is not in doubt may have records in epochs that others have too. Before it follows a leader that was
   chosen in this way, it truncates them (`agreed_offsets.py`).
 - A leader may not be in doubt, because its broker was down since before the backup. It is not believed while it is
   alone. If another replica is in sync with it and is not in doubt either for a long time, the two continue unchanged.
-  This log may have other records in the same epochs, so it is copied again from the beginning.
+  This log may have other records in the same epochs, so it is set aside, and the leader's is copied.
 """
 
 from __future__ import annotations
@@ -63,6 +65,8 @@ class DoubtfulState(Protocol):
     def replicas(self) -> tuple[int, ...]: ...
     @property
     def isr(self) -> tuple[int, ...]: ...
+    @property
+    def emptied(self) -> tuple[int, ...]: ...
 
 
 class Verdict(Enum):
@@ -83,12 +87,13 @@ def judge(
     awaited: Container[int],
     is_patient: bool,
     knew_more: bool = True,
+    restored_epoch: int = 0,
 ) -> Verdict:
     """`others`: the replicas that answered, with the ends of their logs, or None if they are not in doubt.
     `awaited`: the brokers that no operator has given up. `is_patient`: there is still time to wait for any replica.
-    `knew_more`: the broker knew newer metadata.
+    `knew_more`: the broker knew newer metadata. `restored_epoch`: the highest leader epoch in the backup.
     """
-    if is_claimed(state.leader_epoch, own_end.epoch):
+    if is_claimed(state.leader_epoch, max(own_end.epoch, restored_epoch)):
         return Verdict.BELIEVE
     is_empty = own_end.offset == 0
     may_be_ahead = (knew_more and not is_empty) or own_end.epoch > state.leader_epoch
@@ -100,9 +105,9 @@ def judge(
     missing = set(state.replicas).difference(ends, others)
     if (is_patient and len(ends) < len(state.replicas)) or any(each in awaited for each in missing):
         return Verdict.WAIT
-    if missing and not others and is_empty and broker_id not in state.isr:
+    if is_empty and broker_id not in state.isr and (broker_id in state.emptied or (missing and not others)):
         return Verdict.WAIT
-    if broker_id != max(ends, key=lambda each: (ends[each], each == state.leader, -each)):
+    if broker_id != max(ends, key=lambda each: (ends[each], each == state.leader, each not in state.emptied, -each)):
         return Verdict.WAIT
     doubts_alone = bool(others) and len(ends) == 1
     return Verdict.BELIEVE if doubts_alone and not may_be_ahead and state.leader != broker_id else Verdict.CLAIM
@@ -114,7 +119,9 @@ def _has_sure_leader(state: DoubtfulState, others: Mapping[int, LogEnd | None], 
     return state.leader in sure and (alone or len(sure.intersection(state.isr)) > 1)
 
 
-def epoch_to_claim(state: DoubtfulState, own_end: LogEnd, others: Mapping[int, LogEnd | None]) -> int:
+def epoch_to_claim(
+    state: DoubtfulState, own_end: LogEnd, others: Mapping[int, LogEnd | None], restored_epoch: int = 0
+) -> int:
     """A leader epoch far beyond all that any replica knows."""
     known = [end.epoch for end in others.values() if end is not None]
-    return max(state.leader_epoch, own_end.epoch, *known) + LEAP
+    return max(state.leader_epoch, own_end.epoch, restored_epoch, *known) + LEAP

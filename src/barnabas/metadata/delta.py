@@ -69,6 +69,7 @@ class MetadataDelta:
         "producer_ids",
         "quotas",
         "restored_end",
+        "restored_epoch",
         "topics",
         "users",
     )
@@ -87,6 +88,7 @@ class MetadataDelta:
         self.quotas = image.quotas
         self.mirrors = image.mirrors
         self.restored_end = image.restored_end
+        self.restored_epoch = image.restored_epoch
 
     def __bool__(self) -> bool:
         return bool(
@@ -145,7 +147,8 @@ class MetadataDelta:
             case MirrorLinkRecord() | RemoveMirrorLinkRecord() | MirrorTopicRecord() | MirrorPartitionRecord():
                 self.mirrors = self.mirrors.changed_by(record)
             case NoOpRecord():
-                self.restored_end = record.restored_end or self.restored_end
+                if record.restored_end:
+                    self.restored_end, self.restored_epoch = record.restored_end, record.restored_epoch
                 if record.request_id:
                     self.answered = self.answered.then(record)
             case LogEpochsRecord():
@@ -179,4 +182,5 @@ class MetadataDelta:
             quotas=self.quotas,
             mirrors=self.mirrors,
             restored_end=self.restored_end,
+            restored_epoch=self.restored_epoch,
         )

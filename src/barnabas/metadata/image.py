@@ -62,6 +62,8 @@ class MetadataImage:
     mirrors: MirrorsImage = field(default=MirrorsImage())
     restored_end: int = 0
     """The end offset of the backup from which the controllers were last restored, or 0."""
+    restored_epoch: int = 0
+    """The highest leader epoch in that backup."""
 
     def records(self) -> Iterator[MetadataRecord]:
         """The image as records: replayed onto an empty image they give an equal one."""
@@ -76,8 +78,12 @@ class MetadataImage:
         yield from self.log_epochs.records()
         yield from self.quotas.records()
         yield from self.mirrors.records()
+        yield from self.restore_marks()
+
+    def restore_marks(self) -> Iterator[NoOpRecord]:
+        """The record that tells of the last restore, if there was one."""
         if self.restored_end:
-            yield NoOpRecord(restored_end=self.restored_end)
+            yield NoOpRecord(restored_end=self.restored_end, restored_epoch=self.restored_epoch)
 
     def __str__(self) -> str:
         return (

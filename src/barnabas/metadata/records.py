@@ -348,6 +348,7 @@ class NoOpRecord(msgspec.Struct, frozen=True, kw_only=True):
     answer: bytes = b""
     """The response, encoded at that version."""
     restored_end: int = 0
+    restored_epoch: int = 0
     """See `MetadataImage`."""
 
 

@@ -66,7 +66,6 @@ class LogConfig(msgspec.Struct, frozen=True):
     segment_index_bytes: int = 10_485_760
     segment_jitter_ms: int = 0
     segment_ms: int = 604_800_000
-    unclean_leader_election_enable: bool = False
 
     @property
     def compact(self) -> bool:

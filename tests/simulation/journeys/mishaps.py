@@ -19,7 +19,7 @@ from tests.simulation.journeys.applications import POISON, QUEUE, now_ms
 from tests.simulation.journeys.journey import until
 from tests.simulation.journeys.ledger import ABORTED, JOBS, LETTERS
 from tests.simulation.journeys.upgrades import finalise
-from tests.simulation.scripted.controllers.restored import copy_of
+from tests.simulation.scripted.controllers.backups import copy_of
 from tests.simulation.world.bucket import URL, SimulatedStore
 
 _FIRST = (JOBS, 0)

@@ -13,7 +13,7 @@ from barnabas.operations.api import tier_status
 from tests.simulation.mirror.sites import PATIENCE, Site, play
 from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, trim, values, write
 from tests.simulation.mirror.test_tiered_sites import SETTINGS, offload_all, roll
-from tests.simulation.scripted.controllers.restored import copy_of
+from tests.simulation.scripted.controllers.backups import copy_of
 from tests.simulation.scripted.script import play as play_alone
 from tests.simulation.scripted.script import until
 from tests.simulation.world.anatomy import replicas_of

@@ -108,7 +108,7 @@ RECORDS: list[MetadataRecord] = [
     FeatureLevelRecord(name="metadata.version", feature_level=33),
     ProducerIdsRecord(broker_id=1, broker_epoch=1, next_producer_id=1000),
     NoOpRecord(request_id=uuid(5), api_key=19, version=7, answer=b"answer"),
-    NoOpRecord(restored_end=17),
+    NoOpRecord(restored_end=17, restored_epoch=4),
     *USERS,
     RemoveUserScramCredentialRecord(name="bob", mechanism=1),
     *TOKENS,

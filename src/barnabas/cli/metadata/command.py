@@ -28,7 +28,7 @@ from barnabas.operations.wording import counted
 
 app = noun("Read, back up and restore the cluster's metadata in a node's files.")
 
-_SHOWN: Final = ("offset", "epoch", "restored_end", "features", "cluster", "topics", "configs")
+_SHOWN: Final = ("offset", "epoch", "restored_end", "restored_epoch", "features", "cluster", "topics", "configs")
 
 MetadataPath = Annotated[
     Path,

@@ -22,7 +22,7 @@ from barnabas import system
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.mirrors import MirrorsImage
-from barnabas.metadata.records import MetadataRecordError, NoOpRecord, decode_record, encode_record
+from barnabas.metadata.records import MetadataRecord, MetadataRecordError, PartitionRecord, decode_record, encode_record
 from barnabas.operations.backup.files import FOLDER, MetadataFiles
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.wording import listed
@@ -147,8 +147,15 @@ class Backup:
 
     def _marked_snapshot(self) -> bytes:
         checkpoint = decode_checkpoint(self.snapshot)
-        records = (*checkpoint.records, encode_record(NoOpRecord(restored_end=self.end.offset)))
+        epoch = max((each.leader_epoch for topic in self.image.topics for each in topic), default=0)
+        marked = replace(self.image, restored_end=self.end.offset, restored_epoch=epoch)
+        records = (encode_record(_not_blank(record)) for record in marked.records())
         return encode_checkpoint(self.voters, records, checkpoint.last_timestamp_ms, self.end.epoch)
+
+
+def _not_blank(record: MetadataRecord) -> MetadataRecord:
+    """A partition may get its first records after the backup."""
+    return msgspec.structs.replace(record, blank=False) if isinstance(record, PartitionRecord) else record
 
 
 def _paused(mirrors: MirrorsImage) -> MirrorsImage:

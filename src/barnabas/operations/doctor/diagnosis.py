@@ -90,6 +90,9 @@ def judge(seen: Examination) -> list[Finding]:
 
 def _not_checked(seen: Examination, what: str) -> Finding:
     brokers = frozenset(map(int, _BROKER.findall(what))) or frozenset(each.broker for each in seen.unreachable)
+    if "UNKNOWN_LEADER_EPOCH" in what:
+        advice = "try again. After `metadata restore`, the brokers' logs name the replicas that a partition waits for"
+        return not_checked(what.partition(":")[0], what, advice, brokers)
     return not_checked(what.partition(":")[0], what, due_to=brokers)
 
 

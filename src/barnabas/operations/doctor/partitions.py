@@ -68,14 +68,20 @@ def _way_to_a_leader(seen: Examination, topic: TopicDescription, numbers: list[i
     partitions = [topic.partitions[number] for number in numbers]
     brokers = {broker for each in partitions for broker in each.replicas}
     running = {each.node.id for each in seen.snapshot.cluster.brokers if not each.fenced}
-    if not brokers <= running or any(each.offline_replicas for each in partitions):
-        return f"start {named_brokers(brokers)}, which should have them; the logs there say why they do not run"
+    if stopped := brokers - running:
+        return f"start {named_brokers(stopped)}, which should have them; the logs there say why they do not run"
+    if failed := {broker for each in partitions for broker in each.offline_replicas}:
+        return f"repair the failed disk of {named_brokers(failed)}, or give up its records and take it out of log.dirs"
     is_tiered = any(each.topic == topic.name for each in seen.tiers)
     result = (
         "brings back what the bucket has, and may lose later records"
         if is_tiered
         else "loses what the new leader lacks"
     )
+    if any(len(each.replicas) > 1 for each in partitions):
+        result += (
+            ". It does not compare logs, so first stop the brokers with shorter ones (`barnabas disk list --json`)"
+        )
     return (
         "their brokers run, but no replica is known to have all records, as after a lost disk. Bring the disk back "
         f"if you can. Then run `barnabas cluster elect-leaders --unclean --topic {topic.name}`, which {result}"

@@ -109,7 +109,7 @@ def _imbalance(seen: Examination) -> Iterator[Finding]:
     for _, partition in seen.snapshot.partitions():
         first = partition.replicas[0] if partition.replicas else NO_LEADER
         preferred[first] += 1
-        if first in active and partition.leader != first:
+        if first in active and partition.leader not in (first, NO_LEADER):
             elsewhere[first] += 1
     for broker, count in sorted(elsewhere.items()):
         if count * 100 > preferred[broker] * _IMBALANCE_PERCENT:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.metadata.topic_configs import topic_configs
+from barnabas.metadata.topic_configs import UNCLEAN_LEADER_ELECTION_ENABLE, topic_configs
 from barnabas.runtime.settings.settings import Settings
 from barnabas.storage.config import LogConfig
 
-_HEEDED: Final = {name.replace("_", ".") for name in LogConfig.__struct_fields__}
+_HEEDED: Final = {UNCLEAN_LEADER_ELECTION_ENABLE, *(name.replace("_", ".") for name in LogConfig.__struct_fields__)}
 """The topic settings that have an effect."""
 
 

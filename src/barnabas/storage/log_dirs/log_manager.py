@@ -43,6 +43,8 @@ class LogManager(LogCheckpoints):
         """Logs that this process has not created. A directory that is offline may have newer ones."""
         self._unused: set[TopicPartition] = set()
         """Those of them that no replica has taken yet."""
+        self.vanished: set[TopicPartition] = set()
+        """Logs that had records at a clean shutdown, and no folder at this start."""
         self.failed_in: dict[TopicPartition, bytes] = {}
         """The ids of the directories that replicas were using when their disks failed."""
         self._preferred: dict[TopicPartition, LogDirectory] = {}
@@ -94,6 +96,8 @@ class LogManager(LogCheckpoints):
                 loads += _loads(directory, directory.partition_folders(), config_of, now_ms)
             except StorageError as error:
                 failed(directory, error)
+        self.vanished = {key for each in self.online if each.clean for key, end in each.recovery_points.items() if end}
+        self.vanished -= {(load.topic, load.partition) for load in loads}
         try:
             for load, topic_id, mark in left_behind(loads, place_of):
                 load.directory.mark(load.folder, topic_id, mark)

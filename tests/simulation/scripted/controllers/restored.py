@@ -10,7 +10,7 @@ must be there. Every record that was acknowledged, before and after, is at its o
 same; within 40 seconds all partitions have their full ISR and take records, also from producers with new ids.
 
 Odd seeds pass one copy through `barnabas metadata backup` and `restore`, so that every broker learns of the restore.
-Otherwise a broker can only tell from its note of the newer metadata, and gets the second that it needs to write that.
+Otherwise a broker can only tell from its note of the newer metadata. Except in `LastCopy`, all get time to write that.
 """
 
 from __future__ import annotations
@@ -19,9 +19,6 @@ import errno
 import random
 from collections import defaultdict
 from collections.abc import Callable
-from copy import deepcopy
-from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any, ClassVar, Final
 
 import trio
@@ -32,12 +29,13 @@ from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import ClientError
 from barnabas.client.producer import Producer
-from barnabas.operations.backup.archive import Backup
+from tests.simulation.scripted.controllers.backups import copy_of, restore_by_command
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.anatomy import image_of, replicas_of
 from tests.simulation.world.cluster import START_MS, Cluster, Node, Violation
-from tests.simulation.world.disk import Folder, Platter, SimulatedDisk
+from tests.simulation.world.disk import Platter
+from tests.simulation.world.pauses import HOST
 
 PARTITIONS: Final = 2
 BOLD: Final = "bold"
@@ -109,7 +107,7 @@ class Restored:
             ]
             await Admin(client).create_topics([*topics, NewTopic(DELETED, PARTITIONS, 3)])
         self._write("old")
-        await self._until("the topics", self._is_in_sync)
+        await self._until("the topics", self._can_be_copied)
         missing = rng.choice([None, None, *cluster.brokers])
         await self._move_leaders(rng.randint(0, 2))
         if missing is not None and rng.random() < 0.5:
@@ -265,6 +263,11 @@ class Restored:
     def _is_in_sync(self) -> bool:
         return not self._missing()
 
+    def _can_be_copied(self) -> bool:
+        """A backup from a controller that lags would lack the topics."""
+        disks = (platter for node in self._cluster.controllers for platter in node.platters.values())
+        return self._is_in_sync() and all(any(DELETED.encode() in it.data for _, it in disk.files()) for disk in disks)
+
     def _replica(self, broker_id: int, key: Any) -> Any:
         return replicas_of(self._cluster.brokers[broker_id - 1]).by_id.get(key[0], {}).get(key[1])
 
@@ -323,7 +326,7 @@ class LoneReturn(Restored):
             topics = [NewTopic(name, PARTITIONS, 3, configs=configs) for name in (BOLD, DELETED)]
             await Admin(client).create_topics(topics)
         self._write("old")
-        await self._until("the topics", self._is_in_sync)
+        await self._until("the topics", self._can_be_copied)
         lone, *others = rng.sample(cluster.brokers, len(cluster.brokers))
         await self._take_away(lone)
         await trio.sleep(rng.uniform(0.0, 1.0))
@@ -371,7 +374,7 @@ class Unnoticed(Restored):
                 [NewTopic(it, PARTITIONS, 3, configs=configs) for it in ("safe", DELETED)]
             )
         self._write("old")
-        await self._until("the topics", self._is_in_sync)
+        await self._until("the topics", self._can_be_copied)
         await trio.sleep(0.1)
         [copy] = self._copied()[cluster.controllers[0].id].values()
         leaders = {state.leader for state in image_of(cluster.brokers[0]).topics.by_name("safe")}
@@ -401,70 +404,59 @@ class LastCopy(Restored):
     """A run in which one broker acknowledges records alone, and dies at once. The stale brokers come back first.
 
     After the command they come long before it, with a backup whose `min.insync.replicas` says that they are enough.
+    That backup has the claims of an earlier restore.
     """
 
     topics: ClassVar = {"safe": TOPICS["safe"]}
+    note_seconds = 0.3
+    replicas_by_hand = 2
 
     async def play(self) -> None:
         cluster = self._cluster
-        last, *stale = self._rng.sample(cluster.brokers, 3 if self._by_command else 2)
+        last, *stale = cluster.brokers[: 3 if self._by_command else self.replicas_by_hand]
+
+        async def with_slow_notes(work):
+            if self.acknowledged and HOST.get() == last.host and getattr(work, "__name__", "") == "write_note":
+                await trio.sleep(self.note_seconds)
+            return await Cluster.in_no_thread(cluster, work)
+
+        cluster.in_no_thread = with_slow_notes
         cluster.start()
         await self._until("the start", cluster.is_ready)
         places = [[node.id for node in (last, *stale)]] * PARTITIONS
         async with self._client() as client, Producer(client) as producer:
-            admin, configs = Admin(client), {"min.insync.replicas": str(len(stale))}
+            admin, configs = Admin(client), {"min.insync.replicas": "2" if self._by_command else "1"}
             await admin.create_topics([NewTopic(it, assignments=places, configs=configs) for it in ("safe", DELETED)])
             await producer.send("safe", b"first", partition=0, timestamp=START_MS)
             await trio.sleep(_NOTE_SECONDS)
-            copies = self._copied()
             if self._by_command:
-                await admin.alter_configs(TOPIC, {"safe": {"min.insync.replicas": "1"}})
+                await self._go_back(self._copied(), last)
+                await self._until("the first restore", self._is_in_sync)
+            copies = self._copied()
+            self.acknowledged["safe", 0]["first"] = 0
             for node in stale:
                 await node.kill()
+            if self._by_command:
+                await admin.alter_configs(TOPIC, {"safe": {"min.insync.replicas": "1"}})
             sent = await producer.send("safe", b"alone", partition=0, timestamp=START_MS)
             self.acknowledged["safe", 0]["alone"] = sent.offset
-            for node in last, *cluster.nodes:
-                await node.kill()
+            await self._go_back(copies, last)
+        await self._end()
+
+    async def _go_back(self, copies: dict[int, dict[str, Platter]], last: Node) -> None:
+        cluster = self._cluster
+        for node in last, *cluster.nodes:
+            await node.kill()
         await trio.sleep(_RESTORE_SECONDS)
         self._put_back(copies)
-        for node in cluster.nodes:
-            if node is not last:
+        for nodes in cluster.controllers, [node for node in cluster.brokers if node is not last], [last]:
+            for node in nodes:
                 node.start()
-        await trio.sleep(10.0)
-        last.start()
-        await self._end()
+            await trio.sleep(8.0)
 
 
 _KINDS: Final = {0: LoneReturn, 5: LoneReturn, 6: Unnoticed, 7: Unnoticed, 3: LastCopy, 4: LastCopy}
 """By the seed's last digit."""
-
-
-def copy_of(platter: Platter) -> Platter:
-    """As a backup of a disk that is in use has it: all files at one moment."""
-    copy = Platter(random.Random(0))
-    copy.root = deepcopy(platter.root)
-    assert isinstance(copy.root, Folder)
-    for _, inode in copy.files():
-        inode.undo.clear()
-    return copy
-
-
-def restore_by_command(node: Node, copy: Platter) -> None:
-    [(path, platter)] = node.platters.items()
-    node.platters[path] = Platter(random.Random(0))
-    disk = SimulatedDisk(node.platters[path], path)
-    with TemporaryDirectory() as source, TemporaryDirectory() as target:
-        for folder, each in (source, copy), (target, platter):
-            for name, inode in each.files():
-                Path(folder, name).parent.mkdir(exist_ok=True)
-                Path(folder, name).write_bytes(inode.data)
-        Backup.take(source).restore(Path(target), node.id, is_broker=node.is_broker)
-        for file in sorted(Path(target).rglob("[!.]*")):
-            if file.is_dir():
-                disk.make_directory(file.name)
-            else:
-                disk.write_file(str(file.relative_to(target)), file.read_bytes())
-    disk.sync()
 
 
 def has_snapshots(seed: int) -> bool:
@@ -472,13 +464,12 @@ def has_snapshots(seed: int) -> bool:
     return seed % 4 != 0
 
 
-def run_restored(seed: int, trace: Trace | None = None, *, snapshots: bool = False) -> None:
+def run_restored(seed: int, trace: Trace | None = None, *, snapshots: bool = False, kind=None) -> None:
     """AssertionError where a promise is broken."""
-    trace = trace or Trace()
+    trace, kind = trace or Trace(), kind or _KINDS.get(seed % 10, Restored)
 
     async def main() -> None:
         async with trio.open_nursery() as nursery:
-            kind = _KINDS.get(seed % 10, Restored)
             await kind(seed, nursery, trace, snapshots=snapshots).play()
             nursery.cancel_scope.cancel()
 

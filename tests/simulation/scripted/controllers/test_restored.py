@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.simulation.fixed_seeds import seeds
-from tests.simulation.scripted.controllers.restored import run_restored
+from tests.simulation.scripted.controllers.restored import LastCopy, run_restored
 
 
 @pytest.mark.parametrize("seed", seeds(1, 3, 4, 6, 7, 16, proof=[2, 9]))
@@ -16,3 +16,33 @@ def test_no_acknowledged_record_is_lost_with_the_controllers_memory(seed: int) -
 @pytest.mark.parametrize("seed", [2, 29])
 def test_metadata_logs_that_begin_behind_snapshots(seed: int) -> None:
     run_restored(seed, snapshots=True)
+
+
+def test_a_log_that_two_stale_replicas_overrule_is_set_aside():
+    kept = []
+
+    class Overruled(LastCopy):
+        replicas_by_hand = 3
+
+        def _check(self):
+            platters = (each for node in self._cluster.brokers for each in node.platters.values())
+            kept.extend(name for each in platters for name, inode in each.files() if b"alone" in inode.data)
+
+    run_restored(4, kind=Overruled)
+    assert [name.split(".")[0] for name in kept] == ["safe-0_second"]
+
+
+def test_a_note_that_hangs_does_not_stop_acknowledgements():
+    acknowledged = {}
+
+    class Hung(LastCopy):
+        note_seconds = float("inf")
+
+        async def _go_back(self, *_):
+            pass
+
+        async def _end(self):
+            acknowledged.update(self.acknowledged["safe", 0])
+
+    run_restored(4, kind=Hung)
+    assert acknowledged == {"first": 0, "alone": 1}

@@ -1,14 +1,17 @@
 """A disk with a partition's only replica is taken away, and put back."""
 
+import pytest
 import trio
 
 from barnabas.client.admin import Admin
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.producer import Producer
+from tests.simulation.scripted.controllers.backups import copy_of, restore_by_command
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.anatomy import image_of, replicas_of
 from tests.simulation.world.cluster import START_MS, Cluster
+from tests.simulation.world.disk import SimulatedDisk
 
 
 async def settled(cluster):
@@ -26,7 +29,7 @@ async def write(cluster):
             await producer.send("t", b"v", partition=partition, timestamp=START_MS)
 
 
-def play(script):
+def play(script, *, is_written=True):
     trace = Trace()
 
     async def main():
@@ -37,7 +40,8 @@ def play(script):
             await settled(cluster)
             async with cluster.client("client-0") as client:
                 await Admin(client).create_topics([NewTopic("t", 2, 1)])
-            await write(cluster)
+            if is_written:
+                await write(cluster)
             await script(cluster, *cluster.brokers)
             nursery.cancel_scope.cancel()
 
@@ -74,3 +78,36 @@ def test_it_does_not_lead_by_itself_after_its_replacement_took_records():
         assert await settled(cluster) == [(1, False), (1, False)]
 
     play(script)
+
+
+def test_a_replica_whose_folder_was_removed_does_not_lead():
+    async def script(cluster, broker):
+        await broker.stop()
+        [disk] = [it for path, each in broker.platters.items() if (it := SimulatedDisk(each, path)).exists("t-0")]
+        disk.rename("t-0", "elsewhere")
+        broker.start()
+        assert await settled(cluster) == [(0, False), (1, True)]
+
+    play(script)
+
+
+@pytest.mark.parametrize("before", [0, 1])
+def test_after_a_restore_its_partition_waits_for_it(before):
+    async def script(cluster, broker):
+        [controller], paths = cluster.controllers, list(broker.platters)
+        await trio.sleep(1)
+        backup = copy_of(*controller.platters.values())
+        await write(cluster)
+        await broker.stop()
+        await controller.stop()
+        await trio.sleep(3)
+        restore_by_command(controller, backup)
+        controller.start()
+        for listed, state in (paths[:1], (0, False)), (paths, (before + 1, True)):
+            broker.configure({"log.dirs": ",".join(listed)})
+            broker.start()
+            await trio.sleep(40)  # simulated, and longer than a replica's patience
+            assert await settled(cluster) == [state, (before + 1, True)]
+            await broker.stop()
+
+    play(script, is_written=bool(before))

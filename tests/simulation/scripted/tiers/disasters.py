@@ -24,7 +24,7 @@ from barnabas.operations.tier.restore import execute_restore
 from barnabas.protocol.types import uuid_text
 from tests.simulation.faults.buckets import trouble_bucket
 from tests.simulation.invariants.tiers import TierInvariants
-from tests.simulation.scripted.controllers.restored import copy_of
+from tests.simulation.scripted.controllers.backups import copy_of
 from tests.simulation.scripted.script import play, until
 from tests.simulation.workloads.tiers import TierLoad
 from tests.simulation.workloads.trimming import Deletions

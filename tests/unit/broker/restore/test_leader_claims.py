@@ -17,6 +17,7 @@ class State:
     leader_epoch: int = 5
     replicas: tuple[int, ...] = (1, 2, 3)
     isr: tuple[int, ...] = (1,)
+    emptied: tuple[int, ...] = ()
 
 
 SHORT, LONG, LATER, EMPTY = LogEnd(4, 100), LogEnd(4, 120), LogEnd(6, 90), LogEnd(-1, 0)

@@ -67,6 +67,8 @@ def test_partitions_without_a_leader() -> None:
     [found] = partitions.check(seen(topic("t", gone, partition(2, 3, 1), gone), cluster=brokers(fenced=(1, 2))))
     assert str(found) == "error offline-partitions: topic t: 2 partitions without a leader: 0, 2"
     assert "start brokers 1, 2, which should have them" in found.advice
+    [half] = partitions.check(seen(topic("t", gone), cluster=brokers(fenced=(2,))))
+    assert "start broker 2, which" in half.advice
     [lost] = partitions.check(seen(topic("t", gone)))
     assert "elect-leaders --unclean --topic t" in lost.advice
 

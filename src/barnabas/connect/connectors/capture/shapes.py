@@ -25,7 +25,7 @@ _KIND: Final = "shape"
 _IF_KNOWN: Final = "; hide it too, or exclude its table"
 _IF_ABSENT: Final = ", which does not exist. If it was renamed, replace its old name in the settings with the new one"
 _PLAIN_PATTERN: Final = re.compile(r"([\w.-]+)\.(\w+|\([\w|]+\))")
-_CHOICE: Final = re.compile(r"([^()|]*[^()|\\])\((?:\?:)?([\w|]+)\)\$?")
+_CHOICE: Final = re.compile(r"(?!.*\\Q)([^()|]*[^()|\\])\((?:\?:)?([\w|]+)\)((?:\.\*)?\$?)")
 
 
 class Shapes:
@@ -90,7 +90,7 @@ class Shapes:
     def _report(self, captured: Mapping[str, Shape]) -> None:
         hidden = [f"{table}.{name}" for table, shape in captured.items() for name in self._hidden(table, shape)]
         prefix = self._settings.topic_prefix
-        _log.info("masks and column.exclude.list hide only these columns", columns=hidden, topic_prefix=prefix)
+        _log.info("patterns hide these columns in values, but not in keys", columns=hidden, topic_prefix=prefix)
         if idle := [each for each in _choices(self._patterns) if not any(matches([each], name) for name in hidden)]:
             _log.warning(
                 "patterns hide nothing, because they match no SCHEMA.TABLE.COLUMN as it is named today",
@@ -172,7 +172,7 @@ def _choices(patterns: Iterable[str]) -> Iterator[str]:
     """Splits .*(a|b) into .*a and .*b, because one of them may be outdated."""
     for pattern in patterns:
         found = _CHOICE.fullmatch(pattern)
-        yield from (found[1] + name for name in found[2].split("|")) if found else [pattern]
+        yield from (found[1] + name + found[3] for name in found[2].split("|")) if found else [pattern]
 
 
 def _resembles(old: Shape, now: Shape) -> bool:

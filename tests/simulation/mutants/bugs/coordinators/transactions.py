@@ -98,7 +98,7 @@ MUTANTS: Final = (
         "a new coordinator of groups does not know how transactions ended",
         (Patch(loading, "_markers", _no_markers),),
         promise="not all is processed",
-        seed=1,
+        seed=2,
         extras=_TRANSACTIONS,
     ),
 )

@@ -29,7 +29,7 @@ MUTANTS: Final = (
         "a restore leaves no mark",
         (Patch(Backup, "_marked_snapshot", lambda self: self.snapshot),),
         promise="was acknowledged at",
-        seed=6,
+        seed=3,
         alone=run_restored,
     ),
     Mutant(
@@ -44,6 +44,13 @@ MUTANTS: Final = (
         (Patch(ReplicaManager, "is_noted", lambda *_: True),),
         promise="was acknowledged at",
         seed=4,
+        alone=run_restored,
+    ),
+    Mutant(
+        "a second restore believes the claims of the first",
+        (Patch(restored_metadata, "judge", lambda *facts, **more: judge(*facts, **more | {"restored_epoch": 0})),),
+        promise="was acknowledged at",
+        seed=3,
         alone=run_restored,
     ),
 )

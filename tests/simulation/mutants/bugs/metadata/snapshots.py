@@ -32,7 +32,7 @@ MUTANTS: Final = (
         "snapshots forget the earlier epochs of the quorum",
         (Patch(LogEpochs, "then", lambda epochs, later, end_offset: LogEpochs((1,), (0,))),),
         promise="leads as if it lacked nothing",
-        seed=2,
+        seed=6,
         kinds=QUORUM,
         settings=OFTEN,
     ),
