@@ -174,6 +174,8 @@ class Broker:
         self._directories.begin_loading()
         await parts.log_dirs.loader.load(self._environment.clock_ms())
         logs = self._directories.logs
+        if logs.previous_broker_epoch < 0 and parts.log_dirs.restored.is_suspected():
+            logs.vanished.clear()  # topics that were deleted just before the crash may be back
         await parts.log_dirs.assignments.give_up_emptied(logs, logs.directories)
         await parts.log_dirs.restored.read_certain_ends()
         await parts.log_dirs.restored.log_is_up_to_date()

@@ -114,7 +114,7 @@ def emptied_replicas(
     `directories` are the ids of all log directories. All of them must work, because the log may be in a failed one. If
     a log is missing from a directory that was not replaced, it was never written to, or it was lost in a power cut.
     That is an unclean shutdown, which the metadata already takes into account. The exceptions are `vanished`: the logs
-    whose folders were removed after a clean shutdown.
+    whose folders were on disk, and have been removed.
     """
     found = []
     for state in image.topics.hosted_by(broker_id):

@@ -302,8 +302,8 @@ class ReplicaChanges:
             is_new=is_new,
             with_room=partial(self._with_room, is_copy=is_copy),
         )
-        if not is_new and len(state.replicas) == 1 and not state.blank:
-            log.warning("a partition's only replica has no log, and begins empty", topic=topic, partition=state.index)
+        if not is_new and not state.blank and self._counts(state):
+            log.warning("a replica that may lead has no log, and begins empty", topic=topic, partition=state.index)
         self._copies[manager.logs.directory_of(created)] += is_copy
         return created
 

@@ -121,6 +121,11 @@ class RestoredMetadata:
         before = self._metadata_log.note_before
         return before is not None and self._is_continued(before.end)
 
+    def is_suspected(self) -> bool:
+        """Whether the note from before this start shows a restore."""
+        before = self._metadata_log.note_before
+        return before is not None and (not self.is_heir() or _is_restored_since(before.end, self._cache.image))
+
     def _is_continued(self, end: EpochOffset) -> bool:
         """Whether the metadata log still has everything that was committed up to `end`."""
         if end.offset < self._metadata_log.start_offset:

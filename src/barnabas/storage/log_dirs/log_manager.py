@@ -44,7 +44,7 @@ class LogManager(LogCheckpoints):
         self._unused: set[TopicPartition] = set()
         """Those of them that no replica has taken yet."""
         self.vanished: set[TopicPartition] = set()
-        """Logs that had records at a clean shutdown, and no folder at this start."""
+        """Logs that a checkpoint names, but that have no folder. The checkpoint's sync made their folders durable."""
         self.failed_in: dict[TopicPartition, bytes] = {}
         """The ids of the directories that replicas were using when their disks failed."""
         self._preferred: dict[TopicPartition, LogDirectory] = {}
@@ -96,8 +96,7 @@ class LogManager(LogCheckpoints):
                 loads += _loads(directory, directory.partition_folders(), config_of, now_ms)
             except StorageError as error:
                 failed(directory, error)
-        self.vanished = {key for each in self.online if each.clean for key, end in each.recovery_points.items() if end}
-        self.vanished -= {(load.topic, load.partition) for load in loads}
+        self._note_vanished(self.online, loads)
         try:
             for load, topic_id, mark in left_behind(loads, place_of):
                 load.directory.mark(load.folder, topic_id, mark)
@@ -118,10 +117,15 @@ class LogManager(LogCheckpoints):
     ) -> list[LogLoad]:
         """The logs to open in a directory that works again. `folders` are its `partition_folders`."""
         loads = _loads(directory, folders, config_of, now_ms)
+        self._note_vanished([directory], loads)
         for load in loads:
             if not self.is_used(load.topic, load.partition):  # else another directory may have a newer log
                 self._unloaded[load.topic, load.partition] = directory
         return loads
+
+    def _note_vanished(self, directories: Iterable[LogDirectory], loads: Iterable[LogLoad]) -> None:
+        self.vanished.update(key for directory in directories for key in directory.high_watermarks)
+        self.vanished.difference_update((load.topic, load.partition) for load in loads)
 
     def bring_back(self, failed: LogDirectory, returned: LogDirectory) -> None:
         """Use a directory again. `returned` takes the place of the object that failed, and its logs are added."""

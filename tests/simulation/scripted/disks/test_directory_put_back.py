@@ -80,9 +80,11 @@ def test_it_does_not_lead_by_itself_after_its_replacement_took_records():
     play(script)
 
 
-def test_a_replica_whose_folder_was_removed_does_not_lead():
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_a_replica_whose_folder_was_removed_does_not_lead(end):
     async def script(cluster, broker):
-        await broker.stop()
+        await trio.sleep(11)  # simulated, and longer than the time between two checkpoints
+        await getattr(broker, end)()
         [disk] = [it for path, each in broker.platters.items() if (it := SimulatedDisk(each, path)).exists("t-0")]
         disk.rename("t-0", "elsewhere")
         broker.start()
