@@ -32,6 +32,7 @@ _MOST_UPLOADS: Final = 4
 """Each upload to a cloud holds about 15 MB."""
 _MOST_REQUESTS: Final = 6
 _FIRST_PAUSE: Final = 0.25
+_URGENT_PAUSE: Final = 2.0
 _LONGEST_PAUSE: Final = 30.0
 _SAY_AGAIN_SECONDS: Final = 60.0
 
@@ -100,9 +101,9 @@ class Resources:
         check_unchanged(partition, generation)
         return result
 
-    def pause_after(self, failures: int) -> float:
-        """Seconds until the next attempt."""
-        pause: float = min(_FIRST_PAUSE * 2 ** min(failures - 1, 10), _LONGEST_PAUSE)
+    def pause_after(self, failures: int, *, is_urgent: bool = False) -> float:
+        """Seconds until the next attempt. `is_urgent`: a leader serves nothing meanwhile."""
+        pause: float = min(_FIRST_PAUSE * 2 ** min(failures - 1, 10), _URGENT_PAUSE if is_urgent else _LONGEST_PAUSE)
         return pause * self.context.rng.uniform(0.75, 1.0)
 
     def failed(self, who: object, what: str, reason: str) -> None:

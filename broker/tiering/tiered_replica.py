@@ -243,7 +243,7 @@ class TieredReplica:
         if not is_race or self._failures > _QUIET_RACES:
             self._error = reason
             resources.failed(self, f"{partition.topic}-{partition.index}", reason)
-        deadline = trio.current_time() + resources.pause_after(self._failures)
+        deadline = trio.current_time() + resources.pause_after(self._failures, is_urgent=partition.awaits_bucket)
         self._retry = resources.context.timers.call_at(deadline, self._try_again)
 
     # Figures
