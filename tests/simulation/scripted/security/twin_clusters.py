@@ -58,6 +58,9 @@ _SETTINGS: Final = {
     "transaction.state.log.replication.factor": 1,
     "transaction.state.log.min.isr": 1,
     "group.initial.rebalance.delay.ms": 0,
+    # The records' timestamps are old, so retention would change the hidden topic in a long run.
+    "log.initial.task.delay.ms": 900_000,
+    "log.retention.check.interval.ms": 900_000,
 }
 _BY_CHANCE: Final = (
     *("member_id", "leader", "producer_id", "transaction_start_time_ms"),
