@@ -174,7 +174,9 @@ class Broker:
         self._directories.begin_loading()
         await parts.log_dirs.loader.load(self._environment.clock_ms())
         logs = self._directories.logs
-        if logs.previous_broker_epoch < 0 and parts.log_dirs.restored.is_suspected():
+        if not parts.log_dirs.restored.is_suspected():
+            logs.vanished |= parts.log_dirs.loader.displaced
+        elif logs.previous_broker_epoch < 0:
             logs.vanished.clear()  # topics that were deleted just before the crash may be back
         await parts.log_dirs.assignments.give_up_emptied(logs, logs.directories)
         await parts.log_dirs.restored.read_certain_ends()

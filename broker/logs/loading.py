@@ -72,6 +72,8 @@ class LogLoader:
         each directory whose disk fails, before the directory is taken offline.
         """
         self.progress: Final = LoadProgress()
+        self.displaced: Final = set[tuple[str, int]]()
+        """Partitions that have had records here, and whose folders named another topic."""
         self._logs = logs
         self._log_config = log_config
         self._wanted = wanted
@@ -174,6 +176,8 @@ class LogLoader:
                 log.warning("log repaired", topic=load.topic, partition=load.partition, what=note)
             self._logs.add(load, found)
         elif isinstance(found, PartitionLog) or found.is_log:
+            if newer is None and load.directory.high_watermarks.get(key := (load.topic, load.partition)):
+                self.displaced.add(key)
             await self._take_out(load, found, SECOND if has_moved else STRAY)
         else:
             self._logs.leave(load)

@@ -17,13 +17,13 @@ from confluent_kafka import Producer
 from barnabas.storage.disk.checkpoint import (
     CLEAN_SHUTDOWN,
     HIGH_WATERMARKS,
+    LEADER_EPOCHS,
     LOG_START_OFFSETS,
     META_PROPERTIES,
     PARTITION_METADATA,
     RECOVERY_POINTS,
     parse_offsets,
 )
-from barnabas.storage.log.leader_epochs import FILE_NAME as LEADER_EPOCHS
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
 from tests.support.kafka.tools import Tools

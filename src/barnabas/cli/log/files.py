@@ -24,6 +24,7 @@ from barnabas.storage.disk.checkpoint import (
     CLEAN_SHUTDOWN,
     CLEANER_OFFSETS,
     HIGH_WATERMARKS,
+    LEADER_EPOCHS,
     LOG_START_OFFSETS,
     META_PROPERTIES,
     PARTITION_METADATA,
@@ -34,7 +35,6 @@ from barnabas.storage.disk.checkpoint import (
     parse_offsets,
     parse_partition_metadata,
 )
-from barnabas.storage.log.leader_epochs import FILE_NAME as LEADER_EPOCHS
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.producers.state import CorruptSnapshot, ProducerStates
 from barnabas.storage.segments.index import OffsetIndex, TimeIndex

@@ -7,9 +7,9 @@ from itertools import pairwise
 
 from barnabas.raft.checkpoint import CorruptCheckpoint
 from barnabas.raft.stored_batches import sound_batches
-from barnabas.storage.disk.checkpoint import RECENT_EPOCHS
+from barnabas.storage.disk.checkpoint import LEADER_EPOCHS, RECENT_EPOCHS
 from barnabas.storage.disk.disk import Disk
-from barnabas.storage.log.leader_epochs import FILE_NAME, read_epochs
+from barnabas.storage.log.leader_epochs import read_epochs
 from barnabas.storage.segments import scan
 from barnabas.storage.segments.rot import has_rotted
 
@@ -24,7 +24,7 @@ def check_log(disk: Disk, folder: str, snapshot_end: int, *, is_voter: bool) -> 
     bases = numbered(disk, folder, "log")
     stops = (at for at in numbered(disk, folder, "snapshot") if at > snapshot_end and at not in bases)
     closed_at = max(stops, default=0)
-    synced, recent = (read_epochs(disk, f"{folder}/{name}") for name in (FILE_NAME, RECENT_EPOCHS))
+    synced, recent = (read_epochs(disk, f"{folder}/{name}") for name in (LEADER_EPOCHS, RECENT_EPOCHS))
     # After a crash, either list may be outdated. Neither knows of an epoch that began after its last one.
     last_start = max((start for _, start in recent.entries()), default=-1)
     for base, following in pairwise([*bases, snapshot_end + 1]):

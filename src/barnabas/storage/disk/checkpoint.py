@@ -20,6 +20,7 @@ CLEANER_OFFSETS = "cleaner-offset-checkpoint"
 CLEAN_SHUTDOWN = ".kafka_cleanshutdown"
 META_PROPERTIES = "meta.properties"
 PARTITION_METADATA = "partition.metadata"
+LEADER_EPOCHS = "leader-epoch-checkpoint"
 MOVING_TO = "moving-to"
 LOST_RECORDS = "lost-records"
 NEW_LOGS = "new-logs"
@@ -55,6 +56,11 @@ def verified(data: bytes) -> bytes:
     if has_checksum(data) and (text == data or not with_checksum(text).startswith(data)):
         raise WrongChecksum("it does not match its checksum, which is the blanks at its end")
     return data
+
+
+def differ_in_a_bit(one: bytes, other: bytes) -> bool:
+    """True for equal ones too."""
+    return len(one) == len(other) and (int.from_bytes(one) ^ int.from_bytes(other)).bit_count() <= 1
 
 
 def parse_checkpoint(data: bytes) -> list[list[str]]:

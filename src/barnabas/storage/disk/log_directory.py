@@ -38,6 +38,7 @@ from barnabas.storage.disk.checkpoint import (
 from barnabas.storage.disk.disk import Disk, Lock, StorageError
 from barnabas.storage.disk.file_kinds import take_over
 from barnabas.storage.disk.folder_names import DELETED, mark_of, marked, partition_of
+from barnabas.storage.disk.inherited_starts import inherited_starts
 from barnabas.storage.disk.reserve import if_there_is_room
 
 LOCK_FILE = ".lock"
@@ -158,7 +159,11 @@ class LogDirectory:
         self.is_own = not foreign
         if self.is_own:
             return
-        for folder, _, _ in self.partition_folders():
+        folders = self.partition_folders()
+        if LOG_START_OFFSETS in foreign:
+            starts = inherited_starts(self.disk, folders, self.notes, clean=self.disk.exists(CLEAN_SHUTDOWN))
+            self.log_start_offsets, self._written[LOG_START_OFFSETS] = starts, dict(starts)
+        for folder, _, _ in folders:
             with suppress(StorageError):  # whoever opens this log meets the error again
                 take_over(self.disk, folder)
         self.disk.sync()

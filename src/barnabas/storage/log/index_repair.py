@@ -37,8 +37,8 @@ def check_transaction_indexes(
             if producers is None or segment.base_offset in snapshots:
                 producers = load_producers(snapshots, SegmentList(segments[:number]), segment.base_offset, notes)
             ended = (aborted_by(producers, producers.replay(batch)) for batch in CheckedBatches(segment))
-            # Another program's index may differ without being wrong.
-            harm = "missing" if not index.exists else "damaged" if index.has_checksum else None
+            # Another program's index may differ, or be left out, without being wrong.
+            harm = index.has_checksum and ("damaged" if index.exists else "missing")
             if index.rebuild(list(filter(None, ended))) and harm:
                 notes.append(f"{index.path} is {harm}, and is rebuilt")
         segment.release()

@@ -13,7 +13,6 @@ from bisect import bisect_left, bisect_right
 from barnabas.storage.disk.checkpoint import CorruptCheckpoint, format_checkpoint, parse_checkpoint
 from barnabas.storage.disk.disk import Disk
 
-FILE_NAME = "leader-epoch-checkpoint"
 UNDEFINED_EPOCH = -1
 UNDEFINED_OFFSET = -1
 

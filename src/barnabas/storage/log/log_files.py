@@ -11,9 +11,8 @@ from functools import partial
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk.checkpoint import LOST_RECORDS, MOVING_TO, RECENT_EPOCHS
+from barnabas.storage.disk.checkpoint import LEADER_EPOCHS, LOST_RECORDS, MOVING_TO, RECENT_EPOCHS
 from barnabas.storage.disk.disk import Disk, StorageError
-from barnabas.storage.log import leader_epochs as epochs_file
 from barnabas.storage.log.blocking_work import Flush
 from barnabas.storage.log.gaps import ADVICE, Gap
 from barnabas.storage.log.leader_epochs import LeaderEpochs
@@ -262,7 +261,7 @@ class LogFiles:
             self.take_back(flush)
             raise
         if self.epochs.dirty:
-            flush.epochs = (f"{self.directory}/{epochs_file.FILE_NAME}", self.epochs.to_file())
+            flush.epochs = (f"{self.directory}/{LEADER_EPOCHS}", self.epochs.to_file())
             self.epochs.dirty = False
         flush.paths, self._unsynced = self._unsynced, []
         flush.new_files, self._new_files = self._new_files, False

@@ -7,6 +7,7 @@ from typing import Final
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import (
+    LEADER_EPOCHS,
     LOST_RECORDS,
     MOVING_TO,
     PARTITION_METADATA,
@@ -16,7 +17,6 @@ from barnabas.storage.disk.checkpoint import (
 )
 from barnabas.storage.disk.disk import Disk
 from barnabas.storage.disk.file_kinds import LOG_SUFFIX, SUFFIXES
-from barnabas.storage.log import leader_epochs as epochs_file
 from barnabas.storage.log.gaps import GapCheck, offsets_in
 from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs
 from barnabas.storage.log.local_starts import LOCAL_START_SUFFIX, LocalStarts
@@ -141,11 +141,11 @@ class LogFolder:
             self.notes.append(f"{PARTITION_METADATA}: {error}")
 
     def _read_epochs(self) -> None:
-        data = self.disk.read_file(f"{self.directory}/{epochs_file.FILE_NAME}")
+        data = self.disk.read_file(f"{self.directory}/{LEADER_EPOCHS}")
         try:
             self.epochs = LeaderEpochs() if data is None else LeaderEpochs.from_file(data)
         except CorruptCheckpoint as error:
-            self.notes.append(f"{epochs_file.FILE_NAME}: {error}; the epochs are read from the log")
+            self.notes.append(f"{LEADER_EPOCHS}: {error}; the epochs are read from the log")
             self.epochs.dirty = True
 
     def _unsynced_epochs(self, recovery_point: int) -> list[tuple[int, int]]:

@@ -21,10 +21,9 @@ from contextlib import suppress
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, end_txn_marker
-from barnabas.storage.disk.checkpoint import PARTITION_METADATA
+from barnabas.storage.disk.checkpoint import LEADER_EPOCHS, PARTITION_METADATA
 from barnabas.storage.disk.disk import Buffer, LogSlice, StorageError
 from barnabas.storage.disk.log_directory import METADATA_TOPIC
-from barnabas.storage.log import leader_epochs as epochs_file
 from barnabas.storage.log.append_result import AppendResult
 from barnabas.storage.log.blocking_work import Removal
 from barnabas.storage.log.follower_append import batches_to_append, runs
@@ -370,7 +369,7 @@ class PartitionLog(LogFiles):
         known = LeaderEpochs(list(epochs))
         known.truncate_from_end(offset)
         known.truncate_from_start(self.log_start_offset)
-        self._disk.write_file(f"{self.directory}/{epochs_file.FILE_NAME}", known.to_file())
+        self._disk.write_file(f"{self.directory}/{LEADER_EPOCHS}", known.to_file())
         self.snapshots.take(states)
         self._disk.open(self.snapshots.path(offset)).fdatasync()
         if self.log_start_offset < offset:
@@ -415,7 +414,7 @@ class PartitionLog(LogFiles):
         if self._flush is not None:
             self._flush.forget_epochs()
         known = LeaderEpochs(list(epochs))
-        self._disk.write_file(f"{self.directory}/{epochs_file.FILE_NAME}", known.to_file())
+        self._disk.write_file(f"{self.directory}/{LEADER_EPOCHS}", known.to_file())
         self.ordered_start.doubt(self.log_start_offset)  # after a crash, the next file would make it look ordered
         self.ordered_start.sync()
         self.local_starts.add(self._segments[0].base_offset)

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections import deque
 from contextlib import suppress
+from typing import Final
 
 import msgspec
 
@@ -33,6 +34,8 @@ from barnabas.storage.segments.checked_batches import CheckedBatches, DamagedBat
 from barnabas.storage.segments.rot import has_rotted
 from barnabas.storage.segments.segment import Segment, new_segment
 from barnabas.storage.segments.segment_list import EMPTYING, SegmentList, emptying
+
+_COPY_AGAIN: Final = "To copy them from another replica, stop this broker and remove the partition's folder"
 
 
 def open_log(
@@ -86,6 +89,7 @@ class _Opening(LogFolder):
         super().__init__(disk, directory, config, now_ms)
         self.topic, self.partition = key
         self.noted = noted
+        self._hides_gaps = config.compact and not noted.is_own
         self.recovered: ProducerStates | None = None
         """The state at the log's end. None as long as the log counts as clean."""
 
@@ -189,11 +193,10 @@ class _Opening(LogFolder):
 
     def _protect_segments(self) -> None:
         """Only after the gaps are settled, because what is rebuilt across one must be rebuilt again."""
-        is_inherited = self.config.compact and not self.noted.is_own
         for segment in self.segments:
             with if_there_is_room():
                 segment.transaction_index.save_checksum()
-            may_have_gaps = is_inherited or segment.base_offset < self.noted.cleaned
+            may_have_gaps = self._hides_gaps or segment.base_offset < self.noted.cleaned
             if may_have_gaps and segment.size and not segment.gap_index.exists:
                 index_gaps(segment)
 
@@ -211,7 +214,7 @@ class _Opening(LogFolder):
             is_aged = self.topic_id == ZERO_UUID and self.noted.high_watermark >= 0
             accepted = [gap for gap in gaps if not (is_aged or self._may_hide_marker(gap))]
             self.gaps.adopt(accepted)
-            self.notes += (f"there is {gap}; readers skip them from now on" for gap in accepted)
+            self.notes += (f"there is {gap}; readers skip them from now on. {_COPY_AGAIN}" for gap in accepted)
         return gaps
 
     def _may_hide_marker(self, gap: Gap) -> bool:
@@ -249,7 +252,7 @@ class _Opening(LogFolder):
             return [gap]
         self.notes.append(
             f"the segments from {gap.start} up to {gap.end} were removed by hand or by Apache Kafka;"
-            " once this replica leads, the others delete those records too, unless a bucket has them"
+            f" once this replica leads, the others delete those records too, unless a bucket has them. {_COPY_AGAIN}"
         )
         return [] if self.config.delete else [gap]
 
@@ -361,8 +364,8 @@ class _Opening(LogFolder):
         later = self.segments.number_of(segment.base_offset) + 1
         next_base = self.segments[later].base_offset if later < len(self.segments) else None
         ends = (self.noted.recovery_point, self.noted.high_watermark) if next_base is None else (next_base,)
-        lists_gaps = next_base is None and self.noted.is_own and self.noted.high_watermark >= 0
-        batches = CheckedBatches(segment, 0, next_base, listed, noted=ends if lists_gaps else ())
+        noted = ends if next_base is None and self.noted.high_watermark >= 0 else ()
+        batches = CheckedBatches(segment, 0, next_base, listed, noted=noted, hides_gaps=self._hides_gaps)
         gaps: list[tuple[int, int, int, int]] = []
         segment.start_over()
         with suppress(CorruptRecords):

@@ -23,10 +23,9 @@ from typing import Final
 
 from barnabas.protocol.records.batch import NO_TIMESTAMP, RecordBatch
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk.checkpoint import PARTITION_METADATA
+from barnabas.storage.disk.checkpoint import LEADER_EPOCHS, PARTITION_METADATA
 from barnabas.storage.disk.disk import Disk, File, StorageError
 from barnabas.storage.disk.file_kinds import LOG_SUFFIX, SUFFIXES
-from barnabas.storage.log.leader_epochs import FILE_NAME as LEADER_EPOCHS
 from barnabas.storage.segments import scan
 from barnabas.storage.segments.segment import Segment
 from barnabas.storage.segments.segment_files import DELETED_SUFFIX, segment_name

@@ -14,6 +14,7 @@ from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import (
     PARTITION_METADATA,
     CorruptCheckpoint,
+    differ_in_a_bit,
     format_partition_metadata,
     parse_partition_metadata,
 )
@@ -78,10 +79,18 @@ class LogLoad(msgspec.Struct):
                 return self._look()
             except StorageError:
                 return Unclaimed(ZERO_UUID, is_log=False)
-        if topic_id_in(self.directory.disk, self.folder) == topic_id:
+        if topic_id_in(self.directory.disk, self.folder) == topic_id or self._mend_id(topic_id):
             return self.run()
         found = self._look()
         return self.run() if found.topic_id == ZERO_UUID and self._may_be_ours(topic_id) else found
+
+    def _mend_id(self, topic_id: bytes) -> bool:
+        """Ids are random, so one that is only a bit away is this one. An inherited file has no checksum to tell."""
+        path, right = f"{self.folder}/{PARTITION_METADATA}", format_partition_metadata(topic_id)
+        text = right.rstrip()
+        if is_ours := differ_in_a_bit((self.directory.disk.read_file(path) or b"")[: len(text)], text):
+            self.directory.disk.write_file(path, right)
+        return is_ours
 
     def _look(self) -> Unclaimed:
         disk = self.directory.disk
@@ -95,9 +104,6 @@ class LogLoad(msgspec.Struct):
         sooner, with the first high watermark.
         """
         if self.directory.recovery_points.get((self.topic, self.partition)):
-            return True
-        data = self.directory.disk.read_file(f"{self.folder}/{PARTITION_METADATA}") or b""
-        if (int.from_bytes(data) ^ int.from_bytes(format_partition_metadata(topic_id))).bit_count() == 1:
             return True
         entries = self.directory.disk.scan(self.folder)
         has_file = any(entry.name.startswith(PARTITION_METADATA) for entry in entries)

@@ -32,7 +32,7 @@ _NEVER: Final = 1 << 63
 
 REMEDY: Final = (
     "stop this broker, and remove the partition's folder if another replica is complete. Otherwise restore the file,"
-    " or cut it at that byte, which gives up the rest of the segment, and all earlier ones if a transaction is open"
+    " or cut it at that byte, which gives up the rest of the segment, and the outcome of any transaction that is open"
     " there. The next start asks you to accept that loss"
 )
 
@@ -56,7 +56,7 @@ class CheckedBatches:
     """The batches from the one with `offset` on. The log's thread makes this, and any one thread may read it.
 
     No batch goes beyond `end_offset`. Recovery does not know it, and gives the ends that the checkpoints have `noted`.
-    `epochs` are the log's leader epochs with their start offsets.
+    `epochs` are the log's leader epochs with their start offsets. If it `hides_gaps`, its gap index may lack some.
     """
 
     def __init__(
@@ -67,12 +67,13 @@ class CheckedBatches:
         epochs: Sequence[tuple[int, int]] = (),
         *,
         noted: Collection[int] = (),
+        hides_gaps: bool = False,
         on_damage: Callable[[DamagedBatch], None] = ignore_damage,
     ) -> None:
         self._file, self._size, self._base = segment.file(), segment.size, segment.base_offset
         self._gaps = segment.gap_index.frozen()
         self._end_offset = _NEVER if end_offset is None else end_offset
-        self._epochs, self._noted, self._on_damage = epochs, noted, on_damage
+        self._epochs, self._noted, self._hides_gaps, self._on_damage = epochs, noted, hides_gaps, on_damage
         self._wanted: int | None = offset
         self.position = segment.position_before(offset - 1) if offset > self._base else 0
         self.next_offset = self._base
@@ -155,7 +156,8 @@ class CheckedBatches:
         if base < self.next_offset:
             return True
         if after == self._size:
-            is_unknown = bool(self._noted) and end not in self._noted
+            would_fit = not self._hides_gaps or end - base + self.next_offset in self._noted
+            is_unknown = bool(self._noted) and end not in self._noted and would_fit
             return end > self._end_offset or (is_unknown and (base ^ self.next_offset).bit_count() == 1)
         if len(header := self._file.read(after, scan.IDENTITY.size)) < scan.IDENTITY.size:
             return False

@@ -9,6 +9,7 @@ from barnabas.broker.log_dirs.assignments import DirectoryAssignments
 from barnabas.client.admin import Admin
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.producer import Producer
+from barnabas.storage.disk.checkpoint import format_partition_metadata
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.anatomy import image_of, replicas_of
@@ -24,6 +25,7 @@ HARMS = {
     "tail": lambda disk: disk.open(SEGMENT).truncate(disk.open(SEGMENT).size() // 2),
     "middle": lambda disk: disk.rename(MIDDLE, "aside"),
     "id": lambda disk: disk.remove("t-0/partition.metadata"),
+    "other id": lambda disk: disk.write_file("t-0/partition.metadata", format_partition_metadata(b"u" * 16)),
 }
 
 
@@ -81,6 +83,12 @@ def outcome(harm, end, *, brokers=2, age=11, between=None, policy=None, then=Non
 @pytest.mark.parametrize(("harm", "age"), [("files", 11), ("files", 0.2), ("segment", 0.2), ("folder", 0.2)])
 def test_an_emptied_replica_does_not_lead(harm, age, end, ends):
     assert outcome(harm, end, brokers=len(ends), age=age) == (ends, False)
+
+
+@pytest.mark.parametrize("ends", [[0], [2, 0]])
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_a_replica_whose_log_is_set_aside_does_not_lead(end, ends):
+    assert outcome("other id", end, brokers=len(ends)) == (ends, False)
 
 
 def test_a_shortened_replica_does_not_lead():

@@ -9,13 +9,13 @@ import pytest
 
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk.checkpoint import HIGH_WATERMARKS, parse_offsets
+from barnabas.storage.disk.checkpoint import HIGH_WATERMARKS, LEADER_EPOCHS, parse_offsets
 from barnabas.storage.disk.log_directory import format_directory
-from barnabas.storage.log.leader_epochs import FILE_NAME, LeaderEpochs, ReadEpochs
+from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs
 from barnabas.storage.log_dirs.log_manager import LogManager
 from tests.support.nodes.retention import apply_retention
 
-FILE = f"t-0/{FILE_NAME}"
+FILE = f"t-0/{LEADER_EPOCHS}"
 
 
 def epochs_on_disk(disk):

@@ -1,6 +1,7 @@
 """A removed segment is refused until it is back or given up, and no crash looks like one."""
 
 import errno
+import re
 import sys
 from contextlib import suppress
 from random import Random
@@ -8,7 +9,7 @@ from random import Random
 import pytest
 
 from barnabas.protocol.records.batch import CorruptRecords, parse_batch
-from barnabas.protocol.records.builder import BatchBuilder, build_end_txn_marker
+from barnabas.protocol.records.builder import BatchBuilder, build_batch, build_end_txn_marker
 from barnabas.storage.compaction.cleaner import Cleaning
 from barnabas.storage.compaction.plan import survey
 from barnabas.storage.config import LogConfig
@@ -412,3 +413,74 @@ def test_no_crash_looks_like_a_removed_segment(first):
             if random.random() < 0.5:
                 machine.disk.platter.crash(random)
             assert (machine.start().refusal, machine.logs.shortened) == (None, set()), seed
+
+
+def inherited(script, *, start=0, is_clean=True):
+    """A stopped machine whose files have no checksums."""
+    machine = Machine(script)
+    machine.log.advance_log_start(start).run()
+    machine.checkpoint()
+    if is_clean:
+        machine.logs.close(1, {KEY: machine.log.log_end_offset}, 0)
+    for path, inode in machine.disk.platter.files():
+        if path.endswith(("checkpoint", "metadata")):
+            inode.data[:] = re.sub(rb"[ \t]{32}\n", b"\n" if path.endswith("checkpoint") else b"", inode.data)
+    return machine
+
+
+def test_a_flipped_bit_does_not_disown_an_inherited_log():
+    for bit in range(8 * 43):
+        machine = inherited("r")
+        machine.disk.open("t-0/partition.metadata").inode.data[bit // 8] ^= 1 << bit % 8
+        machine.disk.die()
+        logs = LogManager([SimulatedDisk(machine.disk.platter, "d")])
+        logs.open(None, 1)
+        [load] = logs.plan_loading(lambda _: CONFIG, 0, logs.mark_offline)
+        assert load.run_if(b"t" * 16).topic_id == b"t" * 16
+
+
+@pytest.mark.parametrize("is_clean", [True, False])
+@pytest.mark.parametrize("name", ["log-start-offset-checkpoint", "t-0/leader-epoch-checkpoint"])
+def test_a_flipped_bit_moves_no_inherited_start_without_a_warning(name, is_clean):
+    healthy = inherited("r" * 40, start=11, is_clean=is_clean)
+    size = healthy.disk.open(name).size()
+    assert (healthy.start().log_start_offset, healthy.logs.directories[0].notes) == (11, [])
+    for bit in range(8 * size):
+        machine = inherited("r" * 40, start=11, is_clean=is_clean)
+        machine.disk.open(name).inode.data[bit // 8] ^= 1 << bit % 8
+        start = machine.start().log_start_offset
+        assert start == 11 or machine.logs.directories[0].notes, bit
+        assert start <= 11 or not is_clean, bit
+        assert machine.start().log_start_offset == start
+
+
+@pytest.mark.parametrize("is_clean", [True, False])
+def test_the_last_batch_of_an_inherited_log_keeps_its_offset(is_clean):
+    machine = inherited("rr", is_clean=is_clean)
+    data = machine.disk.open(f"t-0/{0:020d}.log").inode.data
+    data[len(data) // 2 + 6] ^= 1
+    assert "is damaged" in machine.start().refusal
+
+
+def test_an_upgrade_does_not_miss_an_index_that_an_earlier_cleaner_has_dropped():
+    assert Machine("ta|r").upgrade("txnindex", "aborts").recovery_notes == []
+
+
+def test_an_inherited_start_within_the_first_batch_stays():
+    machine = Machine("")
+    machine.log.truncate_fully_and_start_at(11, 0)
+    batch = parse_batch(build_batch([(1, b"k", b"v", [])] * 3))
+    batch.assign(10, 0)
+    machine.log.append_as_follower(batch.view, 0)
+    machine.logs.close(1, {KEY: 13}, 0)
+    machine.disk.write_file("log-start-offset-checkpoint", b"0\n1\nt 0 11\n")
+    machine.disk.write_file("t-0/leader-epoch-checkpoint", b"0\n1\n0 10\n")
+    assert machine.start().log_start_offset == 11
+
+
+def test_the_last_batch_of_an_inherited_log_may_follow_a_gap():
+    machine = inherited("rr", is_clean=False)
+    data = machine.disk.open(f"t-0/{0:020d}.log").inode.data
+    data += data[len(data) // 2 :]
+    data[len(data) * 2 // 3 + 7] = 3
+    assert (machine.start().refusal, machine.log.log_end_offset) == (None, 4)
