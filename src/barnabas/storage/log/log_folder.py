@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from barnabas.protocol.types import ZERO_UUID
@@ -13,6 +14,7 @@ from barnabas.storage.disk.checkpoint import (
     PARTITION_METADATA,
     RECENT_EPOCHS,
     CorruptCheckpoint,
+    has_checksum,
     parse_partition_metadata,
 )
 from barnabas.storage.disk.disk import Disk
@@ -23,6 +25,8 @@ from barnabas.storage.log.local_starts import LOCAL_START_SUFFIX, LocalStarts
 from barnabas.storage.log.ordered_start import OrderedStart
 from barnabas.storage.log.producer_snapshots import SNAPSHOT_SUFFIX, ProducerSnapshots
 from barnabas.storage.log.segment_swap import finish_swaps
+from barnabas.storage.segments.rot import may_follow
+from barnabas.storage.segments.scan import Header
 from barnabas.storage.segments.segment import Segment
 from barnabas.storage.segments.segment_files import NEWEST, segment_name
 from barnabas.storage.segments.segment_list import EMPTYING, SegmentList
@@ -45,6 +49,7 @@ class LogFolder:
         self.ordered_start = OrderedStart(disk, directory)
         self.short_ends: list[str] = []
         self.epochs = LeaderEpochs()
+        self.has_inherited_epochs = False
         self.recent_epochs: list[tuple[int, int]] = []
         """Their file is never synced, so they may be outdated."""
         self.topic_id = ZERO_UUID
@@ -144,6 +149,7 @@ class LogFolder:
         data = self.disk.read_file(f"{self.directory}/{LEADER_EPOCHS}")
         try:
             self.epochs = LeaderEpochs() if data is None else LeaderEpochs.from_file(data)
+            self.has_inherited_epochs = bool(self.epochs.entries()) and not has_checksum(data or b"")
         except CorruptCheckpoint as error:
             self.notes.append(f"{LEADER_EPOCHS}: {error}; the epochs are read from the log")
             self.epochs.dirty = True
@@ -174,6 +180,38 @@ class LogFolder:
                 if epoch > self.epochs.latest:
                     self.epochs.assign(epoch, start_offset)
         self.epochs.truncate_from_start(log_start_offset)
+
+    def _check_inherited_epochs(self, log_start_offset: int, end_offset: int) -> None:
+        """Their file has no checksum. The batches correct it, unless one of them is more likely to be wrong."""
+        first = max(log_start_offset, self.segments[0].base_offset)
+
+        def all_headers() -> Iterator[Header]:
+            for segment in self.segments:
+                yield from (header for header in segment.headers() if header.last_offset >= first)
+                segment.release()
+
+        def at_edges() -> Iterator[Header]:
+            for _, start in (*self.epochs.entries(), (0, end_offset)):
+                for offset in range(max(start - 1, first), min(start + 1, end_offset)):
+                    segment = self.segments[self.segments.number_of(offset)]
+                    if header := segment.find(offset):
+                        yield header
+                    segment.release()
+
+        def fit(epochs: LeaderEpochs, headers: Iterable[Header]) -> bool:
+            return all(each.leader_epoch in (-1, epochs.epoch_for_offset(each.last_offset)) for each in headers)
+
+        self.epochs.dirty = True  # the next flush adds the checksum
+        if fit(self.epochs, all_headers() if self.config.compact else at_edges()):
+            return
+        read = LeaderEpochs(self.epochs.entries())
+        reading = ReadEpochs(read, read.take_from(first))
+        for header in all_headers():
+            reading.add(header.leader_epoch, max(header.base_offset, first), header.last_offset)
+        is_mended = fit(read, all_headers()) and may_follow(max(read.latest, self.epochs.latest), self.epochs.latest)
+        self.notes.append(f"{LEADER_EPOCHS} does not match the batches, and {'is rebuilt' if is_mended else 'stays'}")
+        if is_mended:
+            self.epochs, read.dirty = read, True
 
     def _read_epochs_before(self, offset: int) -> None:
         found = ReadEpochs(self.epochs, [])

@@ -109,6 +109,8 @@ class _Opening(LogFolder):
             # ended, and truncate its log there, below what it had acknowledged.
             self.epochs.clear()
         self._complete_epochs(start, end)
+        if self.has_inherited_epochs and self.topic != METADATA_TOPIC:
+            self._check_inherited_epochs(start, end)
         self._drop_outdated_epochs(start)
         self.snapshots.remove_after(end)
         self.snapshots.remove_except(segment.base_offset for segment in self.segments)

@@ -1,7 +1,6 @@
 """A removed segment is refused until it is back or given up, and no crash looks like one."""
 
 import errno
-import re
 import sys
 from contextlib import suppress
 from random import Random
@@ -9,92 +8,13 @@ from random import Random
 import pytest
 
 from barnabas.protocol.records.batch import CorruptRecords, parse_batch
-from barnabas.protocol.records.builder import BatchBuilder, build_batch, build_end_txn_marker
-from barnabas.storage.compaction.cleaner import Cleaning
-from barnabas.storage.compaction.plan import survey
-from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
-from barnabas.storage.disk.log_directory import format_directory
 from barnabas.storage.log_dirs.loading import Unclaimed
 from barnabas.storage.log_dirs.log_manager import LogManager
 from barnabas.storage.segments.index import CorruptIndex
 from barnabas.storage.segments.transaction_index import TransactionIndex
-from tests.simulation.world.disk import Platter, SimulatedDisk
-
-CONFIG = LogConfig(cleanup_policy=("compact",), segment_bytes=400, index_interval_bytes=50)
-KEY = ("t", 0)
-
-
-class Machine:
-    """One compacted log. In a script, `r` is a record, `t` one of a transaction, `c` a commit, `a` an abort, and `|` a
-    new segment.
-    """
-
-    def __init__(self, script):
-        self.disk = SimulatedDisk(Platter(Random(1)), "d")
-        format_directory(self.disk, "A" * 22, 1, b"d" * 16)
-        self.start()
-        self.log = self.logs.create(*KEY, b"t" * 16, CONFIG, 0)
-        self.write(script)
-        self.checkpoint()
-
-    def write(self, script):
-        producer = {"producer_id": 5, "producer_epoch": 0}
-        for step in script:
-            if step == "|":
-                self.log.roll(0)
-                continue
-            if step in "ca":
-                data = build_end_txn_marker(step == "c", coordinator_epoch=0, timestamp=1, **producer)
-            else:
-                builder = (
-                    BatchBuilder(base_sequence=0, transactional=True, **producer) if step == "t" else BatchBuilder()
-                )
-                builder.append(1, b"k", b"v")
-                data = builder.build()
-            self.log.append_checked([parse_batch(data)], 0, 0)
-
-    def checkpoint(self):
-        self.log.flush(0)
-        self.logs.prepare_checkpoint({KEY: self.log.log_end_offset}).run()
-
-    def clean(self):
-        dirt = survey(self.log, self.logs.cleaned_offset(self.log), self.log.log_end_offset, 5)
-        cleaning = Cleaning(self.log, dirt, map_bytes=1 << 16, now_ms=5)
-        for step in cleaning.steps():
-            step()
-        self.logs.set_cleaned_offset(self.log, cleaning.end_offset)
-        self.logs.prepare_cleaner_checkpoint(self.log).run()
-
-    def start(self):
-        self.disk.die()
-        self.disk = SimulatedDisk(self.disk.platter, "d")
-        self.logs = LogManager([self.disk])
-        self.logs.open(None, 1)
-        self.logs.load_all(lambda _: CONFIG, 0)
-        self.log = self.logs.get(*KEY)
-        return self.log
-
-    def remove(self, *endings):
-        for folder in "", "t-0":
-            for entry in self.disk.scan(folder):
-                if entry.name.endswith(endings):
-                    self.disk.remove(f"{folder}/{entry.name}".lstrip("/"))
-
-    def restart_without(self, *endings):
-        self.logs.close(1, {} if self.log.refusal else {KEY: self.log.log_end_offset}, 0)
-        self.remove(*endings)
-        return self.start()
-
-    def upgrade(self, *without):
-        """An earlier release was the last to write a checkpoint."""
-        self.logs.close(1, {KEY: (end := self.log.log_end_offset)}, 0)
-        self.remove(*without)
-        self.disk.write_file("replication-offset-checkpoint", b"0\n1\nt 0 %d\n" % end)
-        return self.start()
-
-    def aborted(self):
-        return [each[1:3] for segment in self.log.segments for each in segment.transaction_index.after(0)]
+from tests.simulation.world.disk import SimulatedDisk
+from tests.support.nodes.one_log import CONFIG, KEY, Machine
 
 
 @pytest.mark.parametrize("also", [(), ("checkpoint",), ("accepted-gaps", "partition.metadata")])
@@ -413,74 +333,3 @@ def test_no_crash_looks_like_a_removed_segment(first):
             if random.random() < 0.5:
                 machine.disk.platter.crash(random)
             assert (machine.start().refusal, machine.logs.shortened) == (None, set()), seed
-
-
-def inherited(script, *, start=0, is_clean=True):
-    """A stopped machine whose files have no checksums."""
-    machine = Machine(script)
-    machine.log.advance_log_start(start).run()
-    machine.checkpoint()
-    if is_clean:
-        machine.logs.close(1, {KEY: machine.log.log_end_offset}, 0)
-    for path, inode in machine.disk.platter.files():
-        if path.endswith(("checkpoint", "metadata")):
-            inode.data[:] = re.sub(rb"[ \t]{32}\n", b"\n" if path.endswith("checkpoint") else b"", inode.data)
-    return machine
-
-
-def test_a_flipped_bit_does_not_disown_an_inherited_log():
-    for bit in range(8 * 43):
-        machine = inherited("r")
-        machine.disk.open("t-0/partition.metadata").inode.data[bit // 8] ^= 1 << bit % 8
-        machine.disk.die()
-        logs = LogManager([SimulatedDisk(machine.disk.platter, "d")])
-        logs.open(None, 1)
-        [load] = logs.plan_loading(lambda _: CONFIG, 0, logs.mark_offline)
-        assert load.run_if(b"t" * 16).topic_id == b"t" * 16
-
-
-@pytest.mark.parametrize("is_clean", [True, False])
-@pytest.mark.parametrize("name", ["log-start-offset-checkpoint", "t-0/leader-epoch-checkpoint"])
-def test_a_flipped_bit_moves_no_inherited_start_without_a_warning(name, is_clean):
-    healthy = inherited("r" * 40, start=11, is_clean=is_clean)
-    size = healthy.disk.open(name).size()
-    assert (healthy.start().log_start_offset, healthy.logs.directories[0].notes) == (11, [])
-    for bit in range(8 * size):
-        machine = inherited("r" * 40, start=11, is_clean=is_clean)
-        machine.disk.open(name).inode.data[bit // 8] ^= 1 << bit % 8
-        start = machine.start().log_start_offset
-        assert start == 11 or machine.logs.directories[0].notes, bit
-        assert start <= 11 or not is_clean, bit
-        assert machine.start().log_start_offset == start
-
-
-@pytest.mark.parametrize("is_clean", [True, False])
-def test_the_last_batch_of_an_inherited_log_keeps_its_offset(is_clean):
-    machine = inherited("rr", is_clean=is_clean)
-    data = machine.disk.open(f"t-0/{0:020d}.log").inode.data
-    data[len(data) // 2 + 6] ^= 1
-    assert "is damaged" in machine.start().refusal
-
-
-def test_an_upgrade_does_not_miss_an_index_that_an_earlier_cleaner_has_dropped():
-    assert Machine("ta|r").upgrade("txnindex", "aborts").recovery_notes == []
-
-
-def test_an_inherited_start_within_the_first_batch_stays():
-    machine = Machine("")
-    machine.log.truncate_fully_and_start_at(11, 0)
-    batch = parse_batch(build_batch([(1, b"k", b"v", [])] * 3))
-    batch.assign(10, 0)
-    machine.log.append_as_follower(batch.view, 0)
-    machine.logs.close(1, {KEY: 13}, 0)
-    machine.disk.write_file("log-start-offset-checkpoint", b"0\n1\nt 0 11\n")
-    machine.disk.write_file("t-0/leader-epoch-checkpoint", b"0\n1\n0 10\n")
-    assert machine.start().log_start_offset == 11
-
-
-def test_the_last_batch_of_an_inherited_log_may_follow_a_gap():
-    machine = inherited("rr", is_clean=False)
-    data = machine.disk.open(f"t-0/{0:020d}.log").inode.data
-    data += data[len(data) // 2 :]
-    data[len(data) * 2 // 3 + 7] = 3
-    assert (machine.start().refusal, machine.log.log_end_offset) == (None, 4)
