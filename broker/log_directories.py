@@ -62,7 +62,7 @@ class LogDirectories:
         note_home(self.metadata_disk, [each.disk for each in (metadata, *self.logs.online)])
         for directory in self.logs.directories:
             for note in directory.notes:
-                log.warning("log directory damaged", what=note)
+                log.warning("log directory may be damaged", what=note)
             if directory.offline is not None:
                 log.error("log directory failed", directory=directory.path, reason=directory.offline)
 

@@ -441,7 +441,7 @@ class LeaderFetcher:
     async def _start_anew(self, outcome: OutOfRange, connection: ClientConnection) -> None:
         """The leader does not have the offset at this log's end.
 
-        If the leader's log ends earlier, truncate to its end. Otherwise start where the leader's log starts, even if
+        If the leader's log ends within it, truncate there. Otherwise start where the leader's log starts, even if
         that is in the bucket. A later start would let this replica, once it leads, delete the records before it.
         """
         partition = self._partitions.get(outcome.key)
@@ -459,10 +459,10 @@ class LeaderFetcher:
         replica_log, now_ms = partition.log, self._manager.wall_clock_ms()
         before = replica_log.log_end_offset
         try:
-            if latest < before:
-                partition.truncate_to(latest, now_ms)
-            elif earliest > before:
+            if earliest > before or latest < replica_log.log_start_offset:
                 partition.restart_at(earliest, now_ms)
+            elif latest < before:
+                partition.truncate_to(latest, now_ms)
         except StorageError as error:
             self._manager.storage_failed(error)
             self._core.delay(outcome.key, trio.current_time())

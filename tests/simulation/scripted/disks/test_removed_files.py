@@ -91,6 +91,18 @@ def test_a_replica_whose_log_is_set_aside_does_not_lead(end, ends):
     assert outcome("other id", end, brokers=len(ends)) == (ends, False)
 
 
+def test_a_follower_that_starts_after_its_leaders_end_copies_all_records():
+    async def then(cluster):
+        follower = cluster.brokers[0]
+        await follower.kill()
+        disk_of(follower).write_file("log-start-offset-checkpoint", b"0\n1\nt 0 9\n")
+        follower.start()
+        await trio.sleep(20)
+        assert [(each.log.log_start_offset, each.log.log_end_offset) for each in replicas_of(follower)] == [(0, 2)]
+
+    assert outcome("id", "stop", then=then) == ([2, 2], True)
+
+
 def test_a_shortened_replica_does_not_lead():
     assert outcome("tail", "stop") == ([2, 1], False)
     assert outcome("tail", "stop", brokers=1) == ([1], False)

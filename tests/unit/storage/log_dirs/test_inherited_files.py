@@ -52,6 +52,14 @@ def test_a_flipped_bit_moves_no_inherited_start_without_a_warning(name, is_clean
         assert machine.start().log_start_offset == start
 
 
+@pytest.mark.parametrize(("start", "is_named"), [(0, False), (2, False), (3, True)])
+def test_after_a_crash_an_inherited_start_is_named_unless_a_segment_confirms_it(start, is_named):
+    machine = inherited("rr|rrr", is_clean=False)
+    machine.disk.write_file("log-start-offset-checkpoint", b"0\n1\nt 0 %d\n" % start)
+    assert machine.start().log_start_offset == start
+    assert [f"t-0 at {start}" in note for note in machine.logs.directories[0].notes] == [True] * is_named
+
+
 @pytest.mark.parametrize("is_clean", [True, False])
 def test_the_last_batch_of_an_inherited_log_keeps_its_offset(is_clean):
     machine = inherited("rr", is_clean=is_clean)
