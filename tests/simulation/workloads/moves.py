@@ -68,7 +68,8 @@ async def limit_moves(world: Workload, number: int, name: str, rng: random.Rando
             outcomes = await admin.alter_configs(BROKER, {str(node.id): rates for node in world.cluster.brokers})
             outcomes |= await admin.alter_configs(TOPIC, dict.fromkeys(topics, _ALL_REPLICAS))
             for error in filter(None, outcomes.values()):
-                raise error
+                if "compaction.lag.ms" not in str(error):  # `limits.py` may set a default that contradicts a topic
+                    raise error
             world.note(name, f"moves may take {rate or 'any number of'} bytes a second")
             world.done(name)
             if rate is None or not world.is_healed:
