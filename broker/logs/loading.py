@@ -176,7 +176,8 @@ class LogLoader:
                 log.warning("log repaired", topic=load.topic, partition=load.partition, what=note)
             self._logs.add(load, found)
         elif isinstance(found, PartitionLog) or found.is_log:
-            if newer is None and load.directory.high_watermarks.get(key := (load.topic, load.partition)):
+            key, has_id = (load.topic, load.partition), found.topic_id != ZERO_UUID  # a power cut may take the id
+            if has_id and newer is None and load.directory.high_watermarks.get(key):
                 self.displaced.add(key)
             await self._take_out(load, found, SECOND if has_moved else STRAY)
         else:

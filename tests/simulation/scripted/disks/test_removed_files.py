@@ -25,6 +25,7 @@ HARMS = {
     "tail": lambda disk: disk.open(SEGMENT).truncate(disk.open(SEGMENT).size() // 2),
     "middle": lambda disk: disk.rename(MIDDLE, "aside"),
     "id": lambda disk: disk.remove("t-0/partition.metadata"),
+    "torn id": lambda disk: disk.write_file("t-0/partition.metadata", b""),
     "other id": lambda disk: disk.write_file("t-0/partition.metadata", format_partition_metadata(b"u" * 16)),
 }
 
@@ -89,6 +90,10 @@ def test_an_emptied_replica_does_not_lead(harm, age, end, ends):
 @pytest.mark.parametrize("end", ["stop", "kill"])
 def test_a_replica_whose_log_is_set_aside_does_not_lead(end, ends):
     assert outcome("other id", end, brokers=len(ends)) == (ends, False)
+
+
+def test_a_power_cut_before_the_first_sync_leaves_no_partition_without_a_leader():
+    assert outcome("torn id", "kill", brokers=1) == ([0], True)
 
 
 def test_a_follower_that_starts_after_its_leaders_end_copies_all_records():
