@@ -12,7 +12,7 @@ from barnabas.sql.engine.transient import routing
 from barnabas.sql.errors import SqlError
 from tests.support.sql.engines import ORDERS, TOTALS, take, until
 
-pytestmark = pytest.mark.barnabas(settings={"group.initial.rebalance.delay.ms": 0})
+pytestmark = pytest.mark.barnabas(settings={"group.initial.rebalance.delay.ms": 0, "log.retention.ms": -1})
 WAITING = "SET 'barnabas.sql.pull.wait.for.input'='true';"
 ALL = "SELECT * FROM totals;"
 

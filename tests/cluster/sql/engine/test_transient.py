@@ -96,6 +96,7 @@ async def test_a_topic_that_nobody_has_declared_is_read_to_its_committed_end(ser
         assert {each["name"] for each in fields} == {"ROWKEY", "PAGE", "MS"}
 
 
+@pytest.mark.barnabas(settings={"log.retention.ms": -1})
 async def test_print_shows_every_second_record_up_to_its_limit(server):
     async with server(is_server=False) as sql:
         await sql.run(ORDERS.replace("=3", "=1"))
