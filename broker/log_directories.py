@@ -31,6 +31,8 @@ class LogDirectories:
         self.metadata_disk = disks[paths[0]]
         own = own_log_directories(settings)
         self.logs = LogManager([disks[path] for path in dict.fromkeys(own)])
+        for directory in self.logs.directories:
+            directory.warn = lambda note: log.warning("log directory may be damaged", what=note)
         apart = paths[0] not in own
         self._apart = LogDirectory(self.metadata_disk) if apart else None
         self.cluster_id = ""
@@ -61,8 +63,6 @@ class LogDirectories:
             raise NodeFailure(f"the directory of the metadata log cannot be used: {metadata.offline}")
         note_home(self.metadata_disk, [each.disk for each in (metadata, *self.logs.online)])
         for directory in self.logs.directories:
-            for note in directory.notes:
-                log.warning("log directory may be damaged", what=note)
             if directory.offline is not None:
                 log.error("log directory failed", directory=directory.path, reason=directory.offline)
 

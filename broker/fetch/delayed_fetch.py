@@ -35,6 +35,7 @@ from barnabas.broker.partitions.remote_logs import (
     is_remote,
     remote_logs_or_error,
 )
+from barnabas.broker.partitions.unconfirmed_starts import compare_start
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.runtime.logging import get_logger
@@ -375,6 +376,8 @@ class PendingFetch(msgspec.Struct, eq=False):
 
     def _note_follower(self, partition: Partition, asked: SessionPartition) -> None:
         params = self._params
+        if partition.log.unconfirmed_start and partition.leader and params.replica_id in partition.leader.followers:
+            compare_start(partition, f"broker {params.replica_id}", asked.log_start_offset, may_lag=True)
         change = partition.follower_fetched(
             params.replica_id,
             params.replica_epoch,

@@ -26,6 +26,7 @@ from msgspec.structs import replace
 from barnabas.broker.channels.peer_channels import PeerUnavailable
 from barnabas.broker.metadata.lost_leaders import LostLeaders
 from barnabas.broker.partitions.remote_logs import remote_logs_or_error
+from barnabas.broker.partitions.unconfirmed_starts import compare_start
 from barnabas.broker.replication.local_tail import (
     EARLIEST,
     LATEST,
@@ -378,6 +379,8 @@ class LeaderFetcher:
                     size = result.size
                     self._manager.statistics.replication_bytes_in += result.size
                     self._manager.flusher.appended(partition, now_ms)
+                if replica_log.unconfirmed_start:
+                    compare_start(partition, f"broker {self.leader_id}", outcome.log_start_offset, may_lag=False)
                 start = partition.start_as_follower(outcome.log_start_offset)
                 if start > replica_log.log_start_offset:
                     self._manager.log_starts.move_to(partition, start)

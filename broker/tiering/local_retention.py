@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import trio
 from msgspec import UNSET
 
+from barnabas.broker.partitions.unconfirmed_starts import compare_start
 from barnabas.broker.restore.leader_claims import is_claimed
 from barnabas.broker.tiering.resources import Resources, Superseded, check_unchanged
 from barnabas.broker.tiering.uploads import outline, segments_after
@@ -71,6 +72,8 @@ async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> N
     Raises Superseded, StorageError and the errors of a `RemoteLog`.
     """
     partition, log, generation = remote.partition, remote.partition.log, remote.partition.log.generation
+    if head.sequence:
+        compare_start(partition, "the bucket", head.log.start, may_lag=True)
     if not head.sequence or log.certain_start == log.log_start_offset:
         return
 

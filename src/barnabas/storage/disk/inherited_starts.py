@@ -1,12 +1,12 @@
 """Checks start offsets that have no checksum, because Apache Kafka or an earlier release wrote them.
 
 A start that is too high would delete records on all replicas. A log's first leader epoch begins at its start too, but
-after a crash that file may lag.
+after a crash that file may lag. Then other replicas decide (`unconfirmed_start.py`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 
 from barnabas.protocol.records.batch import ATTRIBUTES_OFFSET
@@ -15,47 +15,86 @@ from barnabas.storage.disk.checkpoint import (
     LOG_START_OFFSETS,
     CorruptCheckpoint,
     TopicPartition,
-    differ_in_a_bit,
     parse_checkpoint,
     parse_offsets,
 )
 from barnabas.storage.disk.disk import Disk, StorageError
 from barnabas.storage.disk.file_kinds import LOG_SUFFIX
+from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START, UnconfirmedStart
 
 
 def inherited_starts(
-    disk: Disk, folders: Iterable[tuple[str, str, int]], notes: list[str], *, clean: bool
+    disk: Disk, folders: Iterable[tuple[str, str, int]], warn: Callable[[str], None], *, clean: bool
 ) -> dict[TopicPartition, int]:
-    """After a clean shutdown, the lower of two starts counts if they are one bit apart. Other doubts get a note."""
-    lines = (disk.read_file(LOG_START_OFFSETS) or b"").split(b"\n")
-    starts = parse_offsets(b"\n".join(lines))
+    """The starts that count. Those that nothing confirms get a file in their folders, which is not synced."""
+    data = disk.read_file(LOG_START_OFFSETS) or b""
     witnesses = {(topic, index): _first_epoch_start(disk, folder) for folder, topic, index in folders}
-    expected = {f"{key[0]} {key[1]} {start}".encode(): key for key, start in witnesses.items() if start}
-    strange, doubted = set(lines[2:]) - expected.keys(), set[TopicPartition]()
-    for line in sorted(expected.keys() - set(lines)):
-        key = expected[line]
-        if (found := next((each for each in strange if differ_in_a_bit(each, line)), None)) is None:
-            continue
-        if clean and not _first_batch_holds(disk, _segment(key, witnesses[key]), starts.get(key, 0) - witnesses[key]):
-            others = parse_offsets(b"\n".join(line if each == found else each for each in lines))
-            starts = {each: min(offset, others[each]) for each, offset in starts.items() if each in others}
-            notes.append(
-                f"{disk.directory}/{LOG_START_OFFSETS} has {found.decode()!r}, and the leader epochs suggest"
-                f" {line.decode()!r}: the lower start counts, so deleted records may be back"
-            )
-        else:
-            doubted.add(key)
-    if not clean:
-        later = (key for key, start in starts.items() if start > witnesses.get(key, start))
-        doubted.update(key for key in later if not disk.exists(_segment(key, starts[key])))
-    if doubted:
-        named = ", ".join(f"{key[0]}-{key[1]} at {starts.get(key, 0)}" for key in sorted(doubted))
-        notes.append(
-            f"{disk.directory}/{LOG_START_OFFSETS} has no checksum yet, and nothing confirms these starts, which is"
-            f" usual after a crash: {named}. If another replica starts elsewhere, copy the partition from there before"
-            " this broker leads it: stop this broker, and remove the folder"
+    starts: dict[TopicPartition, int] = {}
+
+    def doubt(found: str) -> None:
+        warn(
+            f"{disk.directory}/{LOG_START_OFFSETS} has {found}: the lower start counts, so deleted records may be back"
         )
+
+    for topic, index, offset in parse_checkpoint(data):
+        key = topic, int(index)
+        if key in starts:
+            doubt(f"two starts of {topic}-{index}")
+        starts[key] = min(int(offset), starts.get(key, int(offset)))
+    for key, found, line in _contradictions(data, witnesses):
+        if _is_flipped(disk, key, starts.get(key, 0), witnesses[key], clean=clean):
+            if clean:  # otherwise the line may be that of another log, whose epochs lag
+                others = parse_offsets(data.replace(b"\n%s\n" % found, b"\n%s\n" % line, 1))
+                starts = {each: min(offset, others[each]) for each, offset in starts.items() if each in others}
+            doubt(f"{found.decode()!r}, and the leader epochs suggest {line.decode()!r}")
+    unlisted = {_name(key) for key in witnesses.keys() - starts.keys()}
+    for key, start in starts.items():
+        if key not in witnesses:
+            if not clean and not unlisted.isdisjoint(_flipped(_name(key))):
+                doubt(f"a start of {key[0]}-{key[1]}, which is not here, and none of a log with a similar name")
+        elif start > (witness := witnesses[key]):
+            unconfirmed = UnconfirmedStart(start, _originals(key, start, unlisted))
+            try:
+                is_explained = clean and _first_batch_holds(disk, _segment(key, witness), start - witness)
+                if witness in unconfirmed.originals or not is_explained:
+                    unconfirmed.write(disk, f"{key[0]}-{key[1]}")
+            except StorageError as error:  # a broker must open its logs before it can free a full disk
+                warn(f"{key[0]}-{key[1]} starts at {start}, which cannot be compared with other replicas: {error}")
     return starts
+
+
+def _contradictions(
+    data: bytes, witnesses: Mapping[TopicPartition, int]
+) -> Iterator[tuple[TopicPartition, bytes, bytes]]:
+    """The lines that are one bit away from what a log's epochs suggest: the log, the line, and the suggestion."""
+    lines = set(data.split(b"\n")[2:])
+    expected = {b"%s %d" % (_name(key), start): key for key, start in witnesses.items() if start}
+    for line in sorted(expected.keys() - lines):
+        if found := next((each for each in _flipped(line) if each in lines and each not in expected), None):
+            yield expected[line], found, line
+
+
+def _is_flipped(disk: Disk, key: TopicPartition, start: int, witness: int, *, clean: bool) -> bool:
+    """Whether nothing else explains that a log's start and its first epoch's differ."""
+    if start < witness:
+        return True
+    may_lag = not clean or disk.exists(f"{key[0]}-{key[1]}/{UNCONFIRMED_START}")
+    return not (may_lag or _first_batch_holds(disk, _segment(key, witness), start - witness))
+
+
+def _originals(key: TopicPartition, start: int, unlisted: Collection[bytes]) -> list[int]:
+    """They include 0 if the line may belong to a log that has none."""
+    numbers = [int(each) for each in _flipped(b"%d" % start) if each.isdigit() and each == b"%d" % int(each)]
+    numbers += [0] * any(each in unlisted for each in _flipped(_name(key)))
+    return sorted(each for each in numbers if each < start)
+
+
+def _flipped(text: bytes) -> Iterator[bytes]:
+    return ((int.from_bytes(text) ^ 1 << bit).to_bytes(len(text)) for bit in range(8 * len(text)))
+
+
+def _name(key: TopicPartition) -> bytes:
+    return f"{key[0]} {key[1]}".encode()
 
 
 def _segment(key: TopicPartition, base_offset: int) -> str:

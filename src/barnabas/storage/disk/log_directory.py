@@ -67,14 +67,14 @@ class LogDirectory:
         """Whether new replicas must go elsewhere (`cordoned.log.dirs`)."""
         self.clean = False
         """Whether the last process that used it shut down cleanly."""
-        self.is_own = True
-        """False if that process was Apache Kafka or an earlier release."""
         self.previous_broker_epoch = -1
         """The broker epoch of the process that closed it cleanly."""
         self.logs = 0
         """How many logs it holds."""
         self.notes: list[str] = []
         """Descriptions of the damage that was found."""
+        self.warn: Callable[[str], None] = lambda note: None
+        """Gets each note at once, because a repair may remove the evidence."""
         self.recovery_points: dict[TopicPartition, int] = {}
         self.log_start_offsets: dict[TopicPartition, int] = {}
         self.high_watermarks: dict[TopicPartition, int] = {}
@@ -123,6 +123,10 @@ class LogDirectory:
             raise WrongDirectory(f"{self.path} belongs to node {found.node_id}, not to node {node_id}")
         self.directory_id = found.directory_id
 
+    def _note(self, note: str) -> None:
+        self.notes.append(note)
+        self.warn(note)
+
     def _read_checkpoints(self) -> None:
         self.recovery_points = self._read_offsets(RECOVERY_POINTS)
         self.log_start_offsets = self._read_offsets(LOG_START_OFFSETS)
@@ -133,7 +137,7 @@ class LogDirectory:
         ]
         if missing and not self.disk.exists(NEW_LOGS) and self.partition_folders():
             risk = "deleted records may be back, and lost ones may go unnoticed"
-            self.notes.append(f"{self.path} has logs, but no {', '.join(missing)}: {risk}")
+            self._note(f"{self.path} has logs, but no {', '.join(missing)}: {risk}")
 
     def _read_offsets(self, name: str) -> dict[TopicPartition, int]:
         """A damaged file counts as empty. Only start offsets cannot be found again, so changed ones are refused."""
@@ -147,7 +151,7 @@ class LogDirectory:
                 advice = "correct it and remove those blanks, or remove the file, which may bring deleted records back"
                 raise StorageError(self.path, name, OSError(0, f"{error}: {advice}")) from None
             if name != NEW_LOGS:
-                self.notes.append(f"{self.path}/{name} is not used: {error}")
+                self._note(f"{self.path}/{name} is not used: {error}")
             return {}
         self._written[name] = dict(offsets)
         return offsets
@@ -156,12 +160,11 @@ class LogDirectory:
         """Apache Kafka and earlier releases write no checksums."""
         filled = (name for name, offsets in self._written.items() if offsets)
         foreign = [name for name in filled if not has_checksum(self.disk.read_file(name) or b"")]
-        self.is_own = not foreign
-        if self.is_own:
+        if not foreign:
             return
         folders = self.partition_folders()
         if LOG_START_OFFSETS in foreign:
-            starts = inherited_starts(self.disk, folders, self.notes, clean=self.disk.exists(CLEAN_SHUTDOWN))
+            starts = inherited_starts(self.disk, folders, self._note, clean=self.disk.exists(CLEAN_SHUTDOWN))
             self.log_start_offsets, self._written[LOG_START_OFFSETS] = starts, dict(starts)
         for folder, _, _ in folders:
             with suppress(StorageError):  # whoever opens this log meets the error again

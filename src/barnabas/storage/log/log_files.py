@@ -11,8 +11,9 @@ from functools import partial
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk.checkpoint import LEADER_EPOCHS, LOST_RECORDS, MOVING_TO, RECENT_EPOCHS
+from barnabas.storage.disk.checkpoint import INHERITED, LEADER_EPOCHS, LOST_RECORDS, MOVING_TO, RECENT_EPOCHS
 from barnabas.storage.disk.disk import Disk, StorageError
+from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START, UnconfirmedStart
 from barnabas.storage.log.blocking_work import Flush
 from barnabas.storage.log.gaps import ADVICE, Gap
 from barnabas.storage.log.leader_epochs import LeaderEpochs
@@ -49,6 +50,7 @@ class LogFiles:
         "gap",
         "generation",
         "has_lost_records",
+        "is_inherited",
         "is_moving",
         "last_flush_ms",
         "local_starts",
@@ -66,6 +68,7 @@ class LogFiles:
         "snapshots",
         "topic",
         "topic_id",
+        "unconfirmed_start",
     )
 
     def __init__(
@@ -108,6 +111,9 @@ class LogFiles:
         self.snapshots = snapshots
         self.local_starts = local_starts
         self.ordered_start = OrderedStart(disk, directory)
+        self.unconfirmed_start: UnconfirmedStart | None = None
+        self.is_inherited = False
+        """Whether this is the first start to check what Apache Kafka or an earlier release has written."""
         self.is_moving = False
         """Whether it is being copied to another log directory, and so keeps the segments that the bucket has too."""
         self.may_have_moved = False
@@ -176,6 +182,11 @@ class LogFiles:
         if self.local_starts and self.local_starts.offsets[-1] < start:
             return start  # recovery never moves the start of such a log, so 0.3 has ordered it without a file
         return min(start, self.ordered_start.offset) if start == self._segments[0].base_offset else start
+
+    @property
+    def confirmed_start(self) -> int:
+        """How far an `unconfirmed_start` can go back."""
+        return min(self.log_start_offset, self.epochs.first_offset(self.log_start_offset))
 
     @property
     def size(self) -> int:
@@ -325,6 +336,27 @@ class LogFiles:
             self._disk.remove(f"{self.directory}/{LOST_RECORDS}")
             self._disk.fsync_directory(self.directory)
             self.has_lost_records = False
+
+    def end_inheritance(self) -> None:
+        """The results of the checks are logged, and are in the checkpoints. Raises StorageError."""
+        if self.is_inherited and self.refusal is None:
+            if self.unconfirmed_start is None:
+                self._disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
+            self._disk.remove(f"{self.directory}/{INHERITED}")
+            self.is_inherited = False
+
+    def confirm_start(self, offset: int) -> None:
+        """Replace the `unconfirmed_start`, durably. After a StorageError it is still unconfirmed."""
+        before, self.log_start_offset = self.log_start_offset, offset
+        try:
+            if offset < before and self.on_rewind is not None:
+                self.on_rewind()
+            self._disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
+        except StorageError:
+            self.log_start_offset = before
+            raise
+        self.unconfirmed_start, self._new_files = None, True
+        self.epochs.truncate_from_start(offset)
 
     def release_idle(self) -> int:
         """Close the files of segments that were not used since the last call. Returns their number.

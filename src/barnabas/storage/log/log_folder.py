@@ -8,6 +8,7 @@ from typing import Final
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import (
+    INHERITED,
     LEADER_EPOCHS,
     LOST_RECORDS,
     MOVING_TO,
@@ -19,6 +20,7 @@ from barnabas.storage.disk.checkpoint import (
 )
 from barnabas.storage.disk.disk import Disk
 from barnabas.storage.disk.file_kinds import LOG_SUFFIX, SUFFIXES
+from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START, UnconfirmedStart
 from barnabas.storage.log.gaps import GapCheck, offsets_in
 from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs
 from barnabas.storage.log.local_starts import LOCAL_START_SUFFIX, LocalStarts
@@ -53,6 +55,8 @@ class LogFolder:
         self.recent_epochs: list[tuple[int, int]] = []
         """Their file is never synced, so they may be outdated."""
         self.topic_id = ZERO_UUID
+        self.is_inherited = False
+        self.unconfirmed_start: UnconfirmedStart | None = None
         self.may_have_moved = False
         self.has_lost_records = False
         self.was_emptying = False
@@ -67,6 +71,35 @@ class LogFolder:
                 self.notes.append(f"records are missing: the newest segment, from {base} on, was removed")
                 self._mark_loss()
             self.disk.remove(f"{self.directory}/{NEWEST}{base}")
+
+    def _confirmed_start(self, start: int) -> int:
+        """How far the folder confirms the checkpoint's start. Call it before recovery reads the epochs again."""
+        doubt, confirmed = self.unconfirmed_start, start
+        if doubt is not None and doubt.offset == start and self.segments:
+            first = 0 if self.local_starts else self.segments[0].base_offset
+            confirmed = min(start, max(first, self.epochs.first_offset(0)))
+        if doubt is not None and confirmed == start:
+            self.disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
+            self.unconfirmed_start = None
+        return confirmed
+
+    def _harmless_start(self, doubt: UnconfirmedStart, confirmed: int, end_offset: int) -> int:
+        """Only damage or a power cut leaves a whole segment before the start, or a start beyond the end."""
+        limit = next((each.base_offset for each in self.segments[1:] if each.base_offset > confirmed), end_offset + 1)
+        found = f"the start {doubt.offset} has no checksum, and nothing on this disk confirms it"
+        if doubt.offset < limit:
+            if self.is_inherited:
+                self.notes.append(
+                    f"{found}, which is usual after a crash. The records from {confirmed} on stay hidden,"
+                    " unless another replica or the bucket shows that it is wrong"
+                )
+            return doubt.offset
+        self.notes.append(
+            f"{found}. It would remove segments, so the log starts at {confirmed}:"
+            " if you had deleted later records, delete them again"
+        )
+        self.unconfirmed_start, self.is_inherited = None, True
+        return confirmed
 
     def _mark_loss(self) -> None:
         self.disk.write_file(f"{self.directory}/{LOST_RECORDS}", b"")
@@ -118,6 +151,9 @@ class LogFolder:
         self.snapshots = ProducerSnapshots(self.disk, self.directory, offsets)
         if PARTITION_METADATA in sizes:
             self._read_partition_metadata()
+        self.is_inherited = INHERITED in sizes
+        if UNCONFIRMED_START in sizes:
+            self.unconfirmed_start = UnconfirmedStart.read(self.disk, self.directory)
         self.may_have_moved = MOVING_TO in sizes
         self.has_lost_records = LOST_RECORDS in sizes
         self.other_newest = set(offsets_in(sizes, NEWEST)) - {max(bases, default=-1)}

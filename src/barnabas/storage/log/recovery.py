@@ -24,7 +24,7 @@ from barnabas.storage.disk.file_kinds import LOG_SUFFIX
 from barnabas.storage.disk.log_directory import METADATA_TOPIC
 from barnabas.storage.disk.reserve import if_there_is_room
 from barnabas.storage.log.gaps import ACCEPTED_GAPS, Gap, gaps_between
-from barnabas.storage.log.index_repair import check_indexes, check_transaction_indexes, index_gaps
+from barnabas.storage.log.index_repair import check_indexes, check_transaction_indexes, index_gaps, pin_moved_batches
 from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs, read_epochs
 from barnabas.storage.log.log_folder import LogFolder
 from barnabas.storage.log.partition_log import PartitionLog
@@ -53,16 +53,15 @@ def open_log(
     now_ms: int = 0,
     knows_start: bool = False,
     closed_at: int | None = None,
-    is_own: bool = False,
 ) -> PartitionLog:
     """Open the log in folder `directory`, or create it. The repairs are in its `recovery_notes`.
 
     `clean`: the log was closed, and nothing has written to it since. The offsets come from the checkpoints.
     A log with a high watermark, even of 0, is known to have had a segment. `knows_start`: a later start
     means that segments were removed. A log that does not end where it was `closed_at` is not clean after all.
-    `is_own`: no other release has written to it since this one. Raises StorageError.
+    Raises StorageError.
     """
-    noted = _Noted(recovery_point, log_start_offset, cleaned_offset, high_watermark, knows_start, closed_at, is_own)
+    noted = _Noted(recovery_point, log_start_offset, cleaned_offset, high_watermark, knows_start, closed_at)
     opening = _Opening(disk, directory, config, now_ms, (topic, partition), noted)
     try:
         return opening.open(clean)
@@ -79,7 +78,6 @@ class _Noted(msgspec.Struct, frozen=True):
     high_watermark: int
     knows_start: bool
     closed_at: int | None
-    is_own: bool
 
 
 class _Opening(LogFolder):
@@ -89,28 +87,36 @@ class _Opening(LogFolder):
         super().__init__(disk, directory, config, now_ms)
         self.topic, self.partition = key
         self.noted = noted
-        self._hides_gaps = config.compact and not noted.is_own
         self.recovered: ProducerStates | None = None
         """The state at the log's end. None as long as the log counts as clean."""
+
+    @property
+    def _hides_gaps(self) -> bool:
+        return self.config.compact and self.is_inherited
 
     def open(self, clean: bool) -> PartitionLog:
         self.disk.make_directory(self.directory)
         self._read_folder()
         self._read_epochs()
-        self._find_end(clean)
+        confirmed = self._confirmed_start(self.noted.start)
+        for number, segment in enumerate(self.segments):
+            if self._lacks_gap_index(segment):
+                pin_moved_batches(segment, self.segments.end_of(number, -1), self.notes)
+        self._find_end(clean, confirmed)
         gap = self._settle_gaps()
         self._protect_segments()
         start, end = self.noted.start, self._end_offset()
         if not self.local_starts and gap is None:
             start = max(start, self.segments[0].base_offset)
+        first = start if self.unconfirmed_start is None else confirmed
         self.epochs.truncate_from_end(end)
-        if self.recovered is not None and end == start:
+        if self.recovered is not None and end == first:
             # No record shows whether the file is up to date. With an old epoch, a follower would ask where that epoch
             # ended, and truncate its log there, below what it had acknowledged.
             self.epochs.clear()
-        self._complete_epochs(start, end)
+        self._complete_epochs(first, end)
         if self.has_inherited_epochs and self.topic != METADATA_TOPIC:
-            self._check_inherited_epochs(start, end)
+            self._check_inherited_epochs(first, end)
         self._drop_outdated_epochs(start)
         self.snapshots.remove_after(end)
         self.snapshots.remove_except(segment.base_offset for segment in self.segments)
@@ -162,9 +168,10 @@ class _Opening(LogFolder):
             now_ms=self.now_ms,
         )
         log.recovery_notes, log.may_have_moved, log.ordered_start = self.notes, self.may_have_moved, self.ordered_start
+        log.is_inherited, log.unconfirmed_start = self.is_inherited, self.unconfirmed_start
         return log
 
-    def _find_end(self, clean: bool) -> None:
+    def _find_end(self, clean: bool, confirmed_start: int) -> None:
         """Afterwards the log has a segment, and none that is entirely before its start."""
         noted = self.noted
         if not self.segments and noted.high_watermark >= 0 and not self.was_emptying:
@@ -175,6 +182,9 @@ class _Opening(LogFolder):
             self.recovered, clean = self._recover(noted.recovery_point), False
         end = self._end_offset()
         self._check_newest(last_base, end, is_whole=clean and end == noted.recovery_point)
+        if self.unconfirmed_start is not None:
+            start = self._harmless_start(self.unconfirmed_start, confirmed_start, end)
+            noted = self.noted = msgspec.structs.replace(noted, start=start)
         if not self.segments or end < noted.start:
             self._start_empty(noted.start)
             self.recovered = ProducerStates(noted.start)
@@ -198,9 +208,12 @@ class _Opening(LogFolder):
         for segment in self.segments:
             with if_there_is_room():
                 segment.transaction_index.save_checksum()
-            may_have_gaps = self._hides_gaps or segment.base_offset < self.noted.cleaned
-            if may_have_gaps and segment.size and not segment.gap_index.exists:
+            if self._lacks_gap_index(segment):
                 index_gaps(segment)
+
+    def _lacks_gap_index(self, segment: Segment) -> bool:
+        may_have_gaps = self._hides_gaps or segment.base_offset < self.noted.cleaned
+        return may_have_gaps and segment.size > 0 and not segment.gap_index.exists
 
     def _find_gaps(self) -> list[Gap]:
         if self.topic == METADATA_TOPIC:  # a node needs only the records after its snapshot; no fetch crosses a gap

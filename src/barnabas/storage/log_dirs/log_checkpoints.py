@@ -59,7 +59,7 @@ class LogCheckpoints:
         key, start = (log.topic, log.partition), log.log_start_offset
         if (offset := directory.cleaner_offsets.get(key)) is None:
             return False
-        is_doubted = not directory.is_own and offset > start and all(it.base_offset != offset for it in log.segments)
+        is_doubted = log.is_inherited and offset > start and all(it.base_offset != offset for it in log.segments)
         self._cleaned[key] = start if is_doubted else offset
         return is_doubted
 

@@ -21,6 +21,7 @@ def reopen(failed: LogDirectory, others: Collection[bytes], cluster_id: str, nod
     """
     failed.close(None)  # so that a disk that is gone can be unmounted
     found = LogDirectory(failed.disk)
+    found.warn = failed.warn
     try:
         if found.disk.read_file(META_PROPERTIES) is None:
             raise WrongDirectory(f"{found.path} has no {META_PROPERTIES}: its disk is not mounted, or is a new one")

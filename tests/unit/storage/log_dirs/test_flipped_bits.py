@@ -1,6 +1,7 @@
 """Whichever bit of a log directory flips, a reader gets what was written, or a refusal."""
 
 import pickle
+from importlib import import_module
 from random import Random
 
 import pytest
@@ -8,8 +9,6 @@ import pytest
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.records.batch import iter_batches, parse_batch
 from barnabas.protocol.records.builder import BatchBuilder, build_batch, build_end_txn_marker
-from barnabas.storage.compaction.cleaner import Cleaning
-from barnabas.storage.compaction.plan import survey
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import format_directory
@@ -29,22 +28,24 @@ def start(platter):
     return logs
 
 
-def written():
+def written(script="uurru+rrur|!tta+tcta|uggta+u", module=lambda name: import_module(f"barnabas.{name}")):
     """`u` is a batch that compaction keeps, `r` one that it removes, `t` one of a transaction, `c` a commit, `a` an
     abort, `g` one that a follower gets after a gap, `+` a new epoch, `|` a new segment, and `!` a compaction.
     """
     platter, epoch, producer = Platter(Random(1)), 2, {"producer_id": 5, "producer_epoch": 0}
     format_directory(SimulatedDisk(platter, "d"), "A" * 22, 1, b"d" * 16)
-    logs = start(platter)
+    logs = module("storage.log_dirs.log_manager").LogManager([SimulatedDisk(platter, "d")])
+    logs.open(None, 1)
     log = logs.create(*KEY, b"t" * 16, CONFIG, 0)
-    for time, step in enumerate("uurru+rrur|!tta+tcta|uggta+u"):
+    for time, step in enumerate(script):
         if step == "+":
             epoch += 1
         elif step == "|":
             log.roll(0)
             log.flush(0)
         elif step == "!":
-            for work in Cleaning(log, survey(log, None, log.log_end_offset, 99), map_bytes=4096, now_ms=99).steps():
+            dirt = module("storage.compaction.plan").survey(log, None, log.log_end_offset, 99)
+            for work in module("storage.compaction.cleaner").Cleaning(log, dirt, map_bytes=4096, now_ms=99).steps():
                 work()
         else:
             builder = BatchBuilder(base_sequence=0, transactional=True, **producer) if step == "t" else BatchBuilder()
@@ -87,7 +88,7 @@ def answers(log, lasts):
     yield [(log.log_end_offset, [log.epochs.epoch_for_offset(at) for at in lasts])]
 
 
-def after_flips(moment, step):
+def after_flips(moment, step, written=written):
     """Yields the file, the bit, the disk, and the logs if they are still open."""
     platter, logs = written()
     if moment == "stopped":

@@ -12,6 +12,8 @@ from tests.simulation.world.disk import SimulatedDisk
 from tests.support.nodes import one_log
 from tests.support.nodes.one_log import CONFIG, KEY, Machine
 
+STARTS = "log-start-offset-checkpoint"
+
 
 def inherited(script, *, start=0, is_clean=True):
     """A stopped machine whose files have no checksums."""
@@ -47,17 +49,25 @@ def test_a_flipped_bit_moves_no_inherited_start_without_a_warning(name, is_clean
         machine = inherited("r" * 40, start=11, is_clean=is_clean)
         machine.disk.open(name).inode.data[bit // 8] ^= 1 << bit % 8
         start = machine.start().log_start_offset
-        assert start == 11 or machine.logs.directories[0].notes, bit
+        assert start == 11 or machine.logs.directories[0].notes or machine.log.recovery_notes, bit
         assert start <= 11 or not is_clean, bit
         assert machine.start().log_start_offset == start
 
 
-@pytest.mark.parametrize(("start", "is_named"), [(0, False), (2, False), (3, True)])
-def test_after_a_crash_an_inherited_start_is_named_unless_a_segment_confirms_it(start, is_named):
+@pytest.mark.parametrize(("found", "start"), [(0, 0), (1, 1), (2, 0), (3, 0), (9, 0)])
+def test_after_a_crash_an_inherited_start_removes_no_segment(found, start):
     machine = inherited("rr|rrr", is_clean=False)
-    machine.disk.write_file("log-start-offset-checkpoint", b"0\n1\nt 0 %d\n" % start)
-    assert machine.start().log_start_offset == start
-    assert [f"t-0 at {start}" in note for note in machine.logs.directories[0].notes] == [True] * is_named
+    machine.disk.write_file(STARTS, b"0\n1\nt 0 %d\n" % found)
+    for notes in bool(found), False:
+        log = machine.start()
+        assert (log.log_start_offset, len(log.segments), len(log.recovery_notes)) == (start, 2, notes)
+
+
+def test_the_first_segment_confirms_an_inherited_start():
+    machine = inherited("rr|rrr", start=2, is_clean=False)
+    machine.disk.write_file("t-0/leader-epoch-checkpoint", b"0\n1\n0 0\n")
+    log = machine.start()
+    assert (log.log_start_offset, log.recovery_notes, machine.logs.directories[0].notes) == (2, [], [])
 
 
 @pytest.mark.parametrize("is_clean", [True, False])
@@ -79,7 +89,7 @@ def test_an_inherited_start_within_the_first_batch_stays():
     batch.assign(10, 0)
     machine.log.append_as_follower(batch.view, 0)
     machine.logs.close(1, {KEY: 13}, 0)
-    machine.disk.write_file("log-start-offset-checkpoint", b"0\n1\nt 0 11\n")
+    machine.disk.write_file(STARTS, b"0\n1\nt 0 11\n")
     machine.disk.write_file("t-0/leader-epoch-checkpoint", b"0\n1\n0 10\n")
     assert machine.start().log_start_offset == 11
 
@@ -121,3 +131,49 @@ def test_an_inherited_offset_of_the_cleaner_counts_only_where_a_segment_begins(n
     for _ in range(2):
         log = machine.start()
         assert machine.logs.cleaned_offset(log) == believed
+
+
+def opened(machine, warn=lambda note: None):
+    """A start that has yet to load the logs."""
+    machine.disk.die()
+    machine.disk = SimulatedDisk(machine.disk.platter, "d")
+    logs = LogManager([machine.disk])
+    logs.directories[0].warn = warn
+    logs.open(None, 1)
+    return logs
+
+
+def test_the_start_after_an_interrupted_one_still_checks_the_logs():
+    machine = inherited("rr|rr|r")
+    machine.disk.write_file("cleaner-offset-checkpoint", b"0\n1\nt 0 3\n")
+    opened(machine)
+    log = machine.start()
+    assert machine.logs.cleaned_offset(log) == 0
+    machine.logs.set_cleaned_offset(log, 3)
+    machine.logs.prepare_cleaner_checkpoint(log).run()
+    log = machine.start()
+    assert machine.logs.cleaned_offset(log) == 3
+
+
+def test_a_warning_comes_before_its_reason_is_overwritten():
+    machine, seen = inherited("r" * 40, start=11), []
+    machine.disk.write_file(STARTS, damaged := b"0\n1\nt 0 31\n")
+    opened(machine, lambda _: seen.append(machine.disk.read_file(STARTS)))
+    assert seen == [damaged]
+
+
+@pytest.mark.parametrize(("lines", "start"), [(b"1\nu 0 2\n", 0), (b"2\nt 0 1\nt 0 2\n", 1)])
+def test_a_start_under_a_wrong_name_gets_a_warning(lines, start):
+    machine = inherited("rrr", is_clean=False)
+    machine.disk.write_file(STARTS, b"0\n" + lines)
+    assert machine.start().log_start_offset == start
+    assert machine.logs.directories[0].notes
+
+
+def test_an_operator_can_correct_an_unconfirmed_start():
+    machine = inherited("r+rrr", is_clean=False)
+    machine.disk.write_file(STARTS, b"0\n1\nt 0 3\n")
+    assert machine.start().log_start_offset == 3
+    machine.logs.close(1, {KEY: 4}, 0)
+    machine.disk.write_file(STARTS, b"0\n1\nt 0 1\n")
+    assert (machine.start().log_start_offset, machine.logs.directories[0].notes) == (1, [])
