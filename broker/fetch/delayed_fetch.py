@@ -288,6 +288,8 @@ class PendingFetch(msgspec.Struct, eq=False):
                 data.preferred_read_replica, data.aborted_transactions = preferred, None
                 look.urgent = self._urgent = True
                 return
+        if partition.log.unconfirmed_start and partition.leader and params.replica_id in partition.leader.followers:
+            compare_start(partition, f"broker {params.replica_id}", asked.log_start_offset, asked.fetch_offset)
         diverging = diverging_epoch(partition.log, asked.last_fetched_epoch, asked.fetch_offset)
         if diverging is not None:
             self._describe(partition, look)
@@ -376,8 +378,6 @@ class PendingFetch(msgspec.Struct, eq=False):
 
     def _note_follower(self, partition: Partition, asked: SessionPartition) -> None:
         params = self._params
-        if partition.log.unconfirmed_start and partition.leader and params.replica_id in partition.leader.followers:
-            compare_start(partition, f"broker {params.replica_id}", asked.log_start_offset, may_lag=True)
         change = partition.follower_fetched(
             params.replica_id,
             params.replica_epoch,

@@ -1,6 +1,6 @@
 """Moves the starts of logs forward. A new start takes effect once it is on disk.
 
-So the start of a log never goes back, even after a crash. A leader answers DeleteRecords only when the new start is
+So no crash makes the start of a log go back. A leader answers DeleteRecords only when the new start is
 durable, and a follower reports only a durable start to its leader. If more starts move while the disk is writing, they
 share the next write.
 

@@ -26,7 +26,7 @@ from msgspec.structs import replace
 from barnabas.broker.channels.peer_channels import PeerUnavailable
 from barnabas.broker.metadata.lost_leaders import LostLeaders
 from barnabas.broker.partitions.remote_logs import remote_logs_or_error
-from barnabas.broker.partitions.unconfirmed_starts import compare_start
+from barnabas.broker.partitions.unconfirmed_starts import take_leaders_start
 from barnabas.broker.replication.local_tail import (
     EARLIEST,
     LATEST,
@@ -373,14 +373,14 @@ class LeaderFetcher:
                 end = partition.truncate_diverged(outcome.epoch, outcome.end_offset, now_ms)
                 say = log.warning if end < committed else log.info
                 say("truncated", topic=partition.topic, partition=partition.index, before=before, end=end)
-            else:
+            elif not (
+                replica_log.unconfirmed_start and take_leaders_start(partition, outcome.log_start_offset, now_ms)
+            ):
                 result = partition.append_as_follower(records if fits else None, outcome.high_watermark, now_ms)
                 if result is not None:
                     size = result.size
                     self._manager.statistics.replication_bytes_in += result.size
                     self._manager.flusher.appended(partition, now_ms)
-                if replica_log.unconfirmed_start:
-                    compare_start(partition, f"broker {self.leader_id}", outcome.log_start_offset, may_lag=False)
                 start = partition.start_as_follower(outcome.log_start_offset)
                 if start > replica_log.log_start_offset:
                     self._manager.log_starts.move_to(partition, start)

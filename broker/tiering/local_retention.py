@@ -69,11 +69,11 @@ def retained_start(partition: Partition, head: Head, now_ms: int, pages: Pages) 
 async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> None:
     """Take back the bucket's records before the log's start, unless they were given up or have expired.
 
-    Raises Superseded, StorageError and the errors of a `RemoteLog`.
+    Raises DisputedStart, Superseded, StorageError and the errors of a `RemoteLog`.
     """
     partition, log, generation = remote.partition, remote.partition.log, remote.partition.log.generation
-    if head.sequence:
-        compare_start(partition, "the bucket", head.log.start, may_lag=True)
+    if head.sequence and partition.leader is not None:
+        compare_start(partition, "the bucket", head.log.start, head.log.end)
     if not head.sequence or log.certain_start == log.log_start_offset:
         return
 

@@ -52,8 +52,12 @@ def inherited_starts(
         if key not in witnesses:
             if not clean and not unlisted.isdisjoint(_flipped(_name(key))):
                 doubt(f"a start of {key[0]}-{key[1]}, which is not here, and none of a log with a similar name")
+        elif not (start or clean):
+            doubt(f"a start of 0 for {key[0]}-{key[1]}, which usually gets no line")
         elif start > (witness := witnesses[key]):
-            unconfirmed = UnconfirmedStart(start, _originals(key, start, unlisted))
+            unconfirmed = UnconfirmedStart(
+                start, [each for each in _originals(key, start, unlisted) if each >= witness]
+            )
             try:
                 is_explained = clean and _first_batch_holds(disk, _segment(key, witness), start - witness)
                 if witness in unconfirmed.originals or not is_explained:

@@ -67,6 +67,8 @@ class LogDirectory:
         """Whether new replicas must go elsewhere (`cordoned.log.dirs`)."""
         self.clean = False
         """Whether the last process that used it shut down cleanly."""
+        self.is_inherited = False
+        """Whether that process was Apache Kafka or an earlier release."""
         self.previous_broker_epoch = -1
         """The broker epoch of the process that closed it cleanly."""
         self.logs = 0
@@ -162,7 +164,7 @@ class LogDirectory:
         foreign = [name for name in filled if not has_checksum(self.disk.read_file(name) or b"")]
         if not foreign:
             return
-        folders = self.partition_folders()
+        self.is_inherited, folders = True, self.partition_folders()
         if LOG_START_OFFSETS in foreign:
             starts = inherited_starts(self.disk, folders, self._note, clean=self.disk.exists(CLEAN_SHUTDOWN))
             self.log_start_offsets, self._written[LOG_START_OFFSETS] = starts, dict(starts)

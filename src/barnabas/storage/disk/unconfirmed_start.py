@@ -1,7 +1,7 @@
 """The file `unconfirmed-start` of a log whose start has no checksum, and that nothing on its disk confirms.
 
-Such a start hides records, but removes none, until another replica or the bucket has shown its own start. The log keeps
-its leader epochs from the last confirmed start on, so that it can go back that far.
+Such a start counts, because deleted records must stay deleted. But the log keeps its earlier segments and leader
+epochs, so that it can go back. `broker/partitions/unconfirmed_starts.py` compares it with other copies.
 """
 
 from __future__ import annotations
@@ -14,6 +14,8 @@ from barnabas.storage.disk.checkpoint import CorruptCheckpoint, format_checkpoin
 from barnabas.storage.disk.disk import Disk
 
 UNCONFIRMED_START: Final = "unconfirmed-start"
+ASIDE_SUFFIX: Final = ".aside"
+"""Of the segments of a log that ends before such a start."""
 
 
 class UnconfirmedStart(msgspec.Struct):
@@ -22,15 +24,13 @@ class UnconfirmedStart(msgspec.Struct):
     """The lower starts that one flipped bit turns into this one."""
     heard: dict[str, int] = msgspec.field(default_factory=dict[str, int])
 
-    def judge(self, witness: str, start: int, *, confirmed: int, may_lag: bool) -> int | None:
-        """The right start, or None if the witness's `start` proves nothing. The log has reached `confirmed`.
+    def is_confirmed_by(self, witness: str, start: int) -> bool:
+        """Only a witness's first start counts, because it then copies this one."""
+        return self.heard.setdefault(witness, start) == self.offset
 
-        A witness that may lag may have missed a deletion. Only its first start counts, because it then copies this one.
-        """
-        is_first = self.heard.setdefault(witness, start) == start
-        if may_lag and not (is_first and start in (self.offset, *self.originals)):
-            return None
-        return start if confirmed <= start <= self.offset else None
+    def is_disputed_by(self, start: int, end: int) -> bool:
+        """A copy with these records has either missed a deletion, or shows that a bit has flipped here."""
+        return start < end and start in self.originals
 
     def write(self, disk: Disk, folder: str) -> None:
         """Syncs nothing."""

@@ -186,7 +186,8 @@ class LogFiles:
     @property
     def confirmed_start(self) -> int:
         """How far an `unconfirmed_start` can go back."""
-        return min(self.log_start_offset, self.epochs.first_offset(self.log_start_offset))
+        first = 0 if self.local_starts else self._segments[0].base_offset
+        return min(self.log_start_offset, max(first, self.epochs.first_offset(self.log_start_offset)))
 
     @property
     def size(self) -> int:
@@ -340,8 +341,6 @@ class LogFiles:
     def end_inheritance(self) -> None:
         """The results of the checks are logged, and are in the checkpoints. Raises StorageError."""
         if self.is_inherited and self.refusal is None:
-            if self.unconfirmed_start is None:
-                self._disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
             self._disk.remove(f"{self.directory}/{INHERITED}")
             self.is_inherited = False
 

@@ -20,8 +20,8 @@ from barnabas.storage.disk.checkpoint import (
 )
 from barnabas.storage.disk.disk import Disk
 from barnabas.storage.disk.file_kinds import LOG_SUFFIX, SUFFIXES
-from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START, UnconfirmedStart
-from barnabas.storage.log.gaps import GapCheck, offsets_in
+from barnabas.storage.disk.unconfirmed_start import ASIDE_SUFFIX, UNCONFIRMED_START, UnconfirmedStart
+from barnabas.storage.log.gaps import GapCheck, gaps_between, offsets_in
 from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs
 from barnabas.storage.log.local_starts import LOCAL_START_SUFFIX, LocalStarts
 from barnabas.storage.log.ordered_start import OrderedStart
@@ -56,6 +56,7 @@ class LogFolder:
         """Their file is never synced, so they may be outdated."""
         self.topic_id = ZERO_UUID
         self.is_inherited = False
+        self.has_segments_aside = False
         self.unconfirmed_start: UnconfirmedStart | None = None
         self.may_have_moved = False
         self.has_lost_records = False
@@ -75,31 +76,27 @@ class LogFolder:
     def _confirmed_start(self, start: int) -> int:
         """How far the folder confirms the checkpoint's start. Call it before recovery reads the epochs again."""
         doubt, confirmed = self.unconfirmed_start, start
-        if doubt is not None and doubt.offset == start and self.segments:
-            first = 0 if self.local_starts else self.segments[0].base_offset
-            confirmed = min(start, max(first, self.epochs.first_offset(0)))
-        if doubt is not None and confirmed == start:
+        if doubt is None:
+            return start
+        if doubt.offset == start and self.segments:
+            first = self.segments[0].base_offset
+            # A power cut may bring back only some of the segments before the start.
+            gaps = gaps_between(self.segments[: self.segments.number_of(start) + 1])
+            bounds = 0 if first in self.local_starts.offsets else first, self.epochs.first_offset(0)
+            confirmed = min(start, max(*bounds, *(gap.end for gap in gaps)))
+        if confirmed == start and not (doubt.offset == start and self.has_segments_aside):
             self.disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
             self.unconfirmed_start = None
+        elif self.is_inherited:
+            self.notes.append(
+                f"nothing on this disk confirms the inherited start {start}, which is usual after a crash."
+                f" The records from {confirmed} up to there are hidden, but not yet removed"
+            )
         return confirmed
 
-    def _harmless_start(self, doubt: UnconfirmedStart, confirmed: int, end_offset: int) -> int:
-        """Only damage or a power cut leaves a whole segment before the start, or a start beyond the end."""
-        limit = next((each.base_offset for each in self.segments[1:] if each.base_offset > confirmed), end_offset + 1)
-        found = f"the start {doubt.offset} has no checksum, and nothing on this disk confirms it"
-        if doubt.offset < limit:
-            if self.is_inherited:
-                self.notes.append(
-                    f"{found}, which is usual after a crash. The records from {confirmed} on stay hidden,"
-                    " unless another replica or the bucket shows that it is wrong"
-                )
-            return doubt.offset
-        self.notes.append(
-            f"{found}. It would remove segments, so the log starts at {confirmed}:"
-            " if you had deleted later records, delete them again"
-        )
-        self.unconfirmed_start, self.is_inherited = None, True
-        return confirmed
+    def _set_segments_aside(self) -> None:
+        for segment in reversed(self.segments):
+            self.disk.rename(segment.log_path, segment.log_path + ASIDE_SUFFIX)
 
     def _mark_loss(self) -> None:
         self.disk.write_file(f"{self.directory}/{LOST_RECORDS}", b"")
@@ -151,9 +148,10 @@ class LogFolder:
         self.snapshots = ProducerSnapshots(self.disk, self.directory, offsets)
         if PARTITION_METADATA in sizes:
             self._read_partition_metadata()
-        self.is_inherited = INHERITED in sizes
+        self.is_inherited |= INHERITED in sizes
         if UNCONFIRMED_START in sizes:
             self.unconfirmed_start = UnconfirmedStart.read(self.disk, self.directory)
+            self.has_segments_aside = any(name.endswith(ASIDE_SUFFIX) for name in sizes)
         self.may_have_moved = MOVING_TO in sizes
         self.has_lost_records = LOST_RECORDS in sizes
         self.other_newest = set(offsets_in(sizes, NEWEST)) - {max(bases, default=-1)}

@@ -23,6 +23,7 @@ from barnabas.storage.disk.disk import Disk
 from barnabas.storage.disk.file_kinds import LOG_SUFFIX
 from barnabas.storage.disk.log_directory import METADATA_TOPIC
 from barnabas.storage.disk.reserve import if_there_is_room
+from barnabas.storage.disk.unconfirmed_start import ASIDE_SUFFIX
 from barnabas.storage.log.gaps import ACCEPTED_GAPS, Gap, gaps_between
 from barnabas.storage.log.index_repair import check_indexes, check_transaction_indexes, index_gaps, pin_moved_batches
 from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs, read_epochs
@@ -53,16 +54,18 @@ def open_log(
     now_ms: int = 0,
     knows_start: bool = False,
     closed_at: int | None = None,
+    is_inherited: bool = False,
 ) -> PartitionLog:
     """Open the log in folder `directory`, or create it. The repairs are in its `recovery_notes`.
 
     `clean`: the log was closed, and nothing has written to it since. The offsets come from the checkpoints.
     A log with a high watermark, even of 0, is known to have had a segment. `knows_start`: a later start
     means that segments were removed. A log that does not end where it was `closed_at` is not clean after all.
-    Raises StorageError.
+    `is_inherited`: another release wrote last, even if the folder does not say so. Raises StorageError.
     """
     noted = _Noted(recovery_point, log_start_offset, cleaned_offset, high_watermark, knows_start, closed_at)
     opening = _Opening(disk, directory, config, now_ms, (topic, partition), noted)
+    opening.is_inherited = is_inherited
     try:
         return opening.open(clean)
     except CorruptRecords as error:
@@ -117,7 +120,7 @@ class _Opening(LogFolder):
         self._complete_epochs(first, end)
         if self.has_inherited_epochs and self.topic != METADATA_TOPIC:
             self._check_inherited_epochs(first, end)
-        self._drop_outdated_epochs(start)
+        self._drop_outdated_epochs(first)
         self.snapshots.remove_after(end)
         self.snapshots.remove_except(segment.base_offset for segment in self.segments)
         self._check_end(end)
@@ -182,13 +185,10 @@ class _Opening(LogFolder):
             self.recovered, clean = self._recover(noted.recovery_point), False
         end = self._end_offset()
         self._check_newest(last_base, end, is_whole=clean and end == noted.recovery_point)
-        if self.unconfirmed_start is not None:
-            start = self._harmless_start(self.unconfirmed_start, confirmed_start, end)
-            noted = self.noted = msgspec.structs.replace(noted, start=start)
         if not self.segments or end < noted.start:
             self._start_empty(noted.start)
             self.recovered = ProducerStates(noted.start)
-        while len(self.segments) > 1 and self.segments[1].base_offset <= noted.start:
+        while len(self.segments) > 1 and self.segments[1].base_offset <= confirmed_start:
             self.segments.pop(0).remove()
         if self.was_emptying:
             self.disk.remove(f"{self.directory}/{EMPTYING}")
@@ -301,8 +301,11 @@ class _Opening(LogFolder):
 
     def _start_empty(self, offset: int) -> None:
         if self.segments:
-            self.notes.append(f"the log ends before its start offset {offset}: all segments are removed")
+            fate = f"renamed to *{ASIDE_SUFFIX}; see the upgrade notes" if self.unconfirmed_start else "removed"
+            self.notes.append(f"the log ends before its start offset {offset}: all segments are {fate}")
             with emptying(self.disk, self.directory):
+                if self.unconfirmed_start:
+                    self._set_segments_aside()
                 self.segments.remove_from(0)
                 self.snapshots.remove_after(-1)
                 self.disk.fsync_directory(self.directory)

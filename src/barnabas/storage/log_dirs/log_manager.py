@@ -152,9 +152,8 @@ class LogManager(LogCheckpoints):
         self._unused.add(key)
         self._unloaded.pop(key, None)
         is_doubted = self._take_cleaned_offset(log, load.directory)
-        moved = log.log_start_offset - load.directory.log_start_offsets.get(key, 0)
-        starts_elsewhere = moved < 0 or (moved > 0 and not log.config.delete)
-        if is_doubted or starts_elsewhere or log.recovery_point < load.directory.recovery_points.get(key, 0):
+        starts_later = not log.config.delete and log.log_start_offset > load.directory.log_start_offsets.get(key, 0)
+        if is_doubted or starts_later or log.recovery_point < load.directory.recovery_points.get(key, 0):
             self._checkpoint_directory(load.directory)
         log.end_inheritance()
 

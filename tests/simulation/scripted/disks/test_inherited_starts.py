@@ -3,14 +3,15 @@
 from unittest import mock
 
 import pytest
+import trio
 
 from tests.simulation.mirror.sites import PATIENCE, Site
 from tests.simulation.mirror.test_copies import PLACE, trim, values, write
-from tests.simulation.mirror.test_short_logs import upload
+from tests.simulation.mirror.test_short_logs import complaint, upload
 from tests.simulation.mirror.test_tiered_sites import SETTINGS, offload_all, roll
 from tests.simulation.scripted.disks.test_removed_files import disk_of
 from tests.simulation.scripted.script import play, until
-from tests.simulation.scripted.tiers.test_releases import settled
+from tests.simulation.scripted.tiers.test_releases import configure, settled
 from tests.simulation.world.releases import Release, earlier_release
 from tests.support.releases.previous_release import PREVIOUS_COMMIT, NoHistory
 
@@ -52,29 +53,55 @@ async def starts(site):
     return {each.log.log_start_offset for each in site.replicas(*PLACE)}
 
 
-@pytest.mark.parametrize("found", [10, 11, 31, 27, 51])
+@pytest.mark.parametrize("found", [10, 11, 31, 27, 41, 51])
 def test_a_follower_takes_its_leaders_start(found):
     async def script(site, leader, follower):
         await trim(site, 11)
         await kill(site, follower, found)
-        await write(site, b"v")
+        await write(site, b"v", b"v")
         follower.start()
         assert await starts(site) == {11}
         await leader.stop()
         await follower.kill()
         await lead(site, follower)
-        assert list(await values(site)) == list(range(11, 41))
+        assert list(await values(site)) == list(range(11, 42))
 
     run(script)
 
 
+async def disputed(site, *followers):
+    """Their logs, once they have had time to follow."""
+    for each in followers:
+        each.start()
+        await trio.sleep(10)
+    return [(it.log.log_start_offset, it.log.log_end_offset) for it in site.replicas(*PLACE) if not it.leader]
+
+
+async def correct(site, node, start):
+    """As the manual says."""
+    await node.stop()
+    disk = disk_of(node)
+    names = [f"t-0/{each.name}" for each in disk.scan("t-0")]
+    if aside := [name for name in names if name.endswith(".aside")]:
+        for name in (name for name in names if name.endswith(".log")):
+            disk.remove(name)
+        for name in aside:
+            disk.rename(name, name.removesuffix(".aside"))
+    disk.write_file("log-start-offset-checkpoint", b"0\n1\nt 0 %d\n" % start)
+    node.start()
+    await until(site.cluster.is_ready, PATIENCE, "the broker is not back")
+    if aside:
+        await configure(site, {"unclean.leader.election.enable": "true"})
+    await until(lambda: site.leader(*PLACE), 10 * PATIENCE, "nobody leads")
+
+
 @pytest.mark.parametrize("restarts", [0, 1])
-@pytest.mark.parametrize(("found", "rolls", "start"), [(11, False, 11), (31, False, 11), (51, False, 0), (51, True, 0)])
-def test_a_leader_deletes_nothing_that_its_follower_still_has(found, rolls, start, restarts):
+@pytest.mark.parametrize(("found", "end"), [(31, 40), (51, 40), (51, 60)])
+def test_a_leader_deletes_nothing_that_its_follower_still_has(found, end, restarts):
     async def script(site, leader, follower):
-        if rolls:
+        if end > 40:
             roll(site)
-            await write(site, *[b"v"] * 20)
+            await write(site, *[b"v"] * (end - 40))
         await trim(site, 11)
         await kill(site, follower)
         await kill(site, leader, found)
@@ -82,35 +109,55 @@ def test_a_leader_deletes_nothing_that_its_follower_still_has(found, rolls, star
         for _ in range(restarts):
             await leader.stop()
             await lead(site, leader)
-        follower.start()
-        assert await starts(site) <= {start, 11}
-        assert list(await values(site)) == list(range(start, 40 + 20 * rolls))
+        assert await disputed(site, follower) == [(11, end)]
+        await correct(site, leader, 11)
+        assert await starts(site) == {11}
+        assert list(await values(site)) == list(range(11, end))
 
     run(script)
 
 
-def test_a_leader_does_not_keep_the_start_of_another_partition():
+def test_a_follower_that_has_copied_the_start_does_not_confirm_it():
+    async def script(site, leader, emptied, whole):
+        await trim(site, 11)
+        await kill(site, emptied)
+        await kill(site, whole)
+        await kill(site, leader, 31)
+        emptied.replace_disks(*emptied.platters)
+        await lead(site, leader)
+        assert sorted(await disputed(site, emptied, whole)) == [(11, 40), (31, 40)]
+
+    run(script, brokers=3)
+
+
+def test_a_leader_does_not_spread_the_start_of_another_partition():
     async def script(site, leader, follower):
         await kill(site, follower)
         await kill(site, leader, 11)
         await lead(site, leader)
-        follower.start()
-        assert await starts(site) == {0}
+        assert await disputed(site, follower) == [(0, 40)]
 
     run(script, partitions=2)
 
 
-def test_a_follower_that_missed_a_trim_does_not_undo_it():
-    async def script(site, leader, follower):
-        await trim(site, 5)
-        await kill(site, follower)
-        await trim(site, 11)
-        await kill(site, leader)
+@pytest.mark.parametrize(("missed", "brokers"), [(5, 2), (10, 2), (10, 3)])
+def test_a_follower_that_missed_a_trim_does_not_undo_it(missed, brokers):
+    async def script(site, leader, stale, *others):
+        await trim(site, missed)
+        await kill(site, stale)
+        await trim(site, 30)
+        for each in *others, leader:
+            await kill(site, each)
         await lead(site, leader)
-        follower.start()
-        assert await starts(site) == {11}
+        await disputed(site, stale, *others)
+        assert list(await values(site)) == list(range(30, 40))
+        if (missed, brokers) == (10, 2):  # one bit apart, and no third replica can decide
+            await leader.stop()
+            disk_of(leader).remove("t-0/unconfirmed-start")
+            await lead(site, leader)
+        assert await starts(site) == {30}
 
-    run(script)
+    run(script, brokers=brokers)
 
 
 @pytest.mark.parametrize("found", [11, 31, 51])
@@ -123,6 +170,8 @@ def test_the_bucket_keeps_the_records_of_an_only_replica(found):
         await until(lambda: remote.head.log.start == 11, PATIENCE, "the bucket does not follow")
         await kill(site, node, found)
         await lead(site, node)
+        assert ("the bucket starts at 11" in await complaint(site)) == (found != 11)
+        await correct(site, node, 11)
         await upload(site, b"v")
         assert list(await values(site)) == list(range(11, 42))
 
@@ -130,9 +179,9 @@ def test_the_bucket_keeps_the_records_of_an_only_replica(found):
 
 
 @pytest.mark.mutant
-def test_a_start_that_is_compared_with_nothing_loses_records():
+def test_a_start_that_nobody_disputes_loses_records():
     with (
-        mock.patch("barnabas.storage.disk.unconfirmed_start.UnconfirmedStart.judge", return_value=None),
-        pytest.raises(AssertionError, match=r"\{31\} <= \{11\}"),
+        mock.patch("barnabas.storage.disk.unconfirmed_start.UnconfirmedStart.is_disputed_by", return_value=False),
+        pytest.raises(AssertionError, match=r"\(31, 40\)"),
     ):
-        test_a_leader_deletes_nothing_that_its_follower_still_has(31, False, 11, 0)
+        test_a_leader_deletes_nothing_that_its_follower_still_has(31, 40, 0)

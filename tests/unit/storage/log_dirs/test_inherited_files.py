@@ -1,5 +1,6 @@
 """Apache Kafka and earlier releases write no checksums, so an upgrade checks their files against each other."""
 
+import errno
 import re
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from barnabas.protocol.records.batch import parse_batch
 from barnabas.protocol.records.builder import build_batch
 from barnabas.storage.config import LogConfig
+from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.log_dirs.log_manager import LogManager
 from tests.simulation.world.disk import SimulatedDisk
 from tests.support.nodes import one_log
@@ -54,13 +56,29 @@ def test_a_flipped_bit_moves_no_inherited_start_without_a_warning(name, is_clean
         assert machine.start().log_start_offset == start
 
 
-@pytest.mark.parametrize(("found", "start"), [(0, 0), (1, 1), (2, 0), (3, 0), (9, 0)])
-def test_after_a_crash_an_inherited_start_removes_no_segment(found, start):
+@pytest.mark.parametrize("found", [1, 2, 3, 9])
+def test_after_a_crash_an_inherited_start_counts_but_removes_no_segment(found):
     machine = inherited("rr|rrr", is_clean=False)
     machine.disk.write_file(STARTS, b"0\n1\nt 0 %d\n" % found)
-    for notes in bool(found), False:
+    for has_notes in True, False:
         log = machine.start()
-        assert (log.log_start_offset, len(log.segments), len(log.recovery_notes)) == (start, 2, notes)
+        assert (log.log_start_offset, log.log_end_offset, bool(log.recovery_notes)) == (found, max(found, 5), has_notes)
+        assert sum(".log" in each.name and each.size > 0 for each in machine.disk.scan("t-0")) == 2
+
+
+def test_segments_that_a_power_cut_brings_back_before_the_start_may_have_gaps():
+    machine = inherited("rr|rr|rr", is_clean=False)
+    machine.remove("2.log")
+    machine.disk.write_file(STARTS, b"0\n1\nt 0 5\n")
+    assert (machine.start().refusal, machine.log.log_start_offset) == (None, 5)
+
+
+def test_a_full_disk_does_not_make_an_inherited_log_count_as_checked(monkeypatch):
+    def without_room(disk, folder):
+        raise StorageError("d", folder, OSError(errno.ENOSPC, "no room"))
+
+    monkeypatch.setattr("barnabas.storage.disk.log_directory.take_over", without_room)
+    test_the_last_batch_of_an_inherited_log_may_follow_a_gap()
 
 
 def test_the_first_segment_confirms_an_inherited_start():
@@ -162,8 +180,8 @@ def test_a_warning_comes_before_its_reason_is_overwritten():
     assert seen == [damaged]
 
 
-@pytest.mark.parametrize(("lines", "start"), [(b"1\nu 0 2\n", 0), (b"2\nt 0 1\nt 0 2\n", 1)])
-def test_a_start_under_a_wrong_name_gets_a_warning(lines, start):
+@pytest.mark.parametrize(("lines", "start"), [(b"1\nu 0 2\n", 0), (b"1\nt 0 0\n", 0), (b"2\nt 0 1\nt 0 2\n", 1)])
+def test_a_line_that_no_broker_writes_gets_a_warning(lines, start):
     machine = inherited("rrr", is_clean=False)
     machine.disk.write_file(STARTS, b"0\n" + lines)
     assert machine.start().log_start_offset == start
