@@ -13,10 +13,11 @@ from barnabas.metadata.tiered_topics import HAS_BUCKET
 
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
+    from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.partition_log import PartitionLog
 
 
-def judge_start(log: PartitionLog, image: MetadataImage) -> None:
+def judge_start(log: PartitionLog, directory: LogDirectory, image: MetadataImage) -> None:
     """The log has just been opened. The verdict outlasts `features upgrade`. Raises StorageError."""
     start, order = log.log_start_offset, log.ordered_start
     if not log.config.remote_storage_enable or log.has_remote_part or start <= max(order.offset, order.doubted):
@@ -24,9 +25,17 @@ def judge_start(log: PartitionLog, image: MetadataImage) -> None:
     if not image.features.has_release(Release.THIRD):
         order.doubt(start)
         order.sync()
-    elif not image.features.has_release(Release.FOURTH) and start in log.local_starts.offsets:
-        order.move_to(start)  # no release with tiers moves the start of such a log for a lack of segments
+    elif not image.features.has_release(Release.FOURTH) and _was_ordered(log, directory):
+        order.move_to(start)
         order.sync()
+
+
+def _was_ordered(log: PartitionLog, directory: LogDirectory) -> bool:
+    start = log.log_start_offset
+    if start in log.local_starts.offsets:
+        return True  # no release with tiers moves the start of such a log for a lack of segments
+    is_noted = directory.is_inherited and directory.log_start_offsets.get((log.topic, log.partition)) == start
+    return is_noted and start == log.log_end_offset and log.unconfirmed_start is None  # a trim to the end
 
 
 def judge_leader(log: PartitionLog, leader_id: int, image: MetadataImage) -> None:

@@ -292,7 +292,7 @@ class ReplicaChanges:
             self._check_is_newest(found, state)
             manager.logs.use(found)
             found.config = manager.log_config(topic)
-            judge_start(found, self._image)
+            judge_start(found, manager.logs.directory_of(found), self._image)
             return found
         directory_id = state.directory(self._broker_id) or ZERO_UUID
         is_copy = self._broker_id not in state.isr and (state.is_reassigning or self._broker_id in state.lost_replicas)

@@ -66,16 +66,21 @@ def retained_start(partition: Partition, head: Head, now_ms: int, pages: Pages) 
     return retained_from(head.log, local, partition.log.config, now_ms, pages)
 
 
+def compare_with_bucket(partition: Partition, head: Head) -> None:
+    """Raises DisputedStart and StorageError."""
+    if head.sequence and partition.leader is not None:
+        compare_start(partition, "the bucket", head.log.start, head.log.end)
+
+
 async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> None:
     """Take back the bucket's records before the log's start, unless they were given up or have expired.
 
     Raises DisputedStart, Superseded, StorageError and the errors of a `RemoteLog`.
     """
     partition, log, generation = remote.partition, remote.partition.log, remote.partition.log.generation
-    if head.sequence and partition.leader is not None:
-        compare_start(partition, "the bucket", head.log.start, head.log.end)
     if not head.sequence or log.certain_start == log.log_start_offset:
         return
+    compare_with_bucket(partition, head)
 
     def first_kept(pages: Pages) -> int:
         check_unchanged(partition, generation)
@@ -89,6 +94,7 @@ async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> N
             partition=partition.index,
             before=log.log_start_offset,
             start=start,
+            advice="if you had deleted these records, delete them again",
         )
         remote.regained_end = log.log_start_offset
         log.regain_start(start, joined(between(head.log.epochs, start, log.log_start_offset), log.epochs.entries()))

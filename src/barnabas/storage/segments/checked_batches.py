@@ -33,7 +33,7 @@ _NEVER: Final = 1 << 63
 REMEDY: Final = (
     "stop this broker, and remove the partition's folder if another replica is complete. Otherwise restore the file,"
     " or cut it at that byte, which gives up the rest of the segment, and the outcome of any transaction that is open"
-    " there. The next start asks you to accept that loss"
+    " there. The next start may ask you to accept that loss"
 )
 
 

@@ -64,6 +64,8 @@ def test_a_follower_takes_its_leaders_start(found):
         await leader.stop()
         await follower.kill()
         await lead(site, follower)
+        leader.start()
+        assert await starts(site) == {11}
         assert list(await values(site)) == list(range(11, 42))
 
     run(script)
@@ -176,6 +178,24 @@ def test_the_bucket_keeps_the_records_of_an_only_replica(found):
         assert list(await values(site)) == list(range(11, 42))
 
     run(script, brokers=1, remote_storage_enable="true")
+
+
+@pytest.mark.parametrize("brokers", [1, 2])
+def test_a_bucket_that_missed_a_trim_neither_undoes_it_nor_stops_readers(brokers):
+    async def script(site, *nodes):
+        await upload(site, b"v")
+        site.cluster.store.moods[""] = "down"
+        await trim(site, 8)
+        for node in reversed(nodes):
+            await kill(site, node)
+        site.cluster.store.moods.clear()
+        for node in nodes:
+            await lead(site, node)
+        assert await starts(site) == {8}
+        assert bool(await complaint(site)) == (brokers == 1)
+        assert list(await values(site)) == list(range(8, 41))
+
+    run(script, brokers=brokers, remote_storage_enable="true")
 
 
 @pytest.mark.mutant

@@ -168,10 +168,12 @@ def test_a_crash_of_all_brokers_does_not_hold_up_a_topic_without_uploads():
     run(script, brokers=2)
 
 
-def test_records_that_were_deleted_during_an_outage_stay_deleted():
+@pytest.mark.parametrize("is_offloaded", [True, False])
+def test_records_that_were_deleted_during_an_outage_stay_deleted(is_offloaded):
     async def script(site):
         await upload(site, *ALL.values())
-        await offload_all(site)
+        if is_offloaded:
+            await offload_all(site)
         site.cluster.store.moods[""] = "down"
         await trim(site, 3)
         await install(site, Release())
