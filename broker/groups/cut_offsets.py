@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar, cast
 
 import trio
@@ -13,15 +14,19 @@ from barnabas.protocol.messages.offset_for_leader_epoch import (
     OffsetForLeaderEpochRequest,
     OffsetForLeaderEpochResponse,
 )
+from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
     from barnabas.metadata.topics import PartitionImage, PartitionKey
 
+log = get_logger("barnabas.broker.groups")
+
 K = TypeVar("K")
 
 _PATIENCE: Final = 3.0
+_REMEMBERED_MOVES: Final = 10_000
 
 
 class Position(NamedTuple):
@@ -32,6 +37,18 @@ class Position(NamedTuple):
     epoch: int
 
 
+def _report_move(group: str, topic: str, partition: int, committed: int, offset: int) -> None:
+    log.warning(
+        "a group moves back to where its log may have lost records",
+        group=group,
+        topic=topic,
+        partition=partition,
+        committed=committed,
+        offset=offset,
+        advice="if it committed after a rollback to 0.3, undo this with barnabas group reset-offsets",
+    )
+
+
 class CutOffsets:
     """See the module's text. An answer holds until the partition's next cut."""
 
@@ -39,6 +56,8 @@ class CutOffsets:
         self._image: Final = image
         self._peers: Final = peers
         self._known: dict[PartitionKey, tuple[int, dict[int, int]]] = {}
+        self.report_move: Final = lru_cache(_REMEMBERED_MOVES)(_report_move)
+        """Warns only once, because lag monitors ask for the same offset again and again."""
 
     def apply_delta(self, delta: MetadataDelta, image: MetadataImage) -> None:
         """Forget deleted topics."""

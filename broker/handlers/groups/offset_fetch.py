@@ -100,6 +100,7 @@ class OffsetFetchHandler:
         )
         for place, entry in entries.items():
             if place in left and left[place] < entry.committed_offset:
+                self._cuts.report_move(answer.group_id, *place, entry.committed_offset, left[place])
                 entry.committed_offset, entry.committed_leader_epoch = left[place], -1
             elif place in left or entry.committed_leader_epoch >= 0:
                 continue

@@ -83,9 +83,12 @@ async def test_groups_move_back_once_to_where_a_power_cut_has_ended_the_log(site
     await restart(site, loses_power=True)
     assert await write(site, b"a", b"b", b"c") == [1, 2, 3]
     await restart(site)
-    assert await positions(site) == (1, 1)
-    assert await work(site, b"c") == [b"a", b"b", b"c"]
-    assert await positions(site) == (1, 4)
+    with mock.patch("barnabas.broker.groups.cut_offsets.log") as log:
+        assert await positions(site) == (1, 1)
+        assert await work(site, b"c") == [b"a", b"b", b"c"]
+        assert await positions(site) == (1, 4)
+    [warning] = log.warning.call_args_list
+    assert {"group": "readers", "committed": 3, "offset": 1}.items() <= warning.kwargs.items()
 
     await place_groups(site, 3)
     await restart(site)
