@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.runtime.logging import get_logger
-from barnabas.storage.disk.checkpoint import LOG_START_OFFSETS
 from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START, UnconfirmedStart
 
 if TYPE_CHECKING:
@@ -49,8 +48,7 @@ def compare_start(partition: Partition, witness: str, start: int, end: int) -> N
         reason = (
             f"{witness} starts at {start}, and waits because this leader's start {doubt.offset} may be damaged. Unless"
             f" another replica confirms it, stop this broker. If you had deleted the records before {doubt.offset},"
-            f" remove {directory}/{folder}/{UNCONFIRMED_START}. Otherwise correct {directory}/{LOG_START_OFFSETS},"
-            " and remove the blanks at its end"
+            f" remove {directory}/{folder}/{UNCONFIRMED_START}. Otherwise correct the start, as the upgrade notes say"
         )
         if is_new:
             log.error("an inherited start is disputed", topic=partition.topic, partition=partition.index, reason=reason)

@@ -94,7 +94,7 @@ def _way_to_a_leader(seen: Examination, topic: TopicDescription, numbers: list[i
 
 def _way_into_sync(topic: TopicDescription, numbers: list[int]) -> str:
     is_offline = any(topic.partitions[number].offline_replicas for number in numbers)
-    other = "look in its log for a failed disk or a missing segment" if is_offline else "find out why it is slow"
+    other = "look in its log for a failed disk or a missing segment" if is_offline else "read its log and the leader's"
     return f"bring {named_brokers(_missing(topic, numbers))} back into sync: start any broker that is down, or {other}"
 
 

@@ -90,8 +90,8 @@ class LogFolder:
         elif self.is_inherited:
             self.notes.append(
                 f"nothing on this disk confirms the inherited start {start}, which is usual after a crash."
-                f" The records from {confirmed} up to there are hidden, but not yet removed:"
-                " if you had not deleted them, see the upgrade notes"
+                f" The records from {confirmed} up to there are hidden, but not yet removed."
+                " If your last trim was to another offset, see the upgrade notes"
             )
         return confirmed
 

@@ -36,7 +36,7 @@ from barnabas.storage.segments.rot import has_rotted
 from barnabas.storage.segments.segment import Segment, new_segment
 from barnabas.storage.segments.segment_list import EMPTYING, SegmentList, emptying
 
-_COPY_AGAIN: Final = "To copy them from another replica, stop this broker and remove the partition's folder"
+_COPY_AGAIN: Final = "If another replica has them, stop this broker and remove the partition's folder"
 
 
 def open_log(

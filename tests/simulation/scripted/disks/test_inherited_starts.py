@@ -85,8 +85,9 @@ async def correct(site, node, start):
     disk = disk_of(node)
     names = [f"t-0/{each.name}" for each in disk.scan("t-0")]
     if aside := [name for name in names if name.endswith(".aside")]:
-        for name in (name for name in names if name.endswith(".log")):
+        for name in (name for name in names if name.endswith(".log") and not disk.open(name).size()):
             disk.remove(name)
+        disk.remove("t-0/accepted-gaps")
         for name in aside:
             disk.rename(name, name.removesuffix(".aside"))
     disk.write_file("log-start-offset-checkpoint", b"0\n1\nt 0 %d\n" % start)
@@ -117,6 +118,18 @@ def test_a_leader_deletes_nothing_that_its_follower_still_has(found, end, restar
         assert list(await values(site)) == list(range(11, end))
 
     run(script)
+
+
+def test_an_only_replica_gets_its_old_records_back_and_keeps_its_new_ones():
+    async def script(site, node):
+        await trim(site, 11)
+        await kill(site, node, 51)
+        await lead(site, node)
+        assert await write(site, b"v") == [51]
+        await correct(site, node, 11)
+        assert list(await values(site)) == [*range(11, 40), 51]
+
+    run(script, brokers=1)
 
 
 def test_a_follower_that_has_copied_the_start_does_not_confirm_it():
