@@ -80,7 +80,8 @@ async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> N
     partition, log, generation = remote.partition, remote.partition.log, remote.partition.log.generation
     if not head.sequence or log.certain_start == log.log_start_offset:
         return
-    compare_with_bucket(partition, head)
+    if head.log.end < log.log_start_offset:  # going back would leave a gap
+        compare_with_bucket(partition, head)
 
     def first_kept(pages: Pages) -> int:
         check_unchanged(partition, generation)
