@@ -216,7 +216,7 @@ class BrokerDisks:
     failing_apis: Sequence[str] = ()
     """The requests that `barnabas dev fail` or a test makes fail."""
     damaged: Sequence[str] = ()
-    """For each replica that has refused a reader at a damaged batch, the file and the byte."""
+    """For each replica that has refused a reader at a damaged batch, the file and the byte. Also disputed starts."""
 
 
 @dataclass(frozen=True, slots=True)

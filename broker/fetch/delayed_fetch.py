@@ -19,7 +19,7 @@ change while a fetch checks them, and need another check before their answer is 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -30,12 +30,11 @@ from barnabas.broker.fetch.whole_batches import whole_batches
 from barnabas.broker.partitions.divergence import diverging_epoch
 from barnabas.broker.partitions.remote_logs import (
     NotDownloaded,
-    RemoteLogs,
     RemoteRecords,
     is_remote,
     remote_logs_or_error,
 )
-from barnabas.broker.partitions.unconfirmed_starts import compare_with_follower, start_for_followers
+from barnabas.broker.partitions.unconfirmed_starts import DisputedStart, check_reader, offer_start, start_for_followers
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.runtime.logging import get_logger
@@ -45,10 +44,9 @@ from barnabas.storage.log.partition_log import MissingSegment
 from barnabas.storage.segments.index import CorruptIndex
 
 if TYPE_CHECKING:
-    from barnabas.broker.fetch.replication_throttle import ReplicationThrottles, Throttle
-    from barnabas.broker.partitions.isr import IsrChange
+    from barnabas.broker.fetch.fetch_host import FetchHost
+    from barnabas.broker.fetch.replication_throttle import Throttle
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.broker.partitions.statistics import ReplicaStatistics
     from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 PartitionData = FetchResponse.PartitionData
@@ -58,65 +56,6 @@ _FIRST_VERSION_WITH_STORAGE_ERROR: Final = 6
 _NOTHING: Final = memoryview(b"")
 
 _log: Final = get_logger("barnabas.broker.fetch")
-
-
-class FetchHost(Protocol):
-    """The parts of the broker that a fetch uses."""
-
-    def clock(self) -> float:
-        """The time in seconds."""
-        ...
-
-    def find(self, topic: TopicKey, index: int) -> Partition:
-        """The replica on this broker. WireError if there is none."""
-        ...
-
-    def needs_leader(self, partition: Partition, offset: int) -> bool:
-        """Whether followers may not serve this offset to consumers."""
-        ...
-
-    def preferred_replica(self, partition: Partition, rack: str, offset: int) -> int | None:
-        """A replica that has `offset` and is closer to the client than this leader (KIP-392)."""
-        ...
-
-    def change_isr(self, partition: Partition, change: IsrChange) -> None:
-        """Send an ISR change to the controller."""
-        ...
-
-    def storage_failed(self, error: StorageError) -> None:
-        """A log directory has failed."""
-        ...
-
-    def look_again(self, fetch: PendingFetch) -> None:
-        """Call the fetch's `look_again` soon, after the current work."""
-        ...
-
-    def wait(self, fetch: PendingFetch, limit: float) -> None:
-        """Call the fetch's `expire` after `limit` seconds, unless it is done."""
-        ...
-
-    @property
-    def statistics(self) -> ReplicaStatistics:
-        """Counts what is sent."""
-        ...
-
-    @property
-    def throttles(self) -> ReplicationThrottles:
-        """Limits on what followers get."""
-        ...
-
-    @property
-    def remote(self) -> RemoteLogs | None:
-        """The records in the bucket, if this broker has one."""
-        ...
-
-    def look_later(self, asked: SessionPartition, delay: float) -> None:
-        """Treat the partition as changed in `delay` seconds."""
-        ...
-
-    def read_then(self, reads: list[tuple[PartitionData, LogSlice]], then: Callable[[], None]) -> None:
-        """Read these slices in a thread into the partitions' records, then call `then` on the event loop."""
-        ...
 
 
 class _Look(msgspec.Struct):
@@ -289,7 +228,7 @@ class PendingFetch(msgspec.Struct, eq=False):
                 look.urgent = self._urgent = True
                 return
         if partition.log.unconfirmed_start:
-            compare_with_follower(partition, params.replica_id, asked.log_start_offset, asked.fetch_offset)
+            self._guard_start(partition, look)
         diverging = diverging_epoch(partition.log, asked.last_fetched_epoch, asked.fetch_offset)
         if diverging is not None:
             self._describe(partition, look)
@@ -335,6 +274,17 @@ class PendingFetch(msgspec.Struct, eq=False):
                     ErrorCode.NOT_LEADER_OR_FOLLOWER
                 )  # reported when the wait times out, so that clients do not retry at once
             partition.readers.watch(asked, from_follower=params.from_follower)
+
+    def _guard_start(self, partition: Partition, look: _Look) -> None:
+        start, end = look.asked.log_start_offset, look.asked.fetch_offset
+        if not self._params.from_follower:
+            check_reader(partition, end)
+            return
+        offered = offer_start(partition, self._params.replica_id, start, end, self._host.wall_clock_ms())
+        look.data.offered_start = offered
+        look.urgent = start != partition.log.log_start_offset  # the records in dispute may expire
+        if offered >= 0 and start < end < partition.log.log_start_offset:
+            raise DisputedStart("a follower of 0.3 would delete a log that is out of range")
 
     def _look_in_bucket(self, partition: Partition, look: _Look, max_bytes: int, limit: int, first: bool) -> None:
         if self._params.from_follower:

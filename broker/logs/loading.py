@@ -184,7 +184,7 @@ class LogLoader:
         elif isinstance(found, PartitionLog) and newer is None:
             for note in found.recovery_notes:
                 log.warning("log repaired", topic=load.topic, partition=load.partition, what=note)
-            if found.is_inherited and found.size and (found.config.compact or found.log_start_offset):
+            if found.is_inherited and (found.log_start_offset or (found.size and found.config.compact)):
                 self._unverified.add(load.topic)
             self._logs.add(load, found)
         elif isinstance(found, PartitionLog) or found.is_log:

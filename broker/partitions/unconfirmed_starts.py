@@ -1,123 +1,171 @@
-"""Compares an inherited start with those of other replicas and the bucket (`storage/disk/unconfirmed_start.py`).
+"""Keeps an inherited start from changing another copy (`storage/disk/unconfirmed_start.py`).
 
-A follower takes its leader's start. A leader cannot take a follower's or the bucket's, because they may have missed a
-deletion. If it cannot tell, it leaves their records alone until another copy or the operator decides.
+Copies whose starts differ look the same whether a bit has flipped in one, or the other has missed a trim. So a leader
+only offers such a start. The copy with the earlier records gives them up if retention allows that. Otherwise it keeps
+them and reports a dispute, until somebody trims again or removes the wrong copy.
 
-A log that cannot go back keeps its start. If no trim can explain that start, it tells its followers the lower one.
+Most functions raise StorageError.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.runtime.logging import get_logger
-from barnabas.storage.disk.reserve import if_there_is_room
-from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START, UnconfirmedStart
+from barnabas.storage.disk.unconfirmed_start import UnconfirmedStart
+from barnabas.storage.log.retention import has_expired_before, is_full_from
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.storage.remote.head import Head
 
 log = get_logger("barnabas.broker.log_loading")
 
 
 class DisputedStart(WireError):
-    """The message says what to do."""
+    def __init__(self, reason: str) -> None:
+        super().__init__(ErrorCode.KAFKA_STORAGE_ERROR, reason)
 
 
-def take_leaders_start(partition: Partition, start: int, now_ms: int) -> bool:
-    """Returns whether the log begins anew, so that the fetched records do not fit it. Raises StorageError."""
-    doubt, own = _doubt(partition), partition.log
-    if doubt is None or not 0 <= start <= doubt.offset:
-        return False
-    if own.confirmed_start <= start:
-        _confirm(partition, f"broker {partition.leader_id}", start)
-    elif not (own.size or doubt.is_applied):
-        log.warning("an emptied log is copied again", topic=partition.topic, partition=partition.index, start=start)
-        partition.restart_at(start, now_ms)
-        return True
-    else:
-        _share(partition, doubt, start)
-    return False
+# As the leader
+
+
+def offer_start(partition: Partition, follower: int, start: int, end: int, now_ms: int) -> int:
+    """Hear where a follower's log starts and ends. Returns the offer, or -1 if the leader's start is certain."""
+    doubt, role = _doubt(partition), partition.leader
+    if doubt is None or role is None or follower not in role.followers:
+        return -1
+    # Nobody can trim an internal topic, and its earlier records do no harm.
+    start, is_internal = max(start, 0), partition.topic in INTERNAL_TOPICS
+    doubt.hear(follower, start, end, has_all_trims=is_internal or follower in (*role.isr.committed, *role.elr))
+    role.start_offset = doubt.required
+    is_tiered = partition.log.config.remote_storage_enable
+    if not (is_internal or is_tiered):  # a bucket corrects a low start
+        _weigh_rival(partition, doubt, doubt.rival(role.followers), now_ms)
+    if _settle(partition, doubt) or (is_internal and end < doubt.offset):
+        return -1
+    must_keep = is_internal or (is_tiered and not doubt.bucket_agrees and start < end)
+    return min(start, doubt.offset) if must_keep else doubt.offset
 
 
 def start_for_followers(partition: Partition) -> int:
     doubt = _doubt(partition)
-    return partition.log.log_start_offset if doubt is None or doubt.shared is None else doubt.shared
+    return partition.log.log_start_offset if doubt is None else doubt.trimmed
 
 
-def compare_with_follower(partition: Partition, broker: int, start: int, end: int) -> None:
-    """A leader calls it before the follower hears of its start. Raises DisputedStart and StorageError."""
-    doubt, role = _doubt(partition), partition.leader
-    if doubt is None or role is None or broker not in role.followers:
+def check_reader(partition: Partition, offset: int) -> None:
+    """Raises DisputedStart."""
+    if (doubt := _doubt(partition)) is not None and doubt.offset <= offset < doubt.refused_before:
+        raise DisputedStart(f"other replicas have deleted the records before {doubt.refused_before}")
+
+
+def compare_with_bucket(partition: Partition, kept: range) -> None:
+    """`kept` are the bucket's offsets that have not expired. Raises DisputedStart."""
+    if (doubt := _doubt(partition)) is None or partition.leader is None:
         return
-    has_all_trims = broker in role.isr.committed or broker in role.elr
-    if doubt.shared is None and doubt.is_applied and has_all_trims and 0 <= start < doubt.offset <= end:
-        _share(partition, doubt, start)
-    if doubt.shared is None:
-        _compare(partition, doubt, f"broker {broker}", start, end, is_disputed=doubt.is_disputed_by(start, end))
-    role.start_offset = start_for_followers(partition)
-
-
-def compare_with_bucket(partition: Partition, head: Head) -> None:
-    """Raises DisputedStart and StorageError."""
-    doubt, role, start, end = _doubt(partition), partition.leader, head.log.start, head.log.end
-    if doubt is None or role is None or not head.sequence:
-        return
-    awaits_follower = bool(role.followers) and start < min(doubt.offset, end)
-    is_disputed = awaits_follower if doubt.is_applied else doubt.is_disputed_by(start, end)
-    _compare(partition, doubt, "the bucket", start, end, is_disputed=is_disputed)
+    doubt.bucket_agrees = not kept or kept.start >= doubt.offset
+    doubt.has_witness |= kept.start == doubt.offset
+    if not _settle(partition, doubt) and not doubt.bucket_agrees:
+        raise DisputedStart(
+            _dispute(partition, "the bucket", kept.start, f"broker {partition.broker_id}", doubt.offset)
+        )
 
 
 def accept_trim(partition: Partition, start: int) -> None:
-    """Followers must hear of a trim, even if the leader's start does not move. Raises StorageError."""
-    if (doubt := _doubt(partition)) is None or partition.leader is None:
+    """Followers must hear of a trim, even if the leader's start does not move."""
+    doubt, role = _doubt(partition), partition.leader
+    if doubt is None or role is None:
         return
     if start == doubt.offset:
         _confirm(partition, "a trim", start)
-    elif doubt.shared is not None and start < doubt.offset:
-        _share(partition, doubt, start)
-    partition.leader.start_offset = start_for_followers(partition)
-    partition.readers.tell_all()
+    elif doubt.trimmed < start < doubt.offset:
+        doubt.trimmed = start
+        role.start_offset = doubt.required
+        partition.readers.tell_all()
 
 
-def _share(partition: Partition, doubt: UnconfirmedStart, start: int) -> None:
-    if doubt.shared is None:
-        log.warning(
-            "an inherited start is later than another replica's, and will not spread",
-            topic=partition.topic,
-            partition=partition.index,
-            start=doubt.offset,
-            other_start=start,
-            advice="retention can explain that; `barnabas topic verify` shows whether records are missing here",
-        )
-    elif start <= doubt.shared:
+def _weigh_rival(partition: Partition, doubt: UnconfirmedStart, rival: int | None, now_ms: int) -> None:
+    own = partition.log
+    if rival is None or rival > own.log_end_offset or has_expired_before(own, rival, now_ms):
+        doubt.refused_before, own.start_dispute = 0, None
         return
-    doubt.shared = start
-    with if_there_is_room():
-        doubt.write(partition.log.disk, partition.log.directory)
+    doubt.refused_before = rival
+    if not doubt.is_stored:
+        doubt.write(own.disk, own.directory)
+    _report(partition, "its followers", rival)
 
 
-def _compare(
-    partition: Partition, doubt: UnconfirmedStart, witness: str, start: int, end: int, *, is_disputed: bool
-) -> None:
-    is_new = witness not in doubt.heard
-    if doubt.is_confirmed_by(witness, start):
-        _confirm(partition, witness, doubt.offset)
-    elif is_disputed:
-        directory, folder = partition.log.disk.directory, partition.log.directory
-        reason = (
-            f"{witness} starts at {start}, and waits because this leader's start {doubt.offset} may be damaged. Unless"
-            f" another replica confirms it, stop this broker. If you had deleted the records before {doubt.offset},"
-            f" remove {directory}/{folder}/{UNCONFIRMED_START}. Otherwise see the upgrade notes"
-        )
-        if is_new:
-            log.error("an inherited start is disputed", topic=partition.topic, partition=partition.index, reason=reason)
-        raise DisputedStart(ErrorCode.KAFKA_STORAGE_ERROR, reason)
-    elif is_new and doubt.is_applied and 0 <= start < min(doubt.offset, end):
-        facts = {"topic": partition.topic, "partition": partition.index, "witness": witness, "before": start}
-        log.warning("a copy seems to have missed a deletion, and takes an inherited start", **facts, start=doubt.offset)
+def _settle(partition: Partition, doubt: UnconfirmedStart) -> bool:
+    own, role = partition.log, partition.leader
+    assert role is not None
+    if doubt.is_confirmed(role.followers, is_tiered=own.config.remote_storage_enable):
+        _confirm(partition, "all copies", doubt.offset)
+    elif not doubt.refused_before and is_full_from(own, doubt.offset):
+        _confirm(partition, "retention.bytes", doubt.offset)
+    return own.unconfirmed_start is None
+
+
+# As a follower
+
+
+def start_to_follow(partition: Partition, certain: int, offered: int, now_ms: int) -> int:
+    """Before which offset this follower deletes its records."""
+    share_doubt(partition, offered)
+    return max(certain, offered) if may_take(partition, offered, now_ms) else certain
+
+
+def may_take(partition: Partition, offered: int, now_ms: int) -> bool:
+    own = partition.log
+    if offered <= own.log_start_offset or has_expired_before(own, offered, now_ms):
+        own.start_dispute = None
+        return True
+    _report(partition, f"broker {partition.leader_id}", offered)
+    return False
+
+
+def share_doubt(partition: Partition, offered: int) -> None:
+    """A replica that has copied such a start must not spread it either."""
+    own = partition.log
+    if 0 < offered == own.log_start_offset and _doubt(partition) is None:
+        doubt = UnconfirmedStart(offered)
+        doubt.write(own.disk, own.directory)
+        own.unconfirmed_start = doubt
+
+
+def check_own_start(partition: Partition, certain: int, offered: int, now_ms: int) -> bool:
+    """Returns whether the log begins anew, so that the fetched records do not fit it."""
+    doubt, own, role, start = _doubt(partition), partition.log, partition.follower, max(certain, offered)
+    if doubt is None or start < 0:
+        return False
+    doubt.refused_before, facts = 0, {"topic": partition.topic, "partition": partition.index, "start": start}
+    if start >= doubt.offset:
+        doubt.admitted = None
+        if offered < 0 and start == doubt.offset and {*role.isr, partition.broker_id} >= set(role.replicas):
+            _confirm(partition, f"broker {role.leader_id}", start)
+    elif offered < 0 and own.confirmed_start <= start:
+        _confirm(partition, f"broker {role.leader_id}", start)
+    elif not (own.size or doubt.is_applied):
+        log.warning("an emptied log is copied again", **facts)
+        partition.restart_at(start, now_ms)
+        return True
+    else:
+        if doubt.admitted is None:
+            advice = "retention can explain that; `barnabas topic verify` shows whether records are missing here"
+            log.warning("the leader starts before an inherited start", **facts, inherited=doubt.offset, advice=advice)
+        doubt.admitted = start
+    return False
+
+
+# In both roles
+
+
+def check_movable(partition: Partition) -> None:
+    """A move between disks would drop the records that the start hides. Raises DisputedStart."""
+    if (doubt := _doubt(partition)) is not None and not doubt.is_applied:
+        reason = f"its inherited start is unconfirmed. If it is right, run {_trim_command(partition, doubt.offset)}"
+        log.error("replica not moved", replica=f"{partition.topic}-{partition.index}", reason=reason)
+        raise DisputedStart(reason)
 
 
 def _doubt(partition: Partition) -> UnconfirmedStart | None:
@@ -128,11 +176,33 @@ def _doubt(partition: Partition) -> UnconfirmedStart | None:
     return own.unconfirmed_start
 
 
+def _dispute(partition: Partition, earlier: str, start: int, later: str, later_start: int) -> str:
+    return (
+        f"{partition.topic}-{partition.index}: {earlier} starts at {start}, and {later} at {later_start}. If you had"
+        f" deleted those records, run {_trim_command(partition, later_start)}. Otherwise see the upgrade notes"
+    )
+
+
+def _trim_command(partition: Partition, offset: int) -> str:
+    return f"`barnabas topic trim {partition.topic}:{partition.index} --to-offset {offset}`"
+
+
+def _report(partition: Partition, other: str, later_start: int) -> None:
+    own = partition.log
+    reason = _dispute(partition, f"broker {partition.broker_id}", own.log_start_offset, other, later_start)
+    if reason != own.start_dispute:
+        log.error("an inherited start is disputed", reason=reason)
+    own.start_dispute = reason
+
+
 def _confirm(partition: Partition, witness: str, start: int) -> None:
     facts = {"topic": partition.topic, "partition": partition.index, "start": start, "witness": witness}
-    if start == (before := partition.log.log_start_offset):
-        log.info("an inherited start is confirmed", **facts)
-    else:
+    if start < (before := partition.log.log_start_offset):
         advice = f"if you had deleted the records before {before}, delete them again"
         log.warning("an inherited start goes back", **facts, before=before, advice=advice)
+    elif start:
+        log.info("an inherited start is confirmed", **facts)
     partition.log.confirm_start(start)
+    if partition.leader is not None:
+        partition.leader.start_offset = start
+        partition.readers.tell_all()

@@ -62,6 +62,8 @@ class Fetched(msgspec.Struct, frozen=True):
     records: memoryview | None
     high_watermark: int
     log_start_offset: int
+    offered_start: int = -1
+    """See `broker/partitions/unconfirmed_starts.py`."""
 
 
 class Diverged(msgspec.Struct, frozen=True):
@@ -80,6 +82,7 @@ class OutOfRange(msgspec.Struct, frozen=True):
 
     key: Key
     leader_epoch: int
+    offered_start: int = -1
 
 
 class MovedToBucket(msgspec.Struct, frozen=True):
@@ -386,10 +389,10 @@ class ReplicaFetcher:
             if answer.diverging_epoch.epoch != _UNKNOWN or answer.diverging_epoch.end_offset != _UNKNOWN:
                 return Diverged(key, answer.diverging_epoch.epoch, answer.diverging_epoch.end_offset)
             records = answer.records if isinstance(answer.records, memoryview) else None
-            return Fetched(key, records, answer.high_watermark, answer.log_start_offset)
+            return Fetched(key, records, answer.high_watermark, answer.log_start_offset, answer.offered_start)
         error = ErrorCode.of(answer.error_code)
-        if error == ErrorCode.OFFSET_OUT_OF_RANGE:
-            return OutOfRange(key, partition.leader_epoch)
+        if error == ErrorCode.OFFSET_OUT_OF_RANGE or partition.offset < answer.offered_start:
+            return OutOfRange(key, partition.leader_epoch, answer.offered_start)
         if error == ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE:
             self.pause(key, inf)
             return MovedToBucket(key)

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import trio
 
-from barnabas.broker.partitions.unconfirmed_starts import compare_with_bucket
 from barnabas.broker.reconfiguration import EARLIER_BUCKET
 from barnabas.broker.tiering.continuing import Continuation
 from barnabas.broker.tiering.known_bucket import (
@@ -27,6 +26,7 @@ from barnabas.broker.tiering.known_bucket import (
 from barnabas.broker.tiering.later_epochs import Fenced, ask_for_later_epoch
 from barnabas.broker.tiering.local_retention import (
     LastCopy,
+    check_inherited_start,
     delete_expired,
     gives_up_remote_records,
     is_trusted,
@@ -240,7 +240,7 @@ class Leadership:
         self._complete_epochs(head)
         self.stop_waiting()
         self.report_bucket()
-        compare_with_bucket(partition, head)  # readers go on meanwhile, and a follower may confirm the start
+        await check_inherited_start(self._resources, self._remote, head)  # readers go on meanwhile
         return head
 
     async def _check_unreported(self, head: Head) -> None:

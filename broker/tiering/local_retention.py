@@ -66,6 +66,21 @@ def retained_start(partition: Partition, head: Head, now_ms: int, pages: Pages) 
     return retained_from(head.log, local, partition.log.config, now_ms, pages)
 
 
+async def check_inherited_start(resources: Resources, remote: RemoteLog, head: Head) -> None:
+    """Raises like `settle_start`."""
+    partition, generation = remote.partition, remote.partition.log.generation
+
+    def compare(pages: Pages) -> None:
+        check_unchanged(partition, generation)
+        kept = range(0)
+        if head.sequence and not gives_up_remote_records(partition.log.config):
+            kept = range(retained_start(partition, head, resources.now_ms(), pages), head.log.end)
+        compare_with_bucket(partition, kept)
+
+    if partition.log.unconfirmed_start is not None:
+        await remote.with_pages(compare)
+
+
 async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> None:
     """Take back the bucket's records before the log's start, unless they were given up or have expired.
 
@@ -75,7 +90,7 @@ async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> N
     if not head.sequence or log.certain_start == log.log_start_offset:
         return
     if head.log.end < log.log_start_offset:  # going back would leave a gap
-        compare_with_bucket(partition, head)
+        await check_inherited_start(resources, remote, head)
 
     def first_kept(pages: Pages) -> int:
         check_unchanged(partition, generation)

@@ -186,6 +186,7 @@ class FetchResponse(ResponseMessage, kw_only=True):
         aborted_transactions: list[FetchResponse.AbortedTransaction] | None = []
         preferred_read_replica: int = -1
         records: memoryview | None = None
+        offered_start: int = -1
 
         if TYPE_CHECKING:  # decoded records are a memoryview, but any part can be sent
 
@@ -203,6 +204,7 @@ class FetchResponse(ResponseMessage, kw_only=True):
                 aborted_transactions: list[FetchResponse.AbortedTransaction] | None = ...,
                 preferred_read_replica: int = ...,
                 records: Part | None = ...,
+                offered_start: int = ...,
             ) -> None: ...
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
@@ -217,6 +219,7 @@ class FetchResponse(ResponseMessage, kw_only=True):
             ("aborted_transactions", "[]AbortedTransaction", (4, 32767), (4, 32767), None, -1, (), True, True),
             ("preferred_read_replica", "int32", (11, 32767), None, None, -1, -1, False, True),
             ("records", "records", (0, 32767), (0, 32767), None, -1, None, False, True),
+            ("offered_start", "int64", (12, 32767), None, (12, 32767), 10000, -1, True, True),
         )
 
     class FetchableTopicResponse(Struct, kw_only=True):

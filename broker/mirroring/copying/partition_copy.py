@@ -28,6 +28,7 @@ from barnabas.broker.mirroring.copying.lag import Lag
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.partitions.remote_logs import is_remote, remote_logs_or_error
+from barnabas.broker.partitions.unconfirmed_starts import accept_trim
 from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.metadata.mirror_records import MirrorPartitionRecord, MirrorState, MirrorTopicRecord, StopReason
 from barnabas.protocol.records.batch import RecordBatch, iter_batches
@@ -298,6 +299,10 @@ class PartitionCopy:
     def told(self, start: int, stable: int) -> None:
         """The source's log start and last stable offset."""
         self._source_start, self._source_stable = start, stable
+        try:
+            accept_trim(self.partition, start)
+        except StorageError as error:
+            self._manager.storage_failed(error)
 
     def heard(self, source_end: int, at: float) -> None:
         """The source's log agreed with the copy at that time, and ended here. Its records have been offered."""

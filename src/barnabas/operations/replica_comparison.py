@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
+from math import inf
 from typing import Final
 
 import trio
@@ -21,6 +22,7 @@ from barnabas.operations.comparison import Comparison, read_both
 from barnabas.operations.errors import OperationError
 from barnabas.operations.offset_resets import Target, places_of
 from barnabas.operations.records.slices import Entry, read_slice
+from barnabas.operations.wording import listed
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.records.batch import CorruptRecords
@@ -47,13 +49,18 @@ class ComparedReplica:
     problem: str | None = None
     note: str | None = None
 
+    @property
+    def differs(self) -> bool:
+        return self.problem is not None and not self.problem.startswith("not compared")
+
 
 class _Policy:
     """Why healthy replicas of a topic may differ."""
 
-    def __init__(self, settings: Mapping[str, str | None], clock: Callable[[], float]) -> None:
+    def __init__(self, settings: Mapping[str, str | None], clock: Callable[[], float], *, is_brief: bool) -> None:
         cleanup = settings.get("cleanup.policy") or "delete"
         self.is_compacted: Final = "compact" in cleanup
+        self.only_starts: Final = is_brief and not self.is_compacted
         self.is_tiered: Final = (settings.get("remote.storage.enable") or "").lower() == "true"
         self._max_ms, self._max_bytes = (
             int(settings.get(name) or -1) if "delete" in cleanup else -1 for name in ("retention.ms", "retention.bytes")
@@ -63,7 +70,9 @@ class _Policy:
     async def first_shared(self, *sides: _Replica) -> int:
         """From where both must have the records. Each applies retention by itself."""
         earlier, later = min(sides, key=lambda each: each.start), max(each.local_start for each in sides)
-        if self.is_tiered or self._max_bytes >= 0 or later == earlier.start:
+        if self.is_tiered or later == earlier.start:
+            return later
+        if self._max_bytes >= 0 and await max(sides, key=lambda each: each.start).size() >= self._max_bytes:
             return later
         if self._max_ms < 0:
             return earlier.start
@@ -73,9 +82,16 @@ class _Policy:
 
 
 async def compare_replicas(
-    admin: Admin, wanted: Mapping[str, Collection[int]], clock: Callable[[], float] = time.time
+    admin: Admin,
+    wanted: Mapping[str, Collection[int]],
+    clock: Callable[[], float] = time.time,
+    *,
+    is_brief: bool = False,
 ) -> list[ComparedReplica]:
-    """Read these topics or partitions, or all. Records that a replica has given to the bucket do not count."""
+    """Read these topics or partitions, or all. Records that a replica has given to the bucket do not count.
+
+    `is_brief`: read only where damage can leave a valid log, which is at its start unless it is compacted.
+    """
     cluster, wanted = admin.cluster, wanted or {each.name: () for each in await admin.list_topics()}
     if not wanted:
         raise OperationError("there is no topic that you may see")
@@ -88,8 +104,23 @@ async def compare_replicas(
         if isinstance(found := described[place[0]], BrokerError):
             compared.append(ComparedReplica(*place, None, None, problem=f"not compared: {found}"))
         else:
-            compared += await _compare_partition(cluster, place, _Policy({it.name: it.value for it in found}, clock))
+            policy = _Policy({it.name: it.value for it in found}, clock, is_brief=is_brief)
+            compared += await _compare_partition(cluster, place, policy)
     return compared
+
+
+async def check_before_upgrade(admin: Admin, clock: Callable[[], float] = time.time) -> list[str]:
+    """Raises OperationError if replicas from before 0.4 differ. Returns warnings about those that it cannot read."""
+    release = (await admin.describe_features()).get("barnabas.version")
+    if release is None or release.level or not await admin.list_topics():
+        return []
+    compared = await compare_replicas(admin, {}, clock, is_brief=True)
+    if different := [f"{it.topic}-{it.partition}: {it.problem}" for it in compared if it.differs]:
+        raise OperationError(
+            f"replicas differ: {listed(different)}. Repair them as the upgrade notes say, or add --no-verify"
+        )
+    unread = [f"{it.topic}-{it.partition}: {it.problem}" for it in compared if it.problem]
+    return [f"run `barnabas topic verify` later, because of {listed(unread)}"] if unread else []
 
 
 async def _compare_partition(cluster: Cluster, place: Place, policy: _Policy) -> list[ComparedReplica]:
@@ -111,7 +142,7 @@ async def _compare_steadily(leader: _Replica, follower: _Replica, policy: _Polic
         before = found
         try:
             found = await _compare(leader, follower, policy)
-        except _OpenTransaction as error:
+        except _Difference as error:
             found = replace(pair, problem=str(error))
         except (ClientError, OperationError) as error:
             found = replace(pair, problem=f"not compared: {error}")
@@ -126,9 +157,19 @@ async def _compare_steadily(leader: _Replica, follower: _Replica, policy: _Polic
 async def _compare(leader: _Replica, follower: _Replica, policy: _Policy) -> ComparedReplica:
     sides = leader, follower
     for each in sides:
-        await each.look(is_tiered=policy.is_tiered)
-    end, high_watermark = max(each.stable_end for each in sides), max(each.high_watermark for each in sides)
+        await each.find_start(is_tiered=policy.is_tiered)
     start = await policy.first_shared(leader, follower)
+    earlier, later = sorted(sides, key=lambda each: each.start)
+    try:
+        for each in sides:
+            await each.find_end()
+    except (BrokerError, OperationError):
+        if (earlier.start if policy.is_tiered else start) < later.start:
+            raise _Difference(f"{earlier} begins at offset {earlier.start}, and {later} at {later.start}") from None
+        raise
+    end, high_watermark = max(each.stable_end for each in sides), max(each.high_watermark for each in sides)
+    if policy.only_starts:
+        end = min(end, max(start, later.start))
     comparison = Comparison(end, is_compacted=policy.is_compacted, names=(str(leader), str(follower)))
     for _ in comparison.readings():
         for each in sides:
@@ -146,8 +187,8 @@ async def _compare(leader: _Replica, follower: _Replica, policy: _Policy) -> Com
     return replace(found, problem=comparison.difference or unequal_starts, note="; ".join(notes) or None)
 
 
-class _OpenTransaction(Exception):
-    """The other replica has seen its end."""
+class _Difference(Exception):
+    """It keeps the records from being compared."""
 
 
 class _Replica:
@@ -163,16 +204,26 @@ class _Replica:
     def __str__(self) -> str:
         return f"broker {self.id}"
 
-    async def look(self, *, is_tiered: bool) -> None:
-        """Only a fetch tells where a follower's committed records end."""
-        state = self.cluster.view.partition(*self.place)
-        if state is None or self.id not in state.isr:
+    async def find_start(self, *, is_tiered: bool) -> None:
+        if self.id not in self.cluster.view.nodes:
             raise OperationError(f"{self} is not in sync")
         self.start = self.local_start = await replica_offset(self.cluster, self.id, self.place, "earliest")
         if is_tiered:
             self.local_start = await replica_offset(self.cluster, self.id, self.place, "earliest_local")
+
+    async def find_end(self) -> None:
+        """Only a fetch tells where a follower's committed records end."""
+        state = self.cluster.view.partition(*self.place)
+        if state is None or self.id not in state.isr:
+            raise OperationError(f"{self} is not in sync")
         answer = await self._fetch(self.local_start, 1)
         self.stable_end, self.high_watermark = answer.last_stable_offset, answer.high_watermark
+
+    async def size(self) -> float:
+        """Infinite if the user may not know."""
+        disks = (await Admin(self.cluster).describe_log_dirs([self.id]))[self.id]
+        directories = () if isinstance(disks, ClientError) else disks.log_directories
+        return max((each.replicas[self.place] for each in directories if self.place in each.replicas), default=inf)
 
     def seek(self, start: int, end: int, stable_at: int) -> None:
         """All transactions before `end` must have ended once the high watermark is `stable_at`.
@@ -191,7 +242,7 @@ class _Replica:
             self._answer = await self._fetch(self._position, _FETCH_BYTES)
             stable = self._answer.last_stable_offset
             if stable < self._end and self._answer.high_watermark >= self._stable_at:
-                raise _OpenTransaction(f"only {self} has an open transaction at offset {stable}")
+                raise _Difference(f"only {self} has an open transaction at offset {stable}")
             if self._position < self._end:
                 self._stop = max(self._stop, stable)
             if (entries := self._unpack()) is None:

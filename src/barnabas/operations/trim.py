@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from barnabas.client.admin import Admin
 from barnabas.client.arguments.rules import instance_of
@@ -21,6 +21,8 @@ class Trim:
     before: int
     after: int
     error: ClientError | None = None
+    is_repeated: bool = field(default=False, compare=False, repr=False)
+    """The target names the leader's start, which another copy may have missed."""
 
     @property
     def offsets(self) -> int:
@@ -41,12 +43,13 @@ async def plan_trim(admin: Admin, wanted: Selection, target: Target) -> list[Tri
     places = sorted(await places_of(admin, target, wanted, {}))
     before = await offsets_of(admin, Target("earliest"), places, {})
     after = await offsets_of(admin, target, places, {})
-    return [Trim(place, before[place], max(after[place], before[place])) for place in places]
+    repeated = {place for place in places if 0 < before[place] == target.places.get(place, target.offset)}
+    return [Trim(it, before[it], max(after[it], before[it]), is_repeated=it in repeated) for it in places]
 
 
 async def execute_trim(admin: Admin, trims: Sequence[Trim]) -> list[Trim]:
     """Delete the records, and say where each log starts now."""
-    done = await admin.delete_records({each.place: each.after for each in trims if each.offsets})
+    done = await admin.delete_records({each.place: each.after for each in trims if each.offsets or each.is_repeated})
     outcomes = [done.get(each.place, each.after) for each in trims]
     return [
         replace(each, error=outcome) if isinstance(outcome, ClientError) else replace(each, after=outcome)

@@ -125,9 +125,9 @@ def _disks(seen: Examination) -> Iterator[Finding]:
                 "damaged-log",
                 f"broker {broker}",
                 f"has {counted(len(disks.damaged), 'damaged log')}: {listed(disks.damaged)}",
-                "consumers, followers and coordinators cannot read past such a batch",
-                "stop this broker, and remove the partition's folder if another replica is complete. Its log says what "
-                "to do otherwise",
+                "readers cannot get past a damaged batch, and replicas with different starts serve different records",
+                "for a damaged batch, stop this broker, and remove the partition's folder if another replica is "
+                "complete. Its log says what to do otherwise",
             )
         yield from _almost_full(broker, disks)
     yield from _set_aside(seen)

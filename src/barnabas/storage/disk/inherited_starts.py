@@ -6,7 +6,7 @@ after a crash that file may lag. Then other replicas decide (`unconfirmed_start.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 
 from barnabas.protocol.records.batch import ATTRIBUTES_OFFSET
@@ -20,13 +20,13 @@ from barnabas.storage.disk.checkpoint import (
 )
 from barnabas.storage.disk.disk import Disk, StorageError
 from barnabas.storage.disk.file_kinds import LOG_SUFFIX
-from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START, UnconfirmedStart
+from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START
 
 
 def inherited_starts(
     disk: Disk, folders: Iterable[tuple[str, str, int]], warn: Callable[[str], None], *, clean: bool
 ) -> dict[TopicPartition, int]:
-    """The starts that count. Those that nothing confirms get a file in their folders, which is not synced."""
+    """The starts that count."""
     data = disk.read_file(LOG_START_OFFSETS) or b""
     witnesses = {(topic, index): _first_epoch_start(disk, folder) for folder, topic, index in folders}
     starts: dict[TopicPartition, int] = {}
@@ -54,16 +54,6 @@ def inherited_starts(
                 doubt(f"a start of {key[0]}-{key[1]}, which is not here, and none of a log with a similar name")
         elif not (start or clean):
             doubt(f"a start of 0 for {key[0]}-{key[1]}, which usually gets no line")
-        elif start > (witness := witnesses[key]):
-            unconfirmed = UnconfirmedStart(
-                start, [each for each in _originals(key, start, unlisted) if each >= witness]
-            )
-            try:
-                is_explained = clean and _first_batch_holds(disk, _segment(key, witness), start - witness)
-                if witness in unconfirmed.originals or not is_explained:
-                    unconfirmed.write(disk, f"{key[0]}-{key[1]}")
-            except StorageError as error:  # a broker must open its logs before it can free a full disk
-                warn(f"{key[0]}-{key[1]} starts at {start}, which cannot be compared with other replicas: {error}")
     return starts
 
 
@@ -84,11 +74,6 @@ def _is_flipped(disk: Disk, key: TopicPartition, start: int, witness: int, *, cl
         return True
     may_lag = not clean or disk.exists(f"{key[0]}-{key[1]}/{UNCONFIRMED_START}")
     return not (may_lag or _first_batch_holds(disk, _segment(key, witness), start - witness))
-
-
-def _originals(key: TopicPartition, start: int, unlisted: Collection[bytes]) -> list[int]:
-    """They include 0 if the line may belong to a log that has none."""
-    return [0] * any(each in unlisted for each in _flipped(_name(key))) + one_bit_lower(start)
 
 
 def one_bit_lower(start: int) -> list[int]:

@@ -66,6 +66,7 @@ class LogFiles:
         "recovery_point",
         "short_end",
         "snapshots",
+        "start_dispute",
         "topic",
         "topic_id",
         "unconfirmed_start",
@@ -112,6 +113,7 @@ class LogFiles:
         self.local_starts = local_starts
         self.ordered_start = OrderedStart(disk, directory)
         self.unconfirmed_start: UnconfirmedStart | None = None
+        self.start_dispute: str | None = None
         self.is_inherited = False
         """Whether this is the first start to check what Apache Kafka or an earlier release has written."""
         self.is_moving = False
@@ -219,10 +221,10 @@ class LogFiles:
 
     @property
     def found_damage(self) -> str | None:
-        """Where a reader was last refused, unless those records may be gone by now."""
+        """Where a reader was last refused, unless those records may be gone by now. Or else a disputed start."""
         if self._found is not None and (self._found[0] not in self._segments or self._found[1] != self.generation):
             self._found = None
-        return self._found and self._found[2]
+        return self._found[2] if self._found else self.start_dispute
 
     def _note_damage(self, segment: Segment, generation: int, damage: DamagedBatch) -> None:
         """Runs in the reader's thread. A reader from before a truncation proves nothing."""
@@ -340,7 +342,8 @@ class LogFiles:
 
     def end_inheritance(self) -> None:
         """The results of the checks are logged, and are in the checkpoints. Raises StorageError."""
-        if self.is_inherited and self.refusal is None:
+        doubt = self.unconfirmed_start
+        if self.is_inherited and self.refusal is None and (doubt is None or doubt.is_stored or not doubt.offset):
             self._disk.remove(f"{self.directory}/{INHERITED}")
             self.is_inherited = False
 
@@ -354,7 +357,7 @@ class LogFiles:
         except StorageError:
             self.log_start_offset = before
             raise
-        self.unconfirmed_start, self._new_files = None, True
+        self.unconfirmed_start, self.start_dispute, self._new_files = None, None, True
         self.epochs.truncate_from_start(offset)
 
     def release_idle(self) -> int:

@@ -58,7 +58,7 @@ class LogFolder:
         """Their file is never synced, so they may be outdated."""
         self.topic_id = ZERO_UUID
         self.is_inherited = False
-        self.has_segments_aside = False
+        self.has_unconfirmed_start = self.has_segments_aside = False
         self.unconfirmed_start: UnconfirmedStart | None = None
         self.may_have_moved = False
         self.has_lost_records = False
@@ -75,23 +75,18 @@ class LogFolder:
                 self._mark_loss()
             self.disk.remove(f"{self.directory}/{NEWEST}{base}")
 
-    def _confirmed_start(self, start: int) -> int:
+    def _confirmed_start(self, start: int, *, clean: bool) -> int:
         """How far the folder confirms the checkpoint's start. Call it before recovery reads the epochs again."""
-        doubt, confirmed = self.unconfirmed_start, start
-        is_doubted = doubt is not None and doubt.offset == start
-        if is_doubted and self.segments:
-            first = self.segments[0].base_offset
-            # A power cut may bring back only some of the segments before the start.
-            gaps = gaps_between(self.segments[: self.segments.number_of(start) + 1])
-            bounds = 0 if first in self.local_starts.offsets else first, self.epochs.first_offset(0)
-            confirmed = min(start, max(*bounds, *(gap.end for gap in gaps)))
-        if confirmed == start and not (is_doubted and self.has_segments_aside):
-            if (is_doubted or self.is_inherited) and start > 0 and self.segments:
-                self._doubt_applied_start(start)
-            elif doubt is not None:
-                self.disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
-                self.unconfirmed_start = None
-        elif self.is_inherited:
+        doubt = self.unconfirmed_start = self._doubt_of(start, clean=clean)
+        if doubt is None:
+            return start
+        first = self.segments[0].base_offset
+        # A power cut may bring back only some of the segments before the start.
+        gaps = gaps_between(self.segments[: self.segments.number_of(start) + 1])
+        bounds = 0 if first in self.local_starts.offsets else first, self.epochs.first_offset(0)
+        confirmed = min(start, max(*bounds, *(gap.end for gap in gaps)))
+        doubt.is_applied = confirmed == start and not self.has_segments_aside
+        if self.is_inherited and not doubt.is_applied and (not clean or confirmed in one_bit_lower(start)):
             self.notes.append(
                 f"nothing on this disk confirms the inherited start {start}, which is usual after a crash."
                 f" The records from {confirmed} up to there are hidden, but not yet removed."
@@ -99,14 +94,23 @@ class LogFolder:
             )
         return confirmed
 
-    def _doubt_applied_start(self, start: int) -> None:
-        """An earlier release may have adapted the folder to a damaged start."""
-        if self.unconfirmed_start is None or self.is_inherited:
-            may_be_retention = any(each.base_offset == start for each in self.segments)
-            self.unconfirmed_start = UnconfirmedStart(start, [] if may_be_retention else one_bit_lower(start))
-            with if_there_is_room():
-                self.unconfirmed_start.write(self.disk, self.directory, sync=True)
-        self.unconfirmed_start.is_applied = True
+    def _doubt_of(self, start: int, *, clean: bool) -> UnconfirmedStart | None:
+        """A folder that fits its start proves little, because an earlier release may have adapted it."""
+        if self.segments and not self.local_starts:
+            start = max(start, self.segments[0].base_offset)
+        if self.has_unconfirmed_start:
+            doubt = UnconfirmedStart.read(self.disk, self.directory, start)
+            if doubt.offset == start and self.segments:
+                return doubt
+            self.disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
+        may_be_low = not clean or start < self.epochs.first_offset(0)
+        if not (self.is_inherited and self.segments and (start or may_be_low)):
+            return None
+        doubt = UnconfirmedStart(start, may_be_low)
+        if start:
+            with if_there_is_room():  # otherwise the log stays inherited
+                doubt.write(self.disk, self.directory)
+        return doubt
 
     def _set_segments_aside(self) -> None:
         for segment in reversed(self.segments):
@@ -164,7 +168,7 @@ class LogFolder:
             self._read_partition_metadata()
         self.is_inherited |= INHERITED in sizes
         if UNCONFIRMED_START in sizes:
-            self.unconfirmed_start = UnconfirmedStart.read(self.disk, self.directory)
+            self.has_unconfirmed_start = True
             self.has_segments_aside = any(name.endswith(ASIDE_SUFFIX) for name in sizes)
         self.may_have_moved = MOVING_TO in sizes
         self.has_lost_records = LOST_RECORDS in sizes

@@ -101,7 +101,7 @@ class _Opening(LogFolder):
         self.disk.make_directory(self.directory)
         self._read_folder()
         self._read_epochs()
-        confirmed = self._confirmed_start(self.noted.start)
+        confirmed = self._confirmed_start(self.noted.start, clean=clean)
         for number, segment in enumerate(self.segments):
             if self._lacks_gap_index(segment):
                 pin_moved_batches(segment, self.segments.end_of(number, -1), self.notes)
@@ -111,7 +111,7 @@ class _Opening(LogFolder):
         start, end = self.noted.start, self._end_offset()
         if not self.local_starts and gap is None:
             start = max(start, self.segments[0].base_offset)
-        first = start if self.unconfirmed_start is None else confirmed
+        first = confirmed if confirmed < self.noted.start else start
         self.epochs.truncate_from_end(end)
         if self.recovered is not None and end == first:
             # No record shows whether the file is up to date. With an old epoch, a follower would ask where that epoch

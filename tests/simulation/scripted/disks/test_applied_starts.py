@@ -8,10 +8,10 @@ from tests.simulation.mirror.sites import PATIENCE
 from tests.simulation.mirror.test_copies import PLACE, trim, values, write
 from tests.simulation.mirror.test_short_logs import complaint, upload
 from tests.simulation.scripted.disks.test_compared_replicas import compared
-from tests.simulation.scripted.disks.test_inherited_starts import disputed, kill, lead, run, starts
+from tests.simulation.scripted.disks.test_inherited_starts import disputed, kill, lead, run, starts, trim_again
 from tests.simulation.scripted.disks.test_removed_files import disk_of
 from tests.simulation.scripted.script import until
-from tests.simulation.scripted.tiers.test_releases import settled
+from tests.simulation.scripted.tiers.test_releases import configure, settled
 from tests.simulation.world.releases import Release
 
 
@@ -53,17 +53,18 @@ def test_a_start_that_its_leader_did_not_have_does_not_spread(found, tiered):
         assert (await compared(site))[damaged.id]
         with mock.patch("barnabas.broker.partitions.unconfirmed_starts.log") as log:
             await renew(site, damaged)
-        assert [each.kwargs["other_start"] for each in log.warning.call_args_list] == [11]
+        assert [each.kwargs["start"] for each in log.warning.call_args_list] == [11]
         await kill(site, whole)
         await damaged.stop()
         await lead(site, damaged)
         if tiered == "true":
             assert "the bucket starts at 11" in await complaint(site)
-        whole.start()
-        await settled(site)
         await write(site, b"v")
-        assert 11 in await starts(site)
-        assert (await compared(site))[whole.id]
+        whole.start()
+        end = site.leader(*PLACE).log.log_end_offset
+        await until(lambda: [it.high_watermark for it in site.replicas(*PLACE)] == [end] * 2, PATIENCE, "no copy")
+        assert "begins at offset 11" in ((await compared(site))[whole.id] or "")
+        await configure(site, {"unclean.leader.election.enable": "true"})
         await repair(site, damaged)
 
     run(script, remote_storage_enable=tiered)
@@ -83,17 +84,6 @@ def test_a_follower_that_may_lead_cannot_have_missed_a_trim(found):
     run(script, min_insync_replicas=2)
 
 
-def test_another_follower_waits_if_it_is_one_bit_away():
-    async def script(site, whole, damaged):
-        await apply(site, damaged, 31)
-        await kill(site, whole)
-        await kill(site, damaged, is_clean=True)
-        await lead(site, damaged)
-        assert await disputed(site, whole) == [(11, 40)]
-
-    run(script)
-
-
 def test_trims_still_reach_all_replicas():
     async def script(site, whole, damaged):
         await apply(site, damaged, 31)
@@ -106,13 +96,14 @@ def test_trims_still_reach_all_replicas():
 
 
 @pytest.mark.parametrize("offset", [25, 40])
-def test_a_follower_that_missed_a_trim_before_a_clean_stop_deletes_the_records(offset):
+def test_a_follower_that_missed_a_trim_before_a_clean_stop_waits_for_another(offset):
     async def script(site, leader, stale):
         await kill(site, stale)
         await trim(site, offset)
         await kill(site, leader, is_clean=True)
         await lead(site, leader)
-        stale.start()
+        assert await disputed(site, stale) == [(0, 40)]
+        await trim_again(site, offset)
         assert await starts(site) == {offset}
 
     run(script)
@@ -122,6 +113,6 @@ def test_a_follower_that_missed_a_trim_before_a_clean_stop_deletes_the_records(o
 def test_a_leader_that_tells_its_own_start_loses_records():
     with (
         mock.patch("barnabas.broker.fetch.delayed_fetch.start_for_followers", lambda it: it.log.log_start_offset),
-        pytest.raises(AssertionError, match="11 in"),
+        pytest.raises(AssertionError, match="offset 11"),
     ):
         test_a_start_that_its_leader_did_not_have_does_not_spread(51, "false")

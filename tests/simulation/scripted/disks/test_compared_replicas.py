@@ -130,6 +130,9 @@ def test_a_leader_that_shows_deleted_records_is_named():
         for node in follower, leader:
             await lead(site, node)
         await settled(site)
+        [problem] = (await compared(site)).values()
+        assert problem == f"broker {follower.id} begins at offset 10, and broker {leader.id} at 30"
+        await trim(site, 10)
         assert await compared(site, "note") == {leader.id: f"broker {follower.id} begins earlier, at offset 10"}
         assert await compared(site) == {leader.id: f"only broker {follower.id} has offset 10"}
         assert await compared(site, days=8) == {leader.id: None}, "retention may have removed them"

@@ -3,8 +3,10 @@
 from unittest import mock
 
 import pytest
-import trio
 
+from barnabas.client.admin import Admin
+from barnabas.operations.offset_resets import Target
+from barnabas.operations.trim import execute_trim, plan_trim
 from tests.simulation.mirror.sites import PATIENCE, Site
 from tests.simulation.mirror.test_copies import PLACE, trim, values, write
 from tests.simulation.mirror.test_short_logs import complaint, upload
@@ -16,7 +18,7 @@ from tests.simulation.world.releases import Release, earlier_release
 from tests.support.releases.previous_release import PREVIOUS_COMMIT, NoHistory
 
 
-def run(script, *, brokers=2, partitions=1, **configs):
+def run(script, *, brokers=2, partitions=1, directories=1, **configs):
     """The script gets 40 records, and the brokers with the leader first."""
 
     async def main(cluster):
@@ -32,7 +34,7 @@ def run(script, *, brokers=2, partitions=1, **configs):
         releases = [earlier_release(PREVIOUS_COMMIT)]
     except NoHistory as error:
         pytest.skip(str(error))
-    play(1, main, controllers=1, brokers=brokers, settings=SETTINGS, releases=releases)
+    play(1, main, controllers=1, brokers=brokers, directories=directories, settings=SETTINGS, releases=releases)
 
 
 async def kill(site, node, start=None, *, is_clean=False):
@@ -71,12 +73,27 @@ def test_a_follower_takes_its_leaders_start(found):
     run(script)
 
 
+def disputes(site):
+    return {it.broker_id: found for it in site.replicas(*PLACE) if (found := getattr(it.log, "found_damage", None))}
+
+
 async def disputed(site, *followers):
-    """Their logs, once they have had time to follow."""
+    """Their logs, once they are in sync or dispute the start."""
     for each in followers:
         each.start()
-        await trio.sleep(10)
+        await until(
+            lambda each=each: each.id in (*site.topic("t").partitions[0].isr, *disputes(site)),
+            PATIENCE,
+            "a follower neither joins nor objects",
+        )
     return [(it.log.log_start_offset, it.log.log_end_offset) for it in site.replicas(*PLACE) if not it.leader]
+
+
+async def trim_again(site, offset):
+    """As the command does."""
+    async with site.client() as client:
+        [done] = await execute_trim(Admin(client), await plan_trim(Admin(client), "t", Target(offset=offset)))
+    assert (done.error, done.after) == (None, offset)
 
 
 async def correct(site, node, start):
@@ -166,10 +183,7 @@ def test_a_follower_that_missed_a_trim_does_not_undo_it(missed, brokers):
         await lead(site, leader)
         await disputed(site, stale, *others)
         assert list(await values(site)) == list(range(30, 40))
-        if (missed, brokers) == (10, 2):  # one bit apart, and no third replica can decide
-            await leader.stop()
-            disk_of(leader).remove("t-0/unconfirmed-start")
-            await lead(site, leader)
+        await trim_again(site, 30)
         assert await starts(site) == {30}
 
     run(script, brokers=brokers)
@@ -205,8 +219,10 @@ def test_a_bucket_that_missed_a_trim_neither_undoes_it_nor_stops_readers(brokers
         for node in nodes:
             await lead(site, node)
         assert await starts(site) == {8}
-        assert bool(await complaint(site)) == (brokers == 1)
+        assert "topic trim t:0 --to-offset 8" in await complaint(site)
         assert list(await values(site)) == list(range(8, 41))
+        await trim_again(site, 8)
+        await upload(site, b"v")
 
     run(script, brokers=brokers, remote_storage_enable="true")
 
@@ -214,7 +230,7 @@ def test_a_bucket_that_missed_a_trim_neither_undoes_it_nor_stops_readers(brokers
 @pytest.mark.mutant
 def test_a_start_that_nobody_disputes_loses_records():
     with (
-        mock.patch("barnabas.storage.disk.unconfirmed_start.UnconfirmedStart.is_disputed_by", return_value=False),
+        mock.patch("barnabas.broker.partitions.unconfirmed_starts.has_expired_before", return_value=True),
         pytest.raises(AssertionError, match=r"\(31, 40\)"),
     ):
         test_a_leader_deletes_nothing_that_its_follower_still_has(31, 40, 0)

@@ -178,6 +178,9 @@ def test_records_that_were_deleted_during_an_outage_stay_deleted(is_offloaded):
         await trim(site, 3)
         await install(site, Release())
         site.cluster.store.moods.clear()
+        assert "--to-offset 3" in await complaint(site)
+        assert await values(site) == {}
+        await trim(site, 3)
         await upload(site, b"d")
         assert await values(site) == {3: b"d"}
 

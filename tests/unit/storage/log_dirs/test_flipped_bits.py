@@ -28,7 +28,7 @@ def start(platter):
     return logs
 
 
-def written(script="uurru+rrur|!tta+tcta|uggta+u", module=lambda name: import_module(f"barnabas.{name}")):
+def written(script="uurru+rrur|!tta+tcta|uggta+u", module=lambda name: import_module(f"barnabas.{name}"), times=None):
     """`u` is a batch that compaction keeps, `r` one that it removes, `t` one of a transaction, `c` a commit, `a` an
     abort, `g` one that a follower gets after a gap, `+` a new epoch, `|` a new segment, and `!` a compaction.
     """
@@ -37,7 +37,7 @@ def written(script="uurru+rrur|!tta+tcta|uggta+u", module=lambda name: import_mo
     logs = module("storage.log_dirs.log_manager").LogManager([SimulatedDisk(platter, "d")])
     logs.open(None, 1)
     log = logs.create(*KEY, b"t" * 16, CONFIG, 0)
-    for time, step in enumerate(script):
+    for time, step in zip(times or range(len(script)), script, strict=True):
         if step == "+":
             epoch += 1
         elif step == "|":

@@ -12,15 +12,15 @@ WITHOUT_WITNESS = {(0, 81), (0, 243), (29, 0), (29, 81)}
 """The segment and position of the batches beside a gap that no index names."""
 
 
-def inherited(*script):
+def inherited(*script, **more):
     try:
-        return written(*script, module=partial(before, PREVIOUS_COMMIT))
+        return written(*script, module=partial(before, PREVIOUS_COMMIT), **more)
     except NoHistory as error:
         pytest.skip(str(error))
 
 
-def left_behind(moment, *script):
-    platter, logs = inherited(*script)
+def left_behind(moment, *script, **more):
+    platter, logs = inherited(*script, **more)
     if moment == "stopped":
         logs.close(1, {KEY: logs.get(*KEY).log_end_offset}, 0)
     logs.directories[0].disk.die()
@@ -73,3 +73,12 @@ def test_the_time_index_clears_a_batch_that_a_damaged_index_blames(outcome, mome
     platter, files = left_behind(moment)
     files[f"t-0/{0:020d}.index"][3] ^= 2
     assert outcome(platter) == "right"
+
+
+@pytest.mark.parametrize("moment", ["stopped", "killed"])
+def test_two_healthy_directories_can_differ_in_one_bit(moment):
+    """So a broker that refused either as the damaged form of the other would refuse healthy data."""
+    _, one = left_behind(moment, "uurrur|!u", times=[0, 1, 1, 1, 2, 3, 4, 5, 6])
+    _, other = left_behind(moment, "urruur|!u", times=[0, 1, 1, 1, 2, 3, 4, 5, 6])
+    one[f"t-0/{0:020d}.log"][81 + 7] ^= 4
+    assert one == other

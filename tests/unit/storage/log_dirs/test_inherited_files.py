@@ -2,6 +2,7 @@
 
 import errno
 import re
+from unittest import mock
 
 import pytest
 
@@ -9,6 +10,7 @@ from barnabas.protocol.records.batch import parse_batch
 from barnabas.protocol.records.builder import build_batch
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.unconfirmed_start import UnconfirmedStart
 from barnabas.storage.log_dirs.log_manager import LogManager
 from tests.simulation.world.disk import SimulatedDisk
 from tests.support.nodes import one_log
@@ -195,3 +197,17 @@ def test_an_operator_can_correct_an_unconfirmed_start():
     machine.logs.close(1, {KEY: 4}, 0)
     machine.disk.write_file(STARTS, b"0\n1\nt 0 1\n")
     assert (machine.start().log_start_offset, machine.logs.directories[0].notes) == (1, [])
+
+
+def test_a_start_stays_unconfirmed_if_its_file_is_damaged():
+    machine = inherited("rrr", start=2)
+    machine.start()
+    machine.disk.write_file("t-0/unconfirmed-start", b"")
+    assert machine.start().unconfirmed_start.offset == 2
+
+
+def test_a_start_stays_unconfirmed_if_the_disk_is_full():
+    machine, full = inherited("rrr", start=2), StorageError("d", "t-0", OSError(errno.ENOSPC, "no room"))
+    with mock.patch.object(UnconfirmedStart, "write", side_effect=full):
+        machine.start()
+    assert [machine.start().unconfirmed_start.offset for _ in range(2)] == [2, 2]

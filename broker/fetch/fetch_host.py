@@ -1,0 +1,80 @@
+"""What a fetch needs from its broker."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol
+
+from barnabas.broker.fetch.fetch_session import SessionPartition, TopicKey
+from barnabas.broker.partitions.remote_logs import (
+    RemoteLogs,
+)
+from barnabas.storage.disk.disk import LogSlice, StorageError
+
+if TYPE_CHECKING:
+    from barnabas.broker.fetch.delayed_fetch import PartitionData, PendingFetch
+    from barnabas.broker.fetch.replication_throttle import ReplicationThrottles
+    from barnabas.broker.partitions.isr import IsrChange
+    from barnabas.broker.partitions.partition import Partition
+    from barnabas.broker.partitions.statistics import ReplicaStatistics
+
+
+class FetchHost(Protocol):
+    def clock(self) -> float:
+        """The time in seconds."""
+        ...
+
+    def wall_clock_ms(self) -> int:
+        """The time of records."""
+        ...
+
+    def find(self, topic: TopicKey, index: int) -> Partition:
+        """The replica on this broker. WireError if there is none."""
+        ...
+
+    def needs_leader(self, partition: Partition, offset: int) -> bool:
+        """Whether followers may not serve this offset to consumers."""
+        ...
+
+    def preferred_replica(self, partition: Partition, rack: str, offset: int) -> int | None:
+        """A replica that has `offset` and is closer to the client than this leader (KIP-392)."""
+        ...
+
+    def change_isr(self, partition: Partition, change: IsrChange) -> None:
+        """Send an ISR change to the controller."""
+        ...
+
+    def storage_failed(self, error: StorageError) -> None:
+        """A log directory has failed."""
+        ...
+
+    def look_again(self, fetch: PendingFetch) -> None:
+        """Call the fetch's `look_again` soon, after the current work."""
+        ...
+
+    def wait(self, fetch: PendingFetch, limit: float) -> None:
+        """Call the fetch's `expire` after `limit` seconds, unless it is done."""
+        ...
+
+    @property
+    def statistics(self) -> ReplicaStatistics:
+        """Counts what is sent."""
+        ...
+
+    @property
+    def throttles(self) -> ReplicationThrottles:
+        """Limits on what followers get."""
+        ...
+
+    @property
+    def remote(self) -> RemoteLogs | None:
+        """The records in the bucket, if this broker has one."""
+        ...
+
+    def look_later(self, asked: SessionPartition, delay: float) -> None:
+        """Treat the partition as changed in `delay` seconds."""
+        ...
+
+    def read_then(self, reads: list[tuple[PartitionData, LogSlice]], then: Callable[[], None]) -> None:
+        """Read these slices in a thread into the partitions' records, then call `then` on the event loop."""
+        ...
