@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from barnabas.broker.fetch.fetch_params import FetchParams
+from barnabas.broker.fetch.fetch_params import MIRROR_CLIENT, FetchParams
 from barnabas.broker.fetch.fetch_session import FetchContext, SessionPartition, TopicKey
 from barnabas.broker.fetch.replication_throttle import later
 from barnabas.broker.fetch.whole_batches import whole_batches
@@ -34,7 +34,13 @@ from barnabas.broker.partitions.remote_logs import (
     is_remote,
     remote_logs_or_error,
 )
-from barnabas.broker.partitions.unconfirmed_starts import DisputedStart, check_reader, offer_start, start_for_followers
+from barnabas.broker.partitions.unconfirmed_starts import (
+    DisputedStart,
+    check_reader,
+    offer_start,
+    offer_to_mirror,
+    start_for_followers,
+)
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.runtime.logging import get_logger
@@ -279,6 +285,9 @@ class PendingFetch(msgspec.Struct, eq=False):
         start, end = look.asked.log_start_offset, look.asked.fetch_offset
         if not self._params.from_follower:
             check_reader(partition, end)
+            if self._params.client_id.startswith(MIRROR_CLIENT):
+                look.data.offered_start = offer_to_mirror(partition)
+                look.urgent = look.data.offered_start >= 0
             return
         offered = offer_start(partition, self._params.replica_id, start, end, self._host.wall_clock_ms())
         look.data.offered_start = offered

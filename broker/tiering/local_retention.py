@@ -72,13 +72,22 @@ async def check_inherited_start(resources: Resources, remote: RemoteLog, head: H
 
     def compare(pages: Pages) -> None:
         check_unchanged(partition, generation)
-        kept = range(0)
+        kept, is_full = range(0), False
         if head.sequence and not gives_up_remote_records(partition.log.config):
             kept = range(retained_start(partition, head, resources.now_ms(), pages), head.log.end)
-        compare_with_bucket(partition, kept)
+            is_full = _is_full(partition, head)
+        compare_with_bucket(partition, kept, is_full=is_full)
 
     if partition.log.unconfirmed_start is not None:
         await remote.with_pages(compare)
+
+
+def _is_full(partition: Partition, head: Head) -> bool:
+    config = partition.log.config
+    local = sum(
+        outline(segment, head.log.end, end).bytes for segment, end in segments_after(partition.log, head.log.end)
+    )
+    return config.delete and 0 <= config.retention_bytes <= head.log.bytes + local
 
 
 async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> None:

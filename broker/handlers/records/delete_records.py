@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.partitions.mirrored import write_refusal
 from barnabas.broker.partitions.partition import NO_EPOCH
-from barnabas.broker.partitions.unconfirmed_starts import accept_trim
+from barnabas.broker.partitions.unconfirmed_starts import accept_trim, ends_doubt
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.produce.delayed_produce import PendingProduce
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
@@ -113,6 +113,8 @@ class _Deletion:
 def _new_start(partition: Partition, offset: int) -> int:
     """The new start of the log. WireError if these records cannot be deleted."""
     partition.check(NO_EPOCH, leader_only=True)
+    if ends_doubt(partition, offset) and offset <= partition.high_watermark:
+        return offset
     if partition.mirror is not None:
         raise write_refusal(partition.topic, partition.mirror)
     config = partition.log.config

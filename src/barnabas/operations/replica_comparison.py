@@ -114,7 +114,10 @@ async def check_before_upgrade(admin: Admin, clock: Callable[[], float] = time.t
     release = (await admin.describe_features()).get("barnabas.version")
     if release is None or release.level or not await admin.list_topics():
         return []
-    compared = await compare_replicas(admin, {}, clock, is_brief=True)
+    try:
+        compared = await compare_replicas(admin, {}, clock, is_brief=True)
+    except BrokerError as error:  # a topic may just have been deleted
+        raise OperationError(f"the replicas cannot be compared: {error}. Try again, or add --no-verify") from None
     if different := [f"{it.topic}-{it.partition}: {it.problem}" for it in compared if it.differs]:
         raise OperationError(
             f"replicas differ: {listed(different)}. Repair them as the upgrade notes say, or add --no-verify"

@@ -1,7 +1,7 @@
 """A log's start that had no checksum, and what its leader has heard of the other copies.
 
 Such a start counts, because deleted records must stay deleted. But the log keeps its earlier segments and leader
-epochs, so that it can go back, unless an earlier release has removed them.
+epochs, so that an operator can correct it, unless an earlier release has removed them.
 `broker/partitions/unconfirmed_starts.py` keeps it from spreading.
 """
 
@@ -20,6 +20,13 @@ ASIDE_SUFFIX: Final = ".aside"
 """Of the segments of a log that ends before such a start."""
 
 
+class StartDispute(msgspec.Struct, frozen=True):
+    reason: str
+    start: int
+    """The later one."""
+    at_ms: int
+
+
 class UnconfirmedStart(msgspec.Struct):
     """Only the first two fields are stored."""
 
@@ -35,6 +42,7 @@ class UnconfirmedStart(msgspec.Struct):
     """The lower start of a replica that had all acknowledged trims. It is enough to join the ISR."""
     starts: dict[int, int] = msgspec.field(default_factory=dict[int, int])
     """By follower."""
+    warn_at_ms: dict[int, float] = msgspec.field(default_factory=dict[int, float])
     has_witness: bool = False
     bucket_agrees: bool = False
     refused_before: int = 0

@@ -13,7 +13,7 @@ from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import INHERITED, LEADER_EPOCHS, LOST_RECORDS, MOVING_TO, RECENT_EPOCHS
 from barnabas.storage.disk.disk import Disk, StorageError
-from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START, UnconfirmedStart
+from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START, StartDispute, UnconfirmedStart
 from barnabas.storage.log.blocking_work import Flush
 from barnabas.storage.log.gaps import ADVICE, Gap
 from barnabas.storage.log.leader_epochs import LeaderEpochs
@@ -113,7 +113,7 @@ class LogFiles:
         self.local_starts = local_starts
         self.ordered_start = OrderedStart(disk, directory)
         self.unconfirmed_start: UnconfirmedStart | None = None
-        self.start_dispute: str | None = None
+        self.start_dispute: StartDispute | None = None
         self.is_inherited = False
         """Whether this is the first start to check what Apache Kafka or an earlier release has written."""
         self.is_moving = False
@@ -186,12 +186,6 @@ class LogFiles:
         return min(start, self.ordered_start.offset) if start == self._segments[0].base_offset else start
 
     @property
-    def confirmed_start(self) -> int:
-        """How far an `unconfirmed_start` can go back."""
-        first = 0 if self.local_starts else self._segments[0].base_offset
-        return min(self.log_start_offset, max(first, self.epochs.first_offset(self.log_start_offset)))
-
-    @property
     def size(self) -> int:
         """Bytes of all segments."""
         return self._segments.bytes
@@ -224,7 +218,9 @@ class LogFiles:
         """Where a reader was last refused, unless those records may be gone by now. Or else a disputed start."""
         if self._found is not None and (self._found[0] not in self._segments or self._found[1] != self.generation):
             self._found = None
-        return self._found[2] if self._found else self.start_dispute
+        if self._found is not None:
+            return self._found[2]
+        return None if self.start_dispute is None else self.start_dispute.reason
 
     def _note_damage(self, segment: Segment, generation: int, damage: DamagedBatch) -> None:
         """Runs in the reader's thread. A reader from before a truncation proves nothing."""
@@ -347,18 +343,11 @@ class LogFiles:
             self._disk.remove(f"{self.directory}/{INHERITED}")
             self.is_inherited = False
 
-    def confirm_start(self, offset: int) -> None:
-        """Replace the `unconfirmed_start`, durably. After a StorageError it is still unconfirmed."""
-        before, self.log_start_offset = self.log_start_offset, offset
-        try:
-            if offset < before and self.on_rewind is not None:
-                self.on_rewind()
-            self._disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
-        except StorageError:
-            self.log_start_offset = before
-            raise
+    def confirm_start(self) -> None:
+        """Raises StorageError."""
+        self._disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
         self.unconfirmed_start, self.start_dispute, self._new_files = None, None, True
-        self.epochs.truncate_from_start(offset)
+        self.epochs.truncate_from_start(self.log_start_offset)
 
     def release_idle(self) -> int:
         """Close the files of segments that were not used since the last call. Returns their number.

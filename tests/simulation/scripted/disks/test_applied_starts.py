@@ -53,7 +53,7 @@ def test_a_start_that_its_leader_did_not_have_does_not_spread(found, tiered):
         assert (await compared(site))[damaged.id]
         with mock.patch("barnabas.broker.partitions.unconfirmed_starts.log") as log:
             await renew(site, damaged)
-        assert [each.kwargs["start"] for each in log.warning.call_args_list] == [11]
+        assert ["starts at 11" in each.kwargs["reason"] for each in log.warning.call_args_list] == [True]
         await kill(site, whole)
         await damaged.stop()
         await lead(site, damaged)

@@ -1,5 +1,6 @@
 """An inherited start changes no other copy, unless retention explains it or a trim repeats it."""
 
+import errno
 from unittest import mock
 
 import pytest
@@ -9,9 +10,11 @@ from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
 from barnabas.operations.errors import OperationError
 from barnabas.operations.replica_comparison import check_before_upgrade
+from barnabas.storage.disk.disk import StorageError
+from barnabas.storage.disk.unconfirmed_start import UnconfirmedStart
 from tests.simulation.mirror.sites import PATIENCE
-from tests.simulation.mirror.test_copies import PLACE, trim, values, write
-from tests.simulation.mirror.test_tiered_sites import roll
+from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, linked, trim, values, write
+from tests.simulation.mirror.test_tiered_sites import offload_all, roll
 from tests.simulation.scripted.disks.test_applied_starts import apply, renew, repair
 from tests.simulation.scripted.disks.test_compared_replicas import COMPACTED, compact, move_batch, upgrade
 from tests.simulation.scripted.disks.test_inherited_starts import (
@@ -23,6 +26,7 @@ from tests.simulation.scripted.disks.test_inherited_starts import (
     starts,
     trim_again,
 )
+from tests.simulation.scripted.disks.test_removed_files import disk_of
 from tests.simulation.scripted.script import until
 from tests.simulation.scripted.tiers.test_releases import configure
 from tests.simulation.world.cluster import START_MS
@@ -73,18 +77,99 @@ def test_a_leaders_low_start_brings_no_records_back(found):
     run(script, brokers=3)
 
 
-def test_two_replicas_correct_the_start_of_a_third():
-    async def script(site, leader, damaged, whole):
+@pytest.mark.parametrize("event", ["restart", "lower trim", "old leader"])
+def test_nothing_makes_a_follower_bring_records_back(event):
+    async def script(site, leader, follower):
+        old = leader.release
+        await trim(site, 31)
+        await kill(site, follower)
+        await kill(site, leader, 0)
+        leader.release = old if event == "old leader" else leader.release
+        await lead(site, leader)
+        if event == "restart":
+            await leader.stop()
+            await lead(site, leader)
+        elif event == "lower trim":
+            await trim(site, 20)
+        follower.start()
+        await until(lambda: follower.id in disputes(site), PATIENCE, "nobody objects")
+        assert 31 in await starts(site)
+
+    run(script)
+
+
+def test_readers_go_on_once_the_wrong_replica_is_removed():
+    async def script(site, leader, damaged):
         await trim(site, 11)
         await kill(site, damaged, 31)
-        await kill(site, whole)
         await kill(site, leader)
         await lead(site, leader)
-        await disputed(site, damaged, whole)
-        await until(lambda: not any(it.log.unconfirmed_start for it in site.replicas(*PLACE)), PATIENCE, "in doubt")
-        assert (await starts(site), disputes(site)) == ({11}, {})
+        await disputed(site, damaged)
+        assert leader.id in disputes(site)
+        await site.admin(lambda admin: admin.alter_partition_reassignments({PLACE: [leader.id]}))
+        assert list(await values(site)) == list(range(11, 40))
+
+    run(script)
+
+
+def test_a_topic_that_is_now_compacted_accepts_the_repeated_trim():
+    async def script(site, leader, stale):
+        await kill(site, stale)
+        await trim(site, 11)
+        await configure(site, {"cleanup.policy": "compact"})
+        await kill(site, leader, is_clean=True)
+        await lead(site, leader)
+        assert await disputed(site, stale) == [(0, 40)]
+        await trim_again(site, 11)
+        assert await starts(site) == {11}
+
+    run(script)
+
+
+def test_the_bytes_in_the_bucket_count_for_retention():
+    async def script(site, leader, stale):
+        await kill(site, stale, is_clean=True)
+        for _ in range(4):
+            await write(site, *[b"v"] * 20)
+            await offload_all(site)
+        await configure(site, {"retention.bytes": "2000"})
+        await until(lambda: site.leader(*PLACE).log.log_start_offset, PATIENCE, "nothing expires")
+        await kill(site, leader, is_clean=True)
+        await lead(site, leader)
+        stale.start()
+        assert (await starts(site), disputes(site)) == ({80}, {})
+
+    run(script, remote_storage_enable="true", local_retention_bytes=1)
+
+
+@pytest.mark.parametrize("code", [errno.EMFILE, errno.ENOSPC])
+def test_a_follower_goes_on_while_it_cannot_store_the_doubt(code):
+    async def script(site, leader, new, absent):
+        await trim(site, 11)
+        for each in absent, new, leader:
+            await kill(site, each, is_clean=True)
+        await lead(site, leader)
+        new.replace_disks(*new.platters)
+        with mock.patch.object(UnconfirmedStart, "write", side_effect=StorageError("", "", OSError(code, ""))):
+            assert await disputed(site, new) == [(11, 40)]
+        await write(site, b"v")
+        assert all(each.log.unconfirmed_start.is_stored for each in site.replicas(*PLACE))
 
     run(script, brokers=3)
+
+
+@in_two_clusters()
+async def test_a_mirror_keeps_the_records_before_its_sources_inherited_start(source, target):
+    await linked(source, target, *[b"v"] * 5)
+    [node] = source.cluster.nodes
+    await node.kill()
+    disk_of(node).write_file("log-start-offset-checkpoint", b"0\n1\nt 0 3\n")
+    await lead(source, node)
+    await until(lambda: disputes(target), PATIENCE, "the mirror does not object")
+    assert list(await values(target)) == list(range(5))
+    await trim_again(source, 3)
+    await until(lambda: target.leader(*PLACE).log.log_start_offset == 3, PATIENCE, "the mirror does not follow")
+    assert not disputes(target)
 
 
 @pytest.mark.parametrize("lag", [0, 5])

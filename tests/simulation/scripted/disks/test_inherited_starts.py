@@ -56,12 +56,18 @@ async def starts(site):
 
 
 @pytest.mark.parametrize("found", [10, 11, 31, 27, 41, 51])
-def test_a_follower_takes_its_leaders_start(found):
+def test_a_follower_takes_its_leaders_start_unless_records_would_return(found):
     async def script(site, leader, follower):
         await trim(site, 11)
         await kill(site, follower, found)
         await write(site, b"v", b"v")
         follower.start()
+        if 11 < found <= 40:
+            assert await starts(site) == {11, found}
+            assert f"starts at 11, and broker {follower.id} at {found}" in disputes(site)[follower.id]
+            await follower.stop()
+            follower.replace_disks(*follower.platters)
+            follower.start()
         assert await starts(site) == {11}
         await leader.stop()
         await follower.kill()
