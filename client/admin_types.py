@@ -216,7 +216,9 @@ class BrokerDisks:
     failing_apis: Sequence[str] = ()
     """The requests that `barnabas dev fail` or a test makes fail."""
     damaged: Sequence[str] = ()
-    """For each replica that has refused a reader at a damaged batch, the file and the byte. Also disputed starts."""
+    """For each replica that has refused a reader at a damaged batch, the file and the byte."""
+    disputed_starts: Sequence[str] = ()
+    """The partitions whose copies start at different offsets after an upgrade."""
 
 
 @dataclass(frozen=True, slots=True)

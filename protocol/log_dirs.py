@@ -31,6 +31,7 @@ class LogDirsAnswer(DescribeLogDirsResponse, kw_only=True):
     tiers: list[LogDirsAnswer.TieredReplica] = msgspec.field(default_factory=list)
     failing_apis: list[str] = msgspec.field(default_factory=list)
     damaged: list[str] = msgspec.field(default_factory=list)
+    disputed_starts: list[str] = msgspec.field(default_factory=list)
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         *DescribeLogDirsResponse.FIELDS,
@@ -41,6 +42,7 @@ class LogDirsAnswer(DescribeLogDirsResponse, kw_only=True):
         ("tiers", "[]TieredReplica", _FLEXIBLE, None, _FLEXIBLE, _FIRST_TAG + 4, (), True, True),
         ("failing_apis", "[]string", _FLEXIBLE, None, _FLEXIBLE, _FIRST_TAG + 5, (), True, True),
         ("damaged", "[]string", _FLEXIBLE, None, _FLEXIBLE, _FIRST_TAG + 6, (), True, True),
+        ("disputed_starts", "[]string", _FLEXIBLE, None, _FLEXIBLE, _FIRST_TAG + 7, (), True, True),
     )
 
     class SetAsideLog(Struct, kw_only=True):

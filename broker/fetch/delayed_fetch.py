@@ -80,7 +80,7 @@ class _Look(msgspec.Struct):
 class PendingFetch(msgspec.Struct, eq=False):
     """See the module's text. The reply is called once, with an answer that has its records."""
 
-    _host: FetchHost
+    _host: FetchHost[PendingFetch]
     _context: FetchContext
     _params: FetchParams
     _reply: Callable[[FetchResponse], None] | None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from barnabas.broker.fetch.fetch_session import SessionPartition, TopicKey
 from barnabas.broker.partitions.remote_logs import (
@@ -12,14 +12,16 @@ from barnabas.broker.partitions.remote_logs import (
 from barnabas.storage.disk.disk import LogSlice, StorageError
 
 if TYPE_CHECKING:
-    from barnabas.broker.fetch.delayed_fetch import PartitionData, PendingFetch
     from barnabas.broker.fetch.replication_throttle import ReplicationThrottles
     from barnabas.broker.partitions.isr import IsrChange
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.partitions.statistics import ReplicaStatistics
+    from barnabas.protocol.messages.fetch import FetchResponse
+
+Fetch_contra = TypeVar("Fetch_contra", contravariant=True)
 
 
-class FetchHost(Protocol):
+class FetchHost(Protocol[Fetch_contra]):
     def clock(self) -> float:
         """The time in seconds."""
         ...
@@ -48,11 +50,11 @@ class FetchHost(Protocol):
         """A log directory has failed."""
         ...
 
-    def look_again(self, fetch: PendingFetch) -> None:
+    def look_again(self, fetch: Fetch_contra) -> None:
         """Call the fetch's `look_again` soon, after the current work."""
         ...
 
-    def wait(self, fetch: PendingFetch, limit: float) -> None:
+    def wait(self, fetch: Fetch_contra, limit: float) -> None:
         """Call the fetch's `expire` after `limit` seconds, unless it is done."""
         ...
 
@@ -75,6 +77,6 @@ class FetchHost(Protocol):
         """Treat the partition as changed in `delay` seconds."""
         ...
 
-    def read_then(self, reads: list[tuple[PartitionData, LogSlice]], then: Callable[[], None]) -> None:
+    def read_then(self, reads: list[tuple[FetchResponse.PartitionData, LogSlice]], then: Callable[[], None]) -> None:
         """Read these slices in a thread into the partitions' records, then call `then` on the event loop."""
         ...

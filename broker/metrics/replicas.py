@@ -29,7 +29,7 @@ def add_replica_metrics(metrics: Metrics, manager: ReplicaManager) -> None:
     )
     metrics.gauge(
         "barnabas_damaged_replicas",
-        "Replicas here that have refused a reader at a damaged batch, or dispute a start",
+        "Replicas here that have refused a reader at a damaged batch",
         lambda: sum(each.log.found_damage is not None for each in manager),
     )
     metrics.gauge(

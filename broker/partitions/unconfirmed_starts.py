@@ -18,7 +18,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.reserve import NO_ROOM
 from barnabas.storage.disk.unconfirmed_start import StartDispute, UnconfirmedStart
-from barnabas.storage.log.retention import has_expired_before, is_full_from
+from barnabas.storage.log.expired_records import has_expired_before, is_full_from
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
@@ -86,7 +86,9 @@ def compare_with_bucket(partition: Partition, kept: range, *, is_full: bool) -> 
     if is_full and doubt.bucket_agrees:
         _confirm(partition, "retention.bytes")
     elif not (_settle(partition, doubt) or doubt.bucket_agrees):
-        raise DisputedStart(_reason(partition, "the bucket", kept.start, f"broker {partition.broker_id}", doubt.offset))
+        leader = f"broker {partition.broker_id}"
+        doubt.bucket_dispute = _reason(partition, "the bucket", kept.start, leader, doubt.offset)
+        raise DisputedStart(doubt.bucket_dispute)
 
 
 def ends_doubt(partition: Partition, start: int) -> bool:
@@ -109,7 +111,7 @@ def accept_trim(partition: Partition, start: int) -> None:
 
 
 def _weigh_rival(partition: Partition, doubt: UnconfirmedStart, rival: int | None, now_ms: int) -> None:
-    if rival is None or rival > partition.log.log_end_offset or may_take(partition, rival, now_ms, "its followers"):
+    if rival is None or rival > partition.log.log_end_offset or may_take(partition, rival, now_ms, "a follower"):
         doubt.refused_before, partition.log.start_dispute = 0, None
     else:
         doubt.refused_before = rival
@@ -192,6 +194,24 @@ def may_take(partition: Partition, start: int, now_ms: int, other: str) -> bool:
     return False
 
 
+def dispute_of(partition: Partition, now_ms: int, *, is_upgrading: bool) -> str | None:
+    """For an operator. Only the leader has the records that show whether a follower starts too late."""
+    own, role, doubt, name = partition.log, partition.leader, _doubt(partition), f"broker {partition.broker_id}"
+    if own.start_dispute is not None:
+        return own.start_dispute.reason
+    if doubt and role and doubt.bucket_dispute and not doubt.bucket_agrees:
+        return doubt.bucket_dispute
+    if doubt and doubt.has_segments_aside:
+        return f"{own.directory}: all records of {name} were before its start. {_advice(partition, doubt.offset)}"
+    if role is not None and is_upgrading and partition.topic not in INTERNAL_TOPICS:
+        for each in role.followers.values():
+            if each.log_start_offset > own.log_start_offset and not has_expired_before(
+                own, each.log_start_offset, now_ms
+            ):
+                return _reason(partition, name, own.log_start_offset, f"broker {each.broker_id}", each.log_start_offset)
+    return None
+
+
 def check_movable(partition: Partition) -> None:
     """A move between disks would drop the records that the start hides. Raises DisputedStart."""
     if (doubt := _doubt(partition)) is not None and not doubt.is_applied:
@@ -209,10 +229,12 @@ def _doubt(partition: Partition) -> UnconfirmedStart | None:
 
 
 def _reason(partition: Partition, earlier: str, start: int, later: str, later_start: int) -> str:
-    return (
-        f"{partition.topic}-{partition.index}: {earlier} starts at {start}, and {later} at {later_start}. If you had"
-        f" deleted those records, run {_trim_command(partition, later_start)}. Otherwise see the upgrade notes"
-    )
+    starts = f"{earlier} starts at {start}, and {later} at {later_start}"
+    return f"{partition.topic}-{partition.index}: {starts}. {_advice(partition, later_start)}"
+
+
+def _advice(partition: Partition, start: int) -> str:
+    return f"If you had deleted those records, run {_trim_command(partition, start)}. Otherwise see the upgrade notes"
 
 
 def _trim_command(partition: Partition, offset: int) -> str:

@@ -41,6 +41,7 @@ async def describe_log_dirs(
             {(each.topic, each.partition): _tiers(each) for each in answer.tiers},
             tuple(answer.failing_apis),
             tuple(answer.damaged),
+            tuple(answer.disputed_starts),
         )
 
     return await for_each(brokers, ask)

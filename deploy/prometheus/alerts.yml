@@ -118,7 +118,7 @@ groups:
       - alert: BarnabasDamagedLog
         expr: sum by (instance) (barnabas_damaged_replicas) > 0
         labels: {severity: critical}
-        annotations: {summary: "{{ $value }} logs on {{ $labels.instance }} have a damaged batch or a disputed start"}
+        annotations: {summary: "{{ $value }} logs on {{ $labels.instance }} cannot be read past a damaged batch"}
       - alert: BarnabasDamagedObject
         expr: sum by (instance) (increase(barnabas_remote_damaged_objects_total[10m])) > 0
         labels: {severity: critical}

@@ -118,9 +118,11 @@ async def check_before_upgrade(admin: Admin, clock: Callable[[], float] = time.t
         compared = await compare_replicas(admin, {}, clock, is_brief=True)
     except BrokerError as error:  # a topic may just have been deleted
         raise OperationError(f"the replicas cannot be compared: {error}. Try again, or add --no-verify") from None
-    if different := [f"{it.topic}-{it.partition}: {it.problem}" for it in compared if it.differs]:
+    disks = (await admin.describe_log_dirs(admin.cluster.view.nodes)).values()
+    disputes = [reason for each in disks if not isinstance(each, ClientError) for reason in each.disputed_starts]
+    if different := [f"{it.topic}-{it.partition}: {it.problem}" for it in compared if it.differs] or disputes:
         raise OperationError(
-            f"replicas differ: {listed(different)}. Repair them as the upgrade notes say, or add --no-verify"
+            f"copies differ: {listed(different)}. Repair them as the upgrade notes say, or add --no-verify"
         )
     unread = [f"{it.topic}-{it.partition}: {it.problem}" for it in compared if it.problem]
     return [f"run `barnabas topic verify` later, because of {listed(unread)}"] if unread else []

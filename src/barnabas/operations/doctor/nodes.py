@@ -125,9 +125,18 @@ def _disks(seen: Examination) -> Iterator[Finding]:
                 "damaged-log",
                 f"broker {broker}",
                 f"has {counted(len(disks.damaged), 'damaged log')}: {listed(disks.damaged)}",
-                "readers cannot get past a damaged batch, and replicas with different starts serve different records",
-                "for a damaged batch, stop this broker, and remove the partition's folder if another replica is "
-                "complete. Its log says what to do otherwise",
+                "consumers, followers and coordinators cannot read past such a batch",
+                "stop this broker, and remove the partition's folder if another replica is complete. Its log says what "
+                "to do otherwise",
+            )
+        for reason in disks.disputed_starts:
+            yield Finding(
+                Severity.ERROR,
+                "disputed-start",
+                f"broker {broker}",
+                reason,
+                "depending on who leads, readers miss records or get deleted ones",
+                "keep the copy with the earlier start until you know which is right",
             )
         yield from _almost_full(broker, disks)
     yield from _set_aside(seen)

@@ -35,6 +35,7 @@ class UnconfirmedStart(msgspec.Struct):
     """The leader epochs do not rule out a later start."""
     is_applied: bool = True
     """The log cannot go back."""
+    has_segments_aside: bool = False
     is_stored: bool = False
     trimmed: int = 0
     """A lower start that is certain. Followers take it."""
@@ -45,6 +46,7 @@ class UnconfirmedStart(msgspec.Struct):
     warn_at_ms: dict[int, float] = msgspec.field(default_factory=dict[int, float])
     has_witness: bool = False
     bucket_agrees: bool = False
+    bucket_dispute: str | None = None
     refused_before: int = 0
     """Readers get no records before it, because all followers have deleted them."""
 

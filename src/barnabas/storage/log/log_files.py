@@ -215,12 +215,10 @@ class LogFiles:
 
     @property
     def found_damage(self) -> str | None:
-        """Where a reader was last refused, unless those records may be gone by now. Or else a disputed start."""
+        """Where a reader was last refused, unless those records may be gone by now."""
         if self._found is not None and (self._found[0] not in self._segments or self._found[1] != self.generation):
             self._found = None
-        if self._found is not None:
-            return self._found[2]
-        return None if self.start_dispute is None else self.start_dispute.reason
+        return self._found and self._found[2]
 
     def _note_damage(self, segment: Segment, generation: int, damage: DamagedBatch) -> None:
         """Runs in the reader's thread. A reader from before a truncation proves nothing."""

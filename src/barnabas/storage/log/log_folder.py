@@ -85,6 +85,7 @@ class LogFolder:
         gaps = gaps_between(self.segments[: self.segments.number_of(start) + 1])
         bounds = 0 if first in self.local_starts.offsets else first, self.epochs.first_offset(0)
         confirmed = min(start, max(*bounds, *(gap.end for gap in gaps)))
+        doubt.has_segments_aside = self.has_segments_aside
         doubt.is_applied = confirmed == start and not self.has_segments_aside
         if self.is_inherited and not doubt.is_applied and (not clean or confirmed in one_bit_lower(start)):
             self.notes.append(

@@ -306,6 +306,7 @@ class _Opening(LogFolder):
             with emptying(self.disk, self.directory):
                 if self.unconfirmed_start:
                     self._set_segments_aside()
+                    self.unconfirmed_start.has_segments_aside = True
                 self.segments.remove_from(0)
                 self.snapshots.remove_after(-1)
                 self.disk.fsync_directory(self.directory)

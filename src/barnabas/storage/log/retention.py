@@ -3,18 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec.structs import replace
 
-from barnabas.protocol.errors import WireError
-from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.storage.config import LogConfig
-from barnabas.storage.log.timestamps import offset_for_timestamp
 from barnabas.storage.segments.segment import Segment
-
-if TYPE_CHECKING:
-    from barnabas.storage.log.partition_log import PartitionLog
 
 _HOUR_MS: Final = 3_600_000
 
@@ -72,29 +66,6 @@ def locally_expired_segments(
                 break
             count = max(count, number)
     return count
-
-
-def has_expired_before(log: PartitionLog, offset: int, now_ms: int) -> bool:
-    """Whether a replica with other segments may have deleted the local records before `offset`."""
-    config = log.config
-    try:
-        if next(log.read_batches(log.local_start_offset, offset), None) is None:
-            return True
-        if config.delete and config.retention_ms >= 0:
-            kept = offset_for_timestamp(log, max(now_ms - config.retention_ms, 0))
-            if kept is None or kept.offset >= offset:
-                return True
-    except (CorruptRecords, WireError):
-        return False
-    return is_full_from(log, offset)
-
-
-def is_full_from(log: PartitionLog, offset: int) -> bool:
-    """Whether the local records from `offset` on reach `retention.bytes`."""
-    if not (log.config.delete and 0 <= log.config.retention_bytes <= log.size):
-        return False
-    earlier = sum(each.end_before(offset) for each in log.segments if each.base_offset < offset)
-    return log.size - earlier >= log.config.retention_bytes
 
 
 def _replicated(segments: Sequence[Segment], high_watermark: int, end_offset: int) -> int:

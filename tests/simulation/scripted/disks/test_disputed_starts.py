@@ -14,6 +14,7 @@ from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.unconfirmed_start import UnconfirmedStart
 from tests.simulation.mirror.sites import PATIENCE
 from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, linked, trim, values, write
+from tests.simulation.mirror.test_short_logs import upload
 from tests.simulation.mirror.test_tiered_sites import offload_all, roll
 from tests.simulation.scripted.disks.test_applied_starts import apply, renew, repair
 from tests.simulation.scripted.disks.test_compared_replicas import COMPACTED, compact, move_batch, upgrade
@@ -246,14 +247,32 @@ async def obstacle(site):
 def test_different_starts_keep_an_upgrade_from_ending(limit):
     async def script(site, whole, damaged):
         await apply(site, damaged, 51)
-        await renew(site, damaged, whole)
-        assert f"t-0: only broker {whole.id} has offset 11" in await obstacle(site)
-        disks = await site.admin(lambda admin: admin.describe_log_dirs([whole.id]))
-        assert f"broker {whole.id} starts at 11, and broker {damaged.id} at 40" in disks[whole.id].damaged[0]
+        await renew(site, damaged)
+        for follower in whole, damaged:
+            await renew(site, follower)
+            assert f"t-0: only broker {whole.id} has offset 11" in await obstacle(site)
+            disks = await site.admin(lambda admin: admin.describe_log_dirs([whole.id]))
+            [reason] = disks[whole.id].disputed_starts
+            assert f"broker {whole.id} starts at 11, and broker {damaged.id} at 40" in reason
         await repair(site, damaged)
         assert (await obstacle(site), disputes(site)) == ([], {})
 
     run(script, retention_bytes=limit)
+
+
+@pytest.mark.parametrize(("tiered", "reason"), [("true", "the bucket starts at 0"), ("false", "before its start")])
+def test_an_only_replicas_dispute_keeps_an_upgrade_from_ending(tiered, reason):
+    async def script(site, node):
+        if tiered == "true":
+            await upload(site, b"v")
+        await kill(site, node, 31 if tiered == "true" else 51)
+        await lead(site, node)
+        await write(site, b"v")
+        assert reason in await obstacle(site)
+        await trim_again(site, site.leader(*PLACE).log.log_start_offset)
+        assert await obstacle(site) == []
+
+    run(script, brokers=1, remote_storage_enable=tiered)
 
 
 def test_a_moved_batch_keeps_an_upgrade_from_ending():

@@ -80,7 +80,11 @@ def test_a_follower_takes_its_leaders_start_unless_records_would_return(found):
 
 
 def disputes(site):
-    return {it.broker_id: found for it in site.replicas(*PLACE) if (found := getattr(it.log, "found_damage", None))}
+    return {
+        it.broker_id: it.log.start_dispute.reason
+        for it in site.replicas(*PLACE)
+        if getattr(it.log, "start_dispute", None)
+    }
 
 
 async def disputed(site, *followers):
