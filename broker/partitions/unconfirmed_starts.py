@@ -197,7 +197,7 @@ def may_take(partition: Partition, start: int, now_ms: int, other: str) -> bool:
 def dispute_of(partition: Partition, now_ms: int, *, is_upgrading: bool) -> str | None:
     """For an operator. Only the leader has the records that show whether a follower starts too late."""
     own, role, doubt, name = partition.log, partition.leader, _doubt(partition), f"broker {partition.broker_id}"
-    if own.start_dispute is not None:
+    if own.start_dispute is not None and (role is None or doubt or partition.mirror):
         return own.start_dispute.reason
     if doubt and role and doubt.bucket_dispute and not doubt.bucket_agrees:
         return doubt.bucket_dispute
@@ -238,7 +238,8 @@ def _advice(partition: Partition, start: int) -> str:
 
 
 def _trim_command(partition: Partition, offset: int) -> str:
-    return f"`barnabas topic trim {partition.topic}:{partition.index} --to-offset {offset}`"
+    where = "" if partition.mirror is None else " at the source"
+    return f"`barnabas topic trim {partition.topic}:{partition.index} --to-offset {offset}`{where}"
 
 
 def _report(partition: Partition, dispute: StartDispute) -> None:

@@ -13,7 +13,7 @@ from barnabas.client.offsets import Place
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.delete_records import DeleteRecordsRequest, DeleteRecordsResponse
 
-_WHY: Final = {int(ErrorCode.POLICY_VIOLATION): "The topic is only compacted (cleanup.policy): no record is deleted."}
+_WHY: Final = {int(ErrorCode.POLICY_VIOLATION): "The topic is only compacted (cleanup.policy), or is a mirror's copy."}
 
 
 async def delete_records(

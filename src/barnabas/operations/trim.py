@@ -42,8 +42,9 @@ async def plan_trim(admin: Admin, wanted: Selection, target: Target) -> list[Tri
         raise ConfigurationError("wanted must name the topics to trim")
     places = sorted(await places_of(admin, target, wanted, {}))
     before = await offsets_of(admin, Target("earliest"), places, {})
-    after = await offsets_of(admin, target, places, {})
     repeated = {place for place in places if 0 < before[place] == target.places.get(place, target.offset)}
+    # A leader whose followers wait for the repeated trim may not tell its end.
+    after = before | await offsets_of(admin, target, [place for place in places if place not in repeated], {})
     return [Trim(it, before[it], max(after[it], before[it]), is_repeated=it in repeated) for it in places]
 
 

@@ -113,6 +113,20 @@ def test_readers_go_on_once_the_wrong_replica_is_removed():
     run(script)
 
 
+def test_the_repeated_trim_does_not_wait_for_the_high_watermark():
+    async def script(site, leader, stale):
+        await kill(site, stale)
+        await kill(site, leader, 31)
+        disk_of(leader).write_file("replication-offset-checkpoint", b"0\n1\nt 0 20\n")
+        leader.start()
+        assert await disputed(site, stale) == [(0, 40)]
+        assert site.leader(*PLACE).high_watermark < 40
+        await trim_again(site, 31)
+        assert await starts(site) == {31}
+
+    run(script, min_insync_replicas=2)
+
+
 def test_a_topic_that_is_now_compacted_accepts_the_repeated_trim():
     async def script(site, leader, stale):
         await kill(site, stale)
