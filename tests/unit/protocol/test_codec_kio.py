@@ -117,6 +117,7 @@ OUR_OWN = {
     ("DescribeClusterResponse.DescribeClusterBroker", "host_id"),
     ("EnvelopeRequest", "request_id"),
     ("EnvelopeResponse", "metadata_offset"),
+    ("FetchResponse.PartitionData", "offered_start"),
     ("ReadShareGroupStateRequest.PartitionData", "cuts"),
     ("ReadShareGroupStateSummaryResponse.PartitionResult", "waiting_letters"),
 }

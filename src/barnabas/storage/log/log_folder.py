@@ -104,6 +104,8 @@ class LogFolder:
             if doubt.offset == start and self.segments:
                 return doubt
             self.disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
+        if 0 < start == self.ordered_start.offset:  # this release had noted it before a rollback
+            return None
         may_be_low = not clean or start < self.epochs.first_offset(0)
         if not (self.is_inherited and self.segments and (start or may_be_low)):
             return None
