@@ -23,7 +23,7 @@ TRIES: Final = 3
 """Apache Kafka answers some requests before others have taken effect, by chance and by load. Then answers differ, or a
 case cannot prepare what it asks about. What happens once is said at the end of the tests; it counts if it is so each
 time."""
-_OURS: Final = frozenset({"waiting_letters", "host_id"})
+_OURS: Final = frozenset({"waiting_letters", "host_id", "offered_start"})
 """Tagged fields that Apache Kafka does not have."""
 _TOKEN: Final = re.compile(f"case[0-9a-f]{{8}}|{b'case'.hex()}[0-9a-f]{{16}}")
 
