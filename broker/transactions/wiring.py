@@ -46,7 +46,7 @@ class Transactions:
         self.sender: Final = MarkerSender(
             broker_id,
             self._leader_of,
-            peers,
+            context.channels_to_brokers("markers"),  # questions must not wait until markers are replicated
             background=replicas.background,
             timers=replicas.timers,
             clock=replicas.clock,

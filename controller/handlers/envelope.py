@@ -44,6 +44,7 @@ class EnvelopeHandler:
         except WireError as error:
             envelope.reply(EnvelopeResponse(error_code=error.code))
         else:
+            envelope.admit_same_api()  # a broker forwards one request at a time for each of its connections
             request.give_to(request.api)
 
 

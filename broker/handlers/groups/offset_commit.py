@@ -46,6 +46,7 @@ class OffsetCommitHandler:
     def handle(self, request: Request[OffsetCommitRequest]) -> None:
         """Answer once the offsets are committed to the log."""
         body, caller = request.body, caller_of(request)
+        request.admit_same_api()  # the coordinator decides at once
         by_id = request.version >= _FIRST_VERSION_WITH_IDS
         body.topics, missing = without_missing(body.topics, self._cache.image.topics, by_id=by_id)
         refused = [_failed(*topic) for topic in missing]

@@ -89,6 +89,7 @@ class FetchHandler:
             self._check_rights(request, context, params)
         if params.from_follower:
             self._heard(params.replica_id, now)
+            request.admit_same_api()  # a follower ends this fetch's wait with its next one
         else:
             params.quota, params.client_id = self._quota_of(request), request.header.client_id or ""
         PendingFetch(manager, context, params, partial(self._reply, request, params)).start()

@@ -11,9 +11,8 @@ If a batch is refused with a retriable error, the producer's following batches a
 The first batches of a transaction in a partition wait until its coordinator knows the partition
 (`broker/transactions/verification.py`). If a topic has schema validation, batches wait until the schema registry has
 answered for their schemas (`broker/produce/schema_validation.py`). A batch that expands enormously waits for
-its check (`broker/produce/record_checks.py`). Other batches of the same request do not wait for them, but the
-connection's requests of other APIs do. An answer never has UNKNOWN_SERVER_ERROR, which would make clients write the
-records twice.
+its check (`broker/produce/record_checks.py`). Other batches of the same request do not wait for them. An answer never
+has UNKNOWN_SERVER_ERROR, which would make clients write the records twice.
 """
 
 from __future__ import annotations
@@ -34,7 +33,6 @@ from barnabas.broker.produce.delayed_produce import AwaitedOffset, PendingProduc
 from barnabas.broker.produce.record_checks import RecordChecks
 from barnabas.broker.transactions.verification import Operation, as_produce_error
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
-from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.protocol.records.batch import PRODUCER_OFFSET, RecordBatch, looks_transactional
@@ -76,11 +74,6 @@ class _Parts(msgspec.Struct, eq=False):
     open: int = 1
     """One for the request itself, and one for each part that is being verified or is not written yet."""
 
-    def one_waits(self) -> None:
-        """A part has to wait for a check. `ProduceHandler._one_is_through` ends the wait."""
-        self.open += 1
-        self.request.connection.hold_other_apis(ApiKey.PRODUCE)
-
 
 _Origin = tuple[_Parts, "PartitionKey", Answer]
 
@@ -113,6 +106,7 @@ class ProduceHandler:
     def handle(self, request: Request[ProduceRequest]) -> None:
         """Append the batches of the request. The reply may come later."""
         body, version = request.body, request.header.api_version
+        request.admit_same_api()
         response = ProduceResponse()
         refusal, topics = _refusal(body), body.topic_data
         if len(topics) != 1 or len(topics[0].partition_data) != 1:
@@ -179,7 +173,7 @@ class ProduceHandler:
                 lane, now_ms = (place, id(request.connection)), manager.wall_clock_ms()
                 valid = self._checks.at_once(lane, batch, rules, now_ms)
                 if valid is None:
-                    parts.one_waits()
+                    parts.open += 1
                     then = partial(self._after_check, (parts, place, answer), partition, batch)
                     self._checks.later(lane, batch, rules, now_ms, then)
                     return
@@ -290,7 +284,7 @@ class ProduceHandler:
         lane = (place, id(parts.request.connection))
         waits = not self._schemas.pass_or_wait(lane, partition.topic, partition.rules, batch, asked)
         if waits:
-            parts.one_waits()
+            parts.open += 1
         return waits
 
     # Transactions
@@ -307,7 +301,7 @@ class ProduceHandler:
     ) -> None:
         """Write the batch once its transaction's coordinator knows the partition."""
         request = parts.request
-        parts.one_waits()
+        parts.open += 1
         self._write_all()  # the coordinator may be on this broker, and may write markers at once
 
         def verified(error: ErrorCode) -> None:
@@ -336,7 +330,6 @@ class ProduceHandler:
     def _one_is_through(self, parts: _Parts) -> None:
         """A part has waited for a check. If it has passed, it is written at once."""
         self._write_all()
-        parts.request.connection.release_other_apis()
         parts.open -= 1
         if not parts.open:
             self._reply_when_acknowledged(parts)

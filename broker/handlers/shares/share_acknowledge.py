@@ -43,8 +43,6 @@ class ShareAcknowledgeHandler:
         except WireError as error:
             request.reply(ShareAcknowledgeResponse(error_code=error.code))
             return
-        if session.fetch is not None:
-            session.fetch.abandon()  # answers leave in order, so this one would wait for it
         then = partial(self._reply, request, member.group_id)
         topics = TopicChecks(shares, request)
         acknowledge(shares, member, batches_of(request), topics, may_renew=body.is_renew_ack, then=then)

@@ -74,6 +74,9 @@ def ask(handler: object, request: RequestMessage, version: int, client_id: str |
         host = "::1"
         subject = None
 
+        def admit_same_api(self) -> None:
+            pass
+
         def reply(self, message: Any) -> None:
             answers.append(codec.decode(response_class, version, codec.encode(message, version))[0])
 

@@ -151,14 +151,7 @@ class FakeConnection:
 
     def __init__(self) -> None:
         self.listener = "PLAINTEXT"
-        self.holds = 0
         self._steps: list[Callable[[], None]] | None = None
-
-    def hold_other_apis(self, api_key: int) -> None:
-        self.holds += 1
-
-    def release_other_apis(self) -> None:
-        self.holds -= 1
 
     def defer(self, step: Callable[[], None]) -> None:
         if self._steps is None:
@@ -188,6 +181,9 @@ class FakeRequest:
         self.unknown_topics = ()
         self.replies: list[Any] = []
         self.closed: str | None = None
+
+    def admit_same_api(self) -> None:
+        pass
 
     def reply(self, message: Message | None) -> None:
         assert not self.replies, "replied twice"

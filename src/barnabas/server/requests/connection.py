@@ -10,6 +10,7 @@ A client that does not read its replies, or sends half a frame, holds up only it
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from math import inf
@@ -86,11 +87,9 @@ class Connection:
         "_draining",
         "_frames",
         "_held",
-        "_holds",
         "_idle_timer",
         "_is_at_end",
         "_is_handling",
-        "_only_api",
         "_outbox",
         "_paused",
         "_pipeline",
@@ -104,7 +103,6 @@ class Connection:
         "close_reason",
         "closed",
         "has_paused",
-        "last_api",
         "listener",
         "login",
         "open",
@@ -133,8 +131,6 @@ class Connection:
         """Whether the client has sat out a pause on this connection."""
         self.software = ""
         """The client's name and version, if it has sent them with ApiVersions."""
-        self.last_api = -1
-        """The API key of the last request."""
         self.closed = False
         self.close_reason: str | None = None
         limits = context.limits
@@ -159,8 +155,6 @@ class Connection:
         self._outbox = context.outbox
         self._is_handling = False
         self._deferred: Callable[[], None] | None = None
-        self._holds = 0
-        self._only_api = b""  # the API key with which a frame must begin while there are holds
         self._draining = self._is_at_end = False
         self._writing = False
 
@@ -222,6 +216,12 @@ class Connection:
         """Read no more requests, answer the open ones, and then close the connection."""
         self._reading.cancel()
 
+    def discard_requests(self) -> None:
+        """An open request will never have a reply, so no other can start. Read on only to notice the client's end."""
+        self._frames.frames.clear()
+        self._frames.frames = deque(maxlen=0)
+        self._maybe_resume()
+
     async def _read(self) -> None:
         """Does the waiting. `_work` does all else."""
         frames, memory = self._frames, self._context.memory
@@ -231,7 +231,7 @@ class Connection:
                     await self._transport.serve(self._work)
             except (FrameTooLarge, NoMemoryForFrame):
                 while frames.frames and not self.closed:  # these requests came before it
-                    if self._next_is_held():
+                    if self._next_must_wait():
                         await self._wait_for_room()
                     else:
                         self._handle_frames(1)
@@ -242,7 +242,7 @@ class Connection:
                 while self._pipeline.owes_receipt:
                     await self._wait_for_room()
                 self._close("closed by the client", cause=False)
-            elif not self._pipeline.may_read() or self._next_is_held():
+            elif not self._pipeline.may_read() or self._next_must_wait():
                 await self._wait_for_room()
             elif memory is not None and frames.target is not None and not self._held and not frames.frames:
                 size = frames.begun_bytes
@@ -273,7 +273,7 @@ class Connection:
                 elif self._begun_at == inf:
                     self._begun_at = self.active_at
             if frames:
-                if self._holds and self._next_is_held():
+                if not self._pipeline.may_start(frames[0]):
                     return False
                 requests -= self._handle_frames(requests)
                 if self._held and reader.target is None:
@@ -285,14 +285,12 @@ class Connection:
 
     def _handle_frames(self, most: int) -> int:
         """Handle up to `most` frames, and at least one, as one piece of work. Returns their number."""
-        frames, handle, outbox = self._frames.frames, self._context.handle, self._outbox
+        frames, handle, outbox, pipeline = self._frames.frames, self._context.handle, self._outbox, self._pipeline
         outbox.is_open = self._is_handling = True
         try:
             handle(self, frames.popleft())
             count = 1
-            while frames and count < most and self._pipeline.may_read() and not self.closed:
-                if self._holds and self._next_is_held():
-                    break
+            while frames and count < most and pipeline.may_read() and pipeline.may_start(frames[0]) and not self.closed:
                 handle(self, frames.popleft())
                 count += 1
         finally:
@@ -309,8 +307,8 @@ class Connection:
     def defer(self, step: Callable[[], None]) -> None:
         """Let a handler do `step` once for a series of requests, instead of once for each.
 
-        The series ends with the last request that was read, or before a request of another API. So only that handler
-        runs in the meantime. A request that was held back belongs to no series, and its step is done at once.
+        The series ends with the last request that may start now (`Request.admit_same_api`). So only that handler runs
+        in the meantime. A request that was held back belongs to no series, and its step is done at once.
         """
         if self._is_handling:
             self._deferred = step
@@ -324,23 +322,9 @@ class Connection:
             self._deferred = None
             step()
 
-    def hold_other_apis(self, api_key: int) -> None:
-        """A request of this API takes effect later. Until `release_other_apis`, no request of another API overtakes it.
-
-        For example, EndTxn must not commit a transaction before the batch that was sent ahead of it is in the log.
-        """
-        self._holds += 1
-        self._only_api = api_key.to_bytes(2, "big")
-
-    def release_other_apis(self) -> None:
-        """End one `hold_other_apis`."""
-        self._holds -= 1
-        if not self._holds:
-            self._maybe_resume()
-
-    def _next_is_held(self) -> bool:
+    def _next_must_wait(self) -> bool:
         frames = self._frames.frames
-        return bool(self._holds and frames) and frames[0][:2] != self._only_api
+        return bool(frames) and not self._pipeline.may_start(frames[0])
 
     def mute(self, seconds: float) -> None:
         """Read no requests for this many seconds, because the client has used more than its quota."""
@@ -428,6 +412,7 @@ class Connection:
         self._paused = trio.Event()
         await self._paused.wait()
         self._paused = None
+        await trio.lowlevel.checkpoint_if_cancelled()  # the reply that made room may have come with `drain`
         if self._begun_at < inf:
             self._begun_at = trio.current_time()
 

@@ -72,7 +72,7 @@ class Request(Slot, Generic[M]):
         self, header: RequestHeader, body: M, connection: Connection, api: Api, received_at: float, size: int
     ) -> None:
         self.size = size
-        self.reply_parts = None
+        self.reply_parts = self.admitted_api = None
         self.header: Final = header
         self.body: Final = body
         self.connection: Final = connection
@@ -126,6 +126,13 @@ class Request(Slot, Generic[M]):
         statistics = self.api.statistics
         statistics.bytes_out += self.size
         statistics.latency.observe(connection.clock() - self.received_at)
+
+    def admit_same_api(self) -> None:
+        """Let the connection's next request start before this one has its reply, if both are of the same API.
+
+        The handler that calls this keeps their effects in order itself.
+        """
+        self.admitted_api = self.header.api_key
 
     def amend(self, change: Callable[[Any], None]) -> None:
         """Let `change` complete the answer before it is sent."""
@@ -297,9 +304,6 @@ class ApiTable:
             )
         if login is not None and api_key not in _BEFORE_LOGIN:
             login.check(api.name, connection.clock())
-        if api_key != connection.last_api:
-            connection.catch_up()
-            connection.last_api = api_key
         header, offset = framing.decode_request_header(frame)
         body, _ = codec.decode(served_request_class(api.key), version, frame, offset)
         request: Request = Request(header, body, connection, api, connection.active_at, size)

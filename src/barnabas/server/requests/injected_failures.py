@@ -155,7 +155,11 @@ def _end(failure: ChosenFailure, api: Api, request: Request) -> None:
         request.close("a test wants it")
     elif failure.error:
         request.reply(error_reply(request.body, request.version, failure.error))
-    elif not failure.is_silent:
+    elif failure.is_silent and wants_no_answer:
+        request.reply(None)
+    elif failure.is_silent:
+        request.connection.discard_requests()
+    else:
         request.give_to(api)
 
 

@@ -1,14 +1,15 @@
-"""Sends the replies on one connection in the order of its requests, whichever request is done first.
+"""Keeps the requests of one connection in order: their effects, and their replies.
 
 A pure core. Its invariants:
+- a request starts only when all earlier ones have their replies, or when the one before it has admitted its API;
 - a reply leaves only after all replies to earlier requests of the connection;
 - at most `max_in_flight` requests are open. A request is open until the socket has taken its whole reply;
 - open requests and unsent replies together exceed `max_bytes` by at most one request. Beyond that limit `may_read` is
   false and the shell stops reading. A client that does not read its replies therefore stops being served, and
   uses a bounded amount of memory.
 
-The shell calls `open` when a request arrives, and `complete` when its reply is known. It sends the contents of `queue`,
-and reports to `sent` how much the socket took. It reads only while `may_read` is true.
+The shell calls `open` once a request `may_start`, and `complete` when its reply is known. It sends the contents of
+`queue`, and reports to `sent` how much the socket took. It reads only while `may_read` is true.
 """
 
 from __future__ import annotations
@@ -32,11 +33,12 @@ class Slot:
     `size` is the memory that the slot holds, in bytes: first the request's frame, later the reply.
     """
 
-    __slots__ = ("reply_parts", "size")
+    __slots__ = ("admitted_api", "reply_parts", "size")
 
     def __init__(self, size: int) -> None:
         self.size = size
         self.reply_parts: Sequence[Part] | None = None
+        self.admitted_api: int | None = None
 
     @property
     def is_receipt(self) -> bool:
@@ -66,6 +68,11 @@ class Pipeline:
             and self._bytes + self.queue.size < self._max_bytes
             and not self.is_muted
         )
+
+    def may_start(self, frame: memoryview) -> bool:
+        """Whether the next request may start. Its frame begins with its API key."""
+        waiting = self._waiting
+        return not waiting or waiting[-1].admitted_api == int.from_bytes(frame[:2])
 
     @property
     def in_flight(self) -> int:

@@ -117,7 +117,8 @@ async def test_others_are_handled_in_their_order_once_the_replicas_are_there(aut
         broker.early.serve_all()
         for client in clients:
             assert [(await client.receive_response(ApiKey.HEARTBEAT, 4))[0] for _ in range(5)] == [0, 1, 2, 3, 4]
-        assert broker.handled == names
+        assert broker.handled[:3] == names[:3]
+        assert sorted(broker.handled, key=lambda name: name[0]) == sorted(names)
         assert len(broker.early) == 0
 
 

@@ -67,14 +67,6 @@ def test_one_huge_record_is_checked_in_little_memory(codec, target):
         tracemalloc.stop()
 
 
-async def test_other_apis_are_held_until_the_batch_is_in_the_log(topic):
-    one = FakeConnection()
-    topic.produce(("t", 0, bomb(Compression.GZIP, 1, 200_000, topic.now_ms)), connection=one)
-    assert one.holds == 1
-    await settle(topic)
-    assert one.holds == 0
-
-
 async def test_a_check_without_memory_refuses_its_batch_for_now(topic, monkeypatch):
     async def no_memory(work):
         raise MemoryError

@@ -393,11 +393,3 @@ def test_producers_are_described(transactions: Transactions) -> None:
     assert known.partitions[1].active_producers == []
     assert unknown.partitions[0].error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     assert impossible.partitions[0].error_code == ErrorCode.INVALID_TOPIC_EXCEPTION
-
-
-@pytest.mark.parametrize("error", [ErrorCode.NONE, ErrorCode.INVALID_TXN_STATE])
-def test_end_txn_cannot_overtake_a_batch_that_is_being_verified(transactions: Transactions, error: ErrorCode) -> None:
-    request = transactions.produce(b"first")
-    assert request.connection.holds == 1
-    transactions.coordinators.answer(error)
-    assert request.connection.holds == 0

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 
 import pytest
+import trio
 from trio.testing import wait_all_tasks_blocked
 
 from barnabas.net.memory import MemoryTransport
@@ -14,6 +15,7 @@ from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResp
 from barnabas.protocol.messages.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
 from barnabas.server.requests.connection import Connection
+from barnabas.server.requests.injected_failures import ChosenFailure, ChosenFailures
 
 HEARTBEAT = HeartbeatRequest(group_id="group", member_id="member")
 
@@ -25,6 +27,14 @@ def encoded(*messages, client_id="test"):
 
 async def answered(client, count):
     return [(await client.receive_response(ApiKey.HEARTBEAT, 4))[0] for _ in range(count)]
+
+
+def admitting(held):
+    def handle(request):
+        request.admit_same_api()
+        held.append(request)
+
+    return handle
 
 
 @pytest.fixture
@@ -57,7 +67,7 @@ async def test_the_replies_for_another_connection_leave_with_one_send(harness, s
         for each in held:
             each.reply(HeartbeatResponse())
 
-    harness.table.register(ApiKey.HEARTBEAT, held.append)
+    harness.table.register(ApiKey.HEARTBEAT, admitting(held))
     harness.table.register(ApiKey.LEAVE_GROUP, release)
     await harness.start()
     client, other = await harness.connect(), await harness.connect()
@@ -82,7 +92,7 @@ async def test_a_reply_that_cannot_be_sent_runs_no_close_hook_inside_a_handler(h
         held[0].reply(HeartbeatResponse())
         events.append("handled")
 
-    harness.table.register(ApiKey.HEARTBEAT, held.append)
+    harness.table.register(ApiKey.HEARTBEAT, admitting(held))
     harness.table.register(ApiKey.LEAVE_GROUP, release)
     await harness.start()
     client, other = await harness.connect(), await harness.connect()
@@ -94,11 +104,17 @@ async def test_a_reply_that_cannot_be_sent_runs_no_close_hook_inside_a_handler(h
 
 
 async def test_a_deferred_step_is_done_before_another_api_and_at_the_end(harness):
-    events = []
+    events, held = [], []
+
+    def step():
+        events.append("step")
+        while held:
+            held.pop().reply(HeartbeatResponse())
 
     def heartbeat(request):
         events.append("heartbeat")
-        request.connection.defer(lambda: events.append("step"))
+        admitting(held)(request)
+        request.connection.defer(step)
 
     def leave(request):
         events.append("leave")
@@ -135,7 +151,7 @@ async def test_replies_from_before_a_handler_closes_the_connection_are_sent(harn
 
 async def test_each_request_has_its_own_client_id(harness):
     held, names = [], ["a", "a", "b", "bc", None, "", "x" * 2000, "x" * 2000, "a"]
-    harness.table.register(ApiKey.HEARTBEAT, held.append)
+    harness.table.register(ApiKey.HEARTBEAT, admitting(held))
     await harness.start()
     client = await harness.connect()
     await client.send(b"".join(encoded(HEARTBEAT, client_id=name) for name in names))
@@ -143,29 +159,56 @@ async def test_each_request_has_its_own_client_id(harness):
     assert [(each.header.client_id, each.body) for each in held] == [(name, HEARTBEAT) for name in names]
 
 
-async def test_no_other_api_overtakes_requests_that_take_effect_later(harness):
+async def test_only_an_admitted_api_starts_before_earlier_requests_have_their_replies(harness):
     held, left = [], []
-
-    def heartbeat(request):
-        held.append(request)
-        request.connection.hold_other_apis(ApiKey.HEARTBEAT)
-
-    harness.table.register(ApiKey.HEARTBEAT, heartbeat)
+    harness.table.register(ApiKey.HEARTBEAT, admitting(held))
     harness.table.register(ApiKey.LEAVE_GROUP, left.append)
     await harness.start()
     client = await harness.connect()
-    await client.send(encoded(HEARTBEAT, HEARTBEAT, LeaveGroupRequest(), HEARTBEAT))
-    for number in range(2):
+    await client.send(encoded(HEARTBEAT, HEARTBEAT, LeaveGroupRequest(), LeaveGroupRequest()))
+    for number in (1, 0):
         await wait_all_tasks_blocked()
         assert (len(held), len(left)) == (2, 0)
-        held[number].connection.release_other_apis()
+        held[number].reply(HeartbeatResponse())
+    for count in (1, 2):
+        await wait_all_tasks_blocked()
+        assert len(left) == count
+        left[-1].reply(LeaveGroupResponse())
+
+
+async def test_no_request_starts_after_a_reply_that_drains_the_connection(harness):
+    held = []
+    harness.table.register(ApiKey.HEARTBEAT, held.append)
+    await harness.start()
+    client = await harness.connect()
+    await client.send(encoded(HEARTBEAT, HEARTBEAT))
     await wait_all_tasks_blocked()
-    assert (len(held), len(left)) == (3, 1)
+    held[0].reply(HeartbeatResponse())
+    held[0].connection.drain()
+    await wait_all_tasks_blocked()
+    assert len(held) == 1
+    assert (await answered(client, 1), await client.receive()) == ([0], None)
+
+
+@pytest.mark.parametrize("delay", [0, 1])
+async def test_a_connection_that_a_test_has_silenced_ends_with_its_client(harness, autojump_clock, delay):
+    held = []
+    harness.table.register(ApiKey.HEARTBEAT, held.append)
+    ChosenFailures(harness.table, lambda _: None).add(ChosenFailure(ApiKey.HEARTBEAT, is_silent=True, delay=delay))
+    await harness.start()
+    client = await harness.connect()
+    for _ in range(2):
+        await client.send(encoded(HEARTBEAT, HEARTBEAT))
+        await trio.sleep(2)
+    assert harness.server.connections
+    client.transport.close()
+    await wait_all_tasks_blocked()
+    assert (held, list(harness.server.connections)) == ([], [])
 
 
 async def test_a_client_that_has_stopped_sending_gets_the_answers_to_its_produces(harness):
     held = []
-    harness.table.register(ApiKey.PRODUCE, held.append)
+    harness.table.register(ApiKey.PRODUCE, admitting(held))
     harness.table.register(ApiKey.HEARTBEAT, held.append)
     await harness.start()
     client = await harness.connect()

@@ -40,6 +40,7 @@ class Held:
         self.requests: list[Request] = []
 
     def __call__(self, request: Request) -> None:
+        request.admit_same_api()
         self.requests.append(request)
 
 
@@ -126,7 +127,7 @@ async def test_replies_out_of_order_leave_in_order(harness: ServerHarness) -> No
     assert await correlation_ids(client, 5) == [0, 1, 2, 3, 4]
 
 
-async def test_asynchronous_handlers_run_side_by_side(
+async def test_asynchronous_handlers_run_one_after_another(
     harness: ServerHarness, autojump_clock: trio.testing.MockClock
 ) -> None:
     async def handle(request: Request) -> None:
@@ -139,7 +140,7 @@ async def test_asynchronous_handlers_run_side_by_side(
     await client.send(b"".join(encoded(number) for number in range(10)))
     start = trio.current_time()
     assert await correlation_ids(client, 10) == list(range(10))
-    assert trio.current_time() - start == pytest.approx(10)
+    assert trio.current_time() - start == pytest.approx(sum(range(11)))
 
 
 async def test_at_most_64_requests_are_read_ahead(harness: ServerHarness) -> None:

@@ -90,7 +90,12 @@ async def test_a_producer_cannot_send_more_while_its_answers_wait(
     arrived: list[float] = []
     api = harness.table.find(ApiKey.PRODUCE)
     assert api is not None
-    api.handler = lambda request: arrived.append(trio.current_time())
+
+    def handle(request):
+        request.admit_same_api()
+        arrived.append(trio.current_time())
+
+    api.handler = handle
     limit(harness, "producer_byte_rate", 1000)
     for _ in range(3):
         await client.send_request(produce(11_000, acks=-1), 12)

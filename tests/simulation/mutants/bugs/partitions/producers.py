@@ -11,7 +11,8 @@ from barnabas.broker.partitions.refused_batches import RefusedBatches
 from barnabas.broker.produce.record_checks import RecordChecks
 from barnabas.server.requests.response_order import Pipeline
 from barnabas.storage.log.partition_log import PartitionLog
-from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
+from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
+from tests.simulation.scripted import request_order
 from tests.simulation.world.disk import SimulatedFile
 
 
@@ -78,6 +79,13 @@ MUTANTS: Final = (
         seed=1,
         seconds=1.5,
         extras=("pipelined",),
+    ),
+    Mutant(
+        "a request starts before the earlier ones of its connection have taken effect",
+        (Patch(Pipeline, "may_start", always),),
+        promise="has another result if it is pipelined",
+        seed=1,
+        alone=request_order.run,
     ),
     Mutant(
         "an answer overtakes those to earlier requests",
