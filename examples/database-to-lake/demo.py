@@ -14,7 +14,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
-import httpx
+import httpx2
 import shop
 from database import Database
 from pyiceberg.catalog import Catalog
@@ -79,13 +79,13 @@ def brief(text: str) -> str:
     return text.strip().rpartition("\n")[2]
 
 
-def news(catalog: Catalog, worker: httpx.Client, tables: list[str]) -> Iterator[str]:
+def news(catalog: Catalog, worker: httpx2.Client, tables: list[str]) -> Iterator[str]:
     for name in filter(catalog.table_exists, map(str.lower, tables)):
         if snapshot := catalog.load_table(name).current_snapshot():
             yield f"{name}: commit {snapshot.sequence_number}"
     try:
         connectors = worker.get("/connectors?expand=status").raise_for_status().json()
-    except httpx.HTTPError:
+    except httpx2.HTTPError:
         yield "the worker does not answer"
         return
     for name, connector in connectors.items():
@@ -135,7 +135,7 @@ def main(stack: ExitStack) -> None:
     apply(HERE / f"{database.kind}.yaml", folder, database.variables(tables) | {"LAKE": str(lake)})
     print(f"console: {addresses['console.url']}\ncluster: {addresses['dir']}")
     print(f"catalog: {catalog.properties['uri']}", flush=True)
-    worker = stack.enter_context(httpx.Client(base_url=addresses["connect.url"], trust_env=False))
+    worker = stack.enter_context(httpx2.Client(base_url=addresses["connect.url"], trust_env=False))
     log = stack.enter_context(next(Path(addresses["dir"]).glob("connect-*/connect-*.log")).open("rb"))
     shown: set[str] = set()
     while True:

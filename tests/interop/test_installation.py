@@ -1,7 +1,10 @@
 """pip installs Barnabas from each kind of source, and it runs outside the checkout. Needs the package index."""
 
+import contextlib
 import os
+import re
 import shutil
+import signal
 import subprocess
 import sys
 import tomllib
@@ -9,6 +12,12 @@ from pathlib import Path
 
 import pytest
 from packaging.requirements import Requirement
+
+from barnabas.local.services import SERVICES
+from barnabas.testing.ports import claimed
+from tests.support.cli.dev_harness import Lines
+from tests.support.connect import postgres_server
+from tests.support.waiting import eventually
 
 ROOT = Path(__file__).parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
@@ -120,3 +129,51 @@ def test_every_package_that_the_extra_all_names_has_a_wheel(python, tmp_path):
     packages = set(packages_of([*PROJECT["dependencies"], "barnabas[all]"], python))
     run(*PIP, "download", "--no-deps", "--only-binary=:all:", f"--python-version={python}", *packages, cwd=tmp_path)
     assert len(list(tmp_path.glob("*.whl"))) == len({Requirement(each).name.lower() for each in packages})
+
+
+@pytest.fixture(scope="module")
+def clone(repository, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("clone")
+    run("git", "clone", repository, ".", cwd=folder)
+    return folder
+
+
+@contextlib.contextmanager
+def made(clone, target, installed, options=""):
+    """Runs `make TARGET` in the environment that it installs, without the packages for developers."""
+    variables = {"MAKEFLAGS": "", "PYTHON": sys.executable, "PIP_COMPILE": "0", "AWS_EC2_METADATA_DISABLED": "true"}
+    assert installed in run("make", "--dry-run", "--always-make", target, cwd=clone, **variables).split()
+    run("make", installed, cwd=clone, **variables)  # no limit of time suits an installation
+    with claimed(1, 3, services=SERVICES) as port:
+        command = ["make", target, f"OPTIONS=--base-port={port} --brokers=1 {options}"]
+        pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "text": True}
+        process = subprocess.Popen(command, cwd=clone, env=os.environ | variables, process_group=0, **pipes)
+        output = Lines(process.stdout)
+        try:
+            yield output, f"127.0.0.1:{port}"
+            assert process.poll() is None
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGTERM)
+            process.wait()
+            print(*output.all(), sep="\n")
+
+
+def test_make_run_serves_the_readmes_program(clone):
+    program = re.search(r"```python\n(.*?)```", (clone / "README.md").read_text(encoding="utf-8"), re.DOTALL)[1]
+    with made(clone, "run", ".venv/installed") as (output, bootstrap):
+        output.wait_for("ready: ")
+        assert run(".venv/bin/python", "-c", program.replace("127.0.0.1:9092", bootstrap), cwd=clone) == "b'hello'\n"
+
+
+def test_make_lake_mirrors_its_shop(clone):
+    if lacking := postgres_server.missing():
+        pytest.skip(lacking)
+    with claimed(1, 0) as port, made(clone, "lake", ".venv/installed-all", f"--shop-port={port}") as (output, _):
+        output.wait_for("public.orders: commit")
+
+
+def test_make_demo_writes_a_ticket(clone):
+    with made(clone, "demo", ".venv/installed-all", "--no-browser") as (output, _):
+        output.wait_for("ready: ")
+        eventually(lambda: list(clone.glob(".barnabas/demo/tickets/*.json")), "a worker has written a ticket")
