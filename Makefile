@@ -14,14 +14,15 @@ unexport PYTHONDONTWRITEBYTECODE
 export PATH := $(CURDIR)/.barnabas/helm/bin:$(PATH)
 
 # docs/internals/tests.md explains TESTS, WORKERS, HUNG and the other variables of tests.
-PYTEST = $(BIN)/python -m pytest -q -ra --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(filter 1,$(NO_SKIPS)),--no-skips) $(OPTIONS)
+PYTEST = $(BIN)/python -m pytest -q -ra --continue-on-collection-errors --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(filter 1,$(NO_SKIPS)),--no-skips) $(OPTIONS)
 SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-worker-restart 0 --hung-after $(or $(HUNG),1200)
 
 KINDS := hosts restored upgrades permissions clients streams connect sql replays journeys mirror lineages
+LINTERS := $(addprefix lint-,format ruff mypy security-events database-to-lake pyright imports)
 PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts image lowest newest)
 
 .PHONY: run demo lake help test test-long test-proofs interop hosts lint format check simulate mutants fuzz copies proofs
-.PHONY: bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(PROOFS) $(KINDS:%=simulate-%)
+.PHONY: bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(LINTERS) $(PROOFS) $(KINDS:%=simulate-%)
 
 run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port 19092"
 	$(BIN)/barnabas dev --console $(OPTIONS)
@@ -53,13 +54,16 @@ hosts: $(VENV)/installed-dev ## let hosts in network namespaces fail; needs root
 	$(PYTEST) -s --tier hosts $(or $(TESTS),tests/hosts)
 
 lint: $(VENV)/installed-dev ## run ruff, mypy, pyright and import-linter
-	$(BIN)/ruff format --check $(SOURCES)
-	$(BIN)/ruff check $(SOURCES)
-	$(BIN)/mypy
-	MYPYPATH=examples/security-events $(BIN)/mypy examples/security-events
-	MYPYPATH=examples/database-to-lake $(BIN)/mypy examples/database-to-lake
-	$(BIN)/pyright
-	$(BIN)/lint-imports
+	@$(MAKE) --no-print-directory --keep-going $(LINTERS)
+
+lint-format: LINT = $(BIN)/ruff format --check $(SOURCES)
+lint-ruff: LINT = $(BIN)/ruff check $(SOURCES)
+lint-mypy: LINT = $(BIN)/mypy
+lint-security-events lint-database-to-lake: LINT = MYPYPATH=examples/$* $(BIN)/mypy examples/$*
+lint-pyright: LINT = $(BIN)/pyright
+lint-imports: LINT = $(BIN)/lint-imports
+$(LINTERS): lint-%: $(VENV)/installed-dev
+	@echo '$(LINT)'; $(LINT) || { echo '  again: make $@'; exit 1; }
 
 format: $(VENV)/installed-dev ## format the code, and mend what ruff can
 	$(BIN)/ruff format $(SOURCES)

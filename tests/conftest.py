@@ -15,6 +15,8 @@ from barnabas.runtime.settings.provided_values import forget_provided
 pytest_plugins = [
     "tests.support.tiers",
     "tests.support.costs",
+    "tests.support.failures",
+    "tests.support.isolation",
     "tests.support.skips",
     "tests.support.watchdog",
     "tests.support.connect.postgres_server",

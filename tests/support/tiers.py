@@ -6,7 +6,6 @@ Every test has exactly one tier. Its path gives the lowest that it can have, and
 from __future__ import annotations
 
 import os
-import subprocess
 import zlib
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -47,10 +46,8 @@ def sample(values: Iterable[object], *, every: int, rest: pytest.MarkDecorator) 
 
 @cache
 def turn() -> int:
-    """The commit's time, so that every run of one commit has the same tests."""
-    if "TURN" in os.environ or not (_TESTS.parent / ".git").exists():
-        return int(os.environ.get("TURN", "0"))
-    return int(subprocess.check_output(["git", "log", "-1", "--format=%ct"], cwd=_TESTS))
+    """The number in `.ci/turn`. It is committed, so the commit that mends a failure runs the same variants."""
+    return int(os.environ.get("TURN") or (_TESTS.parent / ".ci" / "turn").read_text())
 
 
 def one_in_turn(values: Sequence[object]) -> list[object]:
@@ -102,7 +99,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: takes too much CPU for `make test`; `.ci/run` and `make proofs` run it")
     config.addinivalue_line("markers", "proof: takes too long for `.ci/run`; only `make proofs` runs it")
-    config.addinivalue_line("markers", "turns(*names): each commit runs one value of these parameters")
+    config.addinivalue_line("markers", "turns(*names): each turn runs one value of these parameters")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -95,13 +96,15 @@ def ci(folder, *stages, failing="nothing"):
     """Run a copy of `.ci/run` whose make only notes its arguments. Returns the exit code and those notes."""
     (folder / ".ci").mkdir(parents=True)
     shutil.copy(ROOT / ".ci" / "run", folder / ".ci")
-    make = f'echo "$*" >> calls; [ "$NO_SKIPS $CI" = "1 true" ] && [ "$*" != "{failing}" ]'
-    for name, text in {"make": make, "git": "echo 7", ".ci/programs": "make programs"}.items():
+    (folder / ".ci" / "turn").write_text("7\n")
+    make = f'echo "$*" >> calls; echo "  again: just $1"; [ "$NO_SKIPS $CI" = "1 true" ] && [ "$*" != "{failing}" ]'
+    for name, text in {"make": make, ".ci/programs": "make programs"}.items():
         (folder / name).write_text(f"#!/bin/sh\n{text}\n")
         (folder / name).chmod(0o755)
     (folder / "calls").touch()
     environment = {"PATH": f"{folder}:{os.environ['PATH']}"}
     done = subprocess.run(["bash", ".ci/run", *stages], cwd=folder, env=environment, capture_output=True, check=False)
+    (folder / "output").write_bytes(done.stdout)
     return done.returncode, (folder / "calls").read_text().splitlines()
 
 
@@ -114,9 +117,14 @@ def test_ci_runs_all_but_the_proofs_and_the_hosts(tmp_path):
     assert tiers_run_by(*whole) == {"quick", "long", "interop"}
 
 
-def test_ci_fails_if_any_of_its_steps_does(tmp_path):
+def test_ci_goes_on_after_any_failure_and_ends_with_the_commands_that_repeat_it(tmp_path):
     _, calls = ci(tmp_path / "green")
-    assert [call for index, call in enumerate(calls) if ci(tmp_path / str(index), failing=call)[0] == 0] == []
+    for index, call in enumerate(calls):
+        code, made = ci(tmp_path / str(index), failing=call)
+        step, part = (tmp_path / str(index) / "output").read_text().splitlines()[-2:]
+        assert (code, sorted(made)) == (1, sorted(calls))
+        assert " ".join(shlex.split(step)).endswith(call)
+        assert part == f"  again: just {call.split()[0]}"
 
 
 def test_ci_runs_one_stage_and_refuses_an_unknown_one(tmp_path):
