@@ -11,6 +11,7 @@ from docgen import (
     commands,
     java_settings,
     navigation,
+    own_tags,
     python_api,
     settings,
     sql_functions,
@@ -28,5 +29,6 @@ GENERATED: Final[Mapping[Path, Callable[[], str]]] = {
     DOCS / "reference" / "types.md": type_table.page,
     **{DOCS / "reference" / "python" / each.file: each.text for each in python_api.PAGES},
     DOCS / "sql" / "functions.md": sql_functions.page,
+    DOCS / "internals" / "protocol-tags.md": own_tags.page,
     navigation.CONFIG: navigation.config,
 }

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from barnabas.protocol import broker_load
 from barnabas.protocol.message import Message
 from barnabas.protocol.messages import (
     allocate_producer_ids,
     api_versions,
     begin_quorum_epoch,
+    broker_heartbeat,
     broker_registration,
     create_topics,
     default_principal_data,
@@ -39,8 +39,8 @@ FIRST_MESSAGES: Final[Sequence[tuple[type[Message], int]]] = (
     (api_versions.ApiVersionsResponse, 5),
     (begin_quorum_epoch.BeginQuorumEpochRequest, 1),
     (begin_quorum_epoch.BeginQuorumEpochResponse, 1),
-    (broker_load.Heartbeat, 2),
-    (broker_load.HeartbeatAnswer, 2),
+    (broker_heartbeat.BrokerHeartbeatRequest, 2),
+    (broker_heartbeat.BrokerHeartbeatResponse, 2),
     (broker_registration.BrokerRegistrationRequest, 4),
     (broker_registration.BrokerRegistrationResponse, 4),
     (create_topics.CreateTopicsRequest, 7),

@@ -60,8 +60,6 @@ class RequestMessage(Message):
     """The body of a request."""
 
     API_KEY: ClassVar[ApiKey]
-    ANSWER: ClassVar[type[ResponseMessage] | None] = None
-    """The class of the response, if it is not the one of the same API."""
 
 
 class ResponseMessage(Message):

@@ -3,6 +3,9 @@
 Only the generator and tests read the JSON; at run time a message class carries its own facts (`FIELDS`).
 The JSON keeps Kafka's conventions: version ranges as text ("3+", "0-5", "2", "none"), defaults as text or constants,
 arrays as "[]type", structs by name with their fields either inline or in `commonStructs`.
+
+`messages.json` is Apache Kafka's, unchanged. `own_tags.json` adds Barnabas' tagged fields to its messages and structs.
+They name no versions, because each is in all flexible versions of its message, and is left out of the others.
 """
 
 from __future__ import annotations
@@ -86,8 +89,25 @@ def element_type(type_name: str) -> str:
 
 
 def load_messages() -> list[MessageSchema]:
-    """All messages of Apache Kafka, in the order of the file."""
-    return [_message(raw) for raw in json.loads(_data("messages.json"))]
+    """All messages of Apache Kafka, with Barnabas' tags, in the order of the file."""
+    return [_message(raw) for raw in load_definitions()]
+
+
+def load_definitions() -> list[dict[str, Any]]:
+    """The same messages, as JSON."""
+    messages = {raw["name"]: raw for raw in json.loads(_data("messages.json"))}
+    for place, tags in load_own_tags().items():
+        name, _, struct = place.partition(".")
+        message = messages[name]
+        owner = dict(_nested(message))[struct] if struct else message
+        owner["fields"] += [_with_versions(tag, message["flexibleVersions"]) for tag in tags]
+    return list(messages.values())
+
+
+def load_own_tags() -> dict[str, list[dict[str, Any]]]:
+    """The tagged fields that only Barnabas has, by their class, such as "FetchResponse.PartitionData"."""
+    tags: dict[str, list[dict[str, Any]]] = json.loads(_data("own_tags.json"))
+    return tags
 
 
 def load_own_messages() -> list[MessageSchema]:
@@ -103,6 +123,22 @@ def load_errors() -> list[dict[str, Any]]:
 
 def _data(name: str) -> str:
     return (files("barnabas.protocol") / "schema" / name).read_text("utf-8")
+
+
+def _nested(raw: Mapping[str, Any]) -> Iterator[tuple[str, dict[str, Any]]]:
+    for field in raw["fields"]:
+        if "fields" in field:
+            yield element_type(field["type"]), field
+            yield from _nested(field)
+
+
+def _with_versions(raw: Mapping[str, Any], flexible: str) -> dict[str, Any]:
+    field: dict[str, Any] = {**raw, "versions": "0+"}
+    if "tag" in raw:
+        field |= {"versions": flexible, "taggedVersions": flexible, "ignorable": True}
+    if "fields" in raw:
+        field["fields"] = [_with_versions(each, flexible) for each in raw["fields"]]
+    return field
 
 
 def _message(raw: Mapping[str, Any]) -> MessageSchema:

@@ -13,6 +13,8 @@ from barnabas.protocol.errors import LocalProtocolError
 
 ANY_REPLICA = -2
 """The replica id of Kafka's debugging consumer, which may ask followers for offsets."""
+NOTHING_WANTED = -1
+"""The `load_from` of a BrokerHeartbeat response that asks for no load report."""
 ZERO_UUID: bytes = bytes(16)
 """No uuid."""
 METADATA_TOPIC_UUID: bytes = bytes(15) + b"\x01"

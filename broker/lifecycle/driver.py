@@ -19,9 +19,10 @@ from barnabas.broker.lifecycle.heartbeats import Beat, BeatAnswer, BrokerLifecyc
 from barnabas.broker.lifecycle.witness import Peers
 from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
 from barnabas.protocol.messages.broker_registration import BrokerRegistrationRequest, BrokerRegistrationResponse
+from barnabas.protocol.types import NOTHING_WANTED
 from barnabas.runtime.logging import get_logger
 from barnabas.server.listeners.node_connections import connect_node
 
@@ -92,7 +93,7 @@ class LifecycleDriver:
         *,
         request_timeout: float,
         cordoned: Callable[[], Sequence[bytes]] = tuple,
-        load: Callable[[int], Heartbeat.LoadPart | None] = lambda _: None,
+        load: Callable[[int], BrokerHeartbeatRequest.LoadPart | None] = lambda _: None,
         peers: Peers | None = None,
     ) -> None:
         """`metadata_offset` returns the offset up to which the metadata log was applied, `cordoned` the ids of the log
@@ -305,8 +306,8 @@ class LifecycleDriver:
             knows_cordoned = versions is not None and versions[1] >= _FIRST_VERSION_WITH_CORDONED
             self._handle_beat(await connection.request(self._heartbeat(request, knows_cordoned=knows_cordoned)))
 
-    def _heartbeat(self, beat: Beat, *, knows_cordoned: bool) -> Heartbeat:
-        return Heartbeat(
+    def _heartbeat(self, beat: Beat, *, knows_cordoned: bool) -> BrokerHeartbeatRequest:
+        return BrokerHeartbeatRequest(
             broker_id=self._identity.broker_id,
             broker_epoch=beat.broker_epoch,
             current_metadata_offset=self._metadata_offset(),
@@ -315,18 +316,24 @@ class LifecycleDriver:
             offline_log_dirs=list(beat.offline_log_dirs),
             cordoned_log_dirs=list(self._cordoned()) if knows_cordoned else None,
             load=None if self._load_from == NOTHING_WANTED else self._load(self._load_from),
-            written=[Heartbeat.Written(topic_id=topic, partition_index=index) for topic, index in self._written()],
+            written=[
+                BrokerHeartbeatRequest.Written(topic_id=topic, partition_index=index)
+                for topic, index in self._written()
+            ],
             buckets=[
-                Heartbeat.Bucket(topic_id=topic, partition_index=index, url=url, **uploaded._asdict())
+                BrokerHeartbeatRequest.Bucket(topic_id=topic, partition_index=index, url=url, **uploaded._asdict())
                 for (topic, index), (url, uploaded) in self._buckets()
             ],
-            rooms=[Heartbeat.Room(directory_id=directory, size=size) for directory, size in self._rooms().items()],
+            rooms=[
+                BrokerHeartbeatRequest.Room(directory_id=directory, size=size)
+                for directory, size in self._rooms().items()
+            ],
             heard_peers=self._peers.heard,
             silent_peers=sorted(self._peers.silent),
         )
 
     def _handle_beat(self, answer: object) -> None:
-        assert isinstance(answer, HeartbeatAnswer)
+        assert isinstance(answer, BrokerHeartbeatResponse)
         self._load_from = answer.load_from
         error = ErrorCode.of(answer.error_code)
         self._check_controller(error)

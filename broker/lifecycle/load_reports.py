@@ -1,8 +1,8 @@
 """Reports the size and traffic of the partitions that this broker leads to the controller, for the balancer.
 
-`protocol/broker_load.py` says how a report comes in parts. A partition's rate is computed from the growth of its log
-since the previous measurement. When the controller first asks there is no previous measurement, so the report comes
-with the next heartbeat.
+`controller/state/broker_loads.py` shows how a report comes in parts. A partition's rate is computed from the growth of
+its log since the previous measurement. When the controller first asks there is no previous measurement, so the report
+comes with the next heartbeat.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from contextlib import suppress
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
-from barnabas.protocol.broker_load import Heartbeat
+from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 MOST_IN_A_PART: Final = 1000
 _SHORTEST_LOOK: Final = 0.001
 
-_Load = tuple[bytes, Heartbeat.PartitionLoad]
+_Load = tuple[bytes, BrokerHeartbeatRequest.PartitionLoad]
 """A topic's id, and the load of one of its partitions."""
 
 
@@ -50,17 +50,17 @@ class LoadReports:
         self._report: list[_Load] = []
         self._capacity = 0
 
-    def part(self, start: int) -> Heartbeat.LoadPart | None:
+    def part(self, start: int) -> BrokerHeartbeatRequest.LoadPart | None:
         """The part that begins with this partition. None if there is no report yet."""
         if start == 0 and not self._look():
             return None
         part = self._report[start : start + self._most]
-        return Heartbeat.LoadPart(
+        return BrokerHeartbeatRequest.LoadPart(
             start=start,
             total=len(self._report),
             capacity=self._capacity,
             topics=[
-                Heartbeat.TopicLoad(topic_id=topic_id, partitions=[load for _, load in loads])
+                BrokerHeartbeatRequest.TopicLoad(topic_id=topic_id, partitions=[load for _, load in loads])
                 for topic_id, loads in groupby(part, lambda load: load[0])
             ],
         )
@@ -80,7 +80,7 @@ class LoadReports:
         self._report = [
             (
                 partition.topic_id,
-                Heartbeat.PartitionLoad(
+                BrokerHeartbeatRequest.PartitionLoad(
                     partition_index=partition.index,
                     size=partition.log.size,
                     rate=int(_written(partition, ends.get(partition.key)) / seconds),

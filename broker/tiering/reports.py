@@ -9,7 +9,7 @@ import heapq
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
-from barnabas.protocol.log_dirs import LogDirsAnswer
+from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsResponse
 from barnabas.runtime.monitoring.metrics import family_of, that_fit
 
 if TYPE_CHECKING:
@@ -77,14 +77,14 @@ class TierReports:
         context.metrics.add(self._counters)
         context.metrics.add(self._gauges)
 
-    def describe(self, partition: Partition) -> LogDirsAnswer.TieredReplica | None:
+    def describe(self, partition: Partition) -> DescribeLogDirsResponse.TieredReplica | None:
         """None unless the replica is tiered and works."""
         status = None if partition.error else self._tiering.status(partition)
         if status is None:
             return None
         log, remote = partition.log, self._tiering.remote_log(partition)
         error = self._restoring.error_of(partition) or status.error or remote.damage or ""
-        return LogDirsAnswer.TieredReplica(
+        return DescribeLogDirsResponse.TieredReplica(
             topic=partition.topic,
             partition=partition.index,
             is_leader=partition.leader is not None,

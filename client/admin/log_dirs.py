@@ -11,8 +11,8 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError, check
 from barnabas.client.offsets import Place
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.log_dirs import LogDirsAnswer, LogDirsQuestion
 from barnabas.protocol.messages.alter_replica_log_dirs import AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse
+from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest, DescribeLogDirsResponse
 
 _NO_ROOM = "The target directory has no room for the replica, or one of the two directories is offline."
 
@@ -24,7 +24,7 @@ async def describe_log_dirs(
 
     async def ask(broker: int) -> BrokerDisks:
         before = wall_clock()
-        answer = await cluster.ask(LogDirsQuestion(topics=None), LogDirsAnswer, broker=broker)
+        answer = await cluster.ask(DescribeLogDirsRequest(topics=None), DescribeLogDirsResponse, broker=broker)
         after = wall_clock()
         check(answer.error_code, f"the log directories of broker {broker}")
         clock = None
@@ -47,7 +47,7 @@ async def describe_log_dirs(
     return await for_each(brokers, ask)
 
 
-def _described(result: LogDirsAnswer.DescribeLogDirsResult) -> LogDirectoryDescription:
+def _described(result: DescribeLogDirsResponse.DescribeLogDirsResult) -> LogDirectoryDescription:
     replicas = [((topic.name, p.partition_index), p) for topic in result.topics for p in topic.partitions]
     return LogDirectoryDescription(
         result.log_dir,
@@ -60,7 +60,7 @@ def _described(result: LogDirsAnswer.DescribeLogDirsResult) -> LogDirectoryDescr
     )
 
 
-def _tiers(replica: LogDirsAnswer.TieredReplica) -> ReplicaTiers:
+def _tiers(replica: DescribeLogDirsResponse.TieredReplica) -> ReplicaTiers:
     return ReplicaTiers(
         is_leader=replica.is_leader,
         start_offset=replica.start_offset,

@@ -30,21 +30,13 @@ _UNSUPPORTED: Final = ErrorCode.UNSUPPORTED_VERSION.to_bytes(2, "big")
 class OpenRequest:
     """A request without a response yet. `deadline` is in seconds of the shell's clock."""
 
-    __slots__ = ("answer", "api_key", "correlation_id", "deadline", "version")
+    __slots__ = ("api_key", "correlation_id", "deadline", "version")
 
-    def __init__(
-        self,
-        api_key: ApiKey,
-        version: int,
-        correlation_id: int,
-        deadline: float,
-        answer: type[ResponseMessage] | None = None,
-    ) -> None:
+    def __init__(self, api_key: ApiKey, version: int, correlation_id: int, deadline: float) -> None:
         self.api_key: Final = api_key
         self.version: Final = version
         self.correlation_id: Final = correlation_id
         self.deadline: Final = deadline
-        self.answer: Final = answer
 
     def __str__(self) -> str:
         return f"{self.api_key.name} v{self.version} #{self.correlation_id}"
@@ -82,7 +74,7 @@ class ConnectionCore:
         correlation_id = self.next_id
         parts = framing.encode_request(correlation_id, self._client_id, to_older(message, version), version)
         self.next_id = (correlation_id + 1) & 0x7FFFFFFF
-        request = OpenRequest(message.API_KEY, version, correlation_id, deadline, message.ANSWER)
+        request = OpenRequest(message.API_KEY, version, correlation_id, deadline)
         if answered:
             self._open.append(request)
         return request, parts
@@ -98,7 +90,7 @@ class ConnectionCore:
         version = request.version
         if request.api_key == ApiKey.API_VERSIONS and frame[offset : offset + 2] == _UNSUPPORTED:
             version = 0  # the response to an unknown version uses version 0
-        response, _ = codec.decode(request.answer or response_class(request.api_key), version, frame, offset)
+        response, _ = codec.decode(response_class(request.api_key), version, frame, offset)
         self._open.popleft()
         return request, from_older(response, version)
 

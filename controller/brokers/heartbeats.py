@@ -20,8 +20,8 @@ from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.cluster import BrokerRegistration
 from barnabas.metadata.records import BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord
 from barnabas.metadata.topics import PartitionKey
-from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
-from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
+from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
+from barnabas.protocol.types import NOTHING_WANTED
 from barnabas.replicated.runtime import Result
 
 _Change = Callable[[ControllerState, int], Iterator[MetadataRecord]]
@@ -29,7 +29,7 @@ _Change = Callable[[ControllerState, int], Iterator[MetadataRecord]]
 
 def handle_broker_heartbeat(
     state: ControllerState, request: BrokerHeartbeatRequest, context: RequestContext
-) -> Result[MetadataRecord, HeartbeatAnswer]:
+) -> Result[MetadataRecord, BrokerHeartbeatResponse]:
     """v1 added the failed log directories.
 
     The time of the heartbeat is noted in `state.heartbeats`, and the load in `state.loads`. Neither is replicated, so
@@ -39,8 +39,8 @@ def handle_broker_heartbeat(
     caught_up = request.current_metadata_offset >= broker.epoch
     change = _wanted(state, broker, request, caught_up)
     state.heartbeats.heard(broker.id, request.current_metadata_offset, context.now)
-    state.loads.heard_rooms(broker.id, request.rooms if isinstance(request, Heartbeat) else ())
-    if isinstance(request, Heartbeat) and state.config.believes_witnesses:
+    state.loads.heard_rooms(broker.id, request.rooms)
+    if state.config.believes_witnesses:
         state.suspicions.reported(broker.id, request.heard_peers, request.silent_peers)
     if change is not None:
         records = [*change(state, broker.id)]
@@ -56,11 +56,11 @@ def handle_broker_heartbeat(
     # A broker must get its answer quickly, even if the disks are slow to commit other requests.
     is_committed = state.committed_image.cluster.broker(broker.id) == broker
     fenced = change is fence or (broker.fenced and change is not unfence)
-    response = HeartbeatAnswer(
+    response = BrokerHeartbeatResponse(
         is_caught_up=caught_up,
         is_fenced=fenced,
         should_shut_down=fenced and request.want_shut_down,
-        load_from=NOTHING_WANTED if broker.fenced else state.loads.heard(broker.id, _load(request), context.now),
+        load_from=NOTHING_WANTED if broker.fenced else state.loads.heard(broker.id, request.load, context.now),
     )
     waits = bool(records) or not is_committed
     records += first_records_written(state, broker.id, _written(state, request))
@@ -87,7 +87,7 @@ def _wanted(
 def _written(state: ControllerState, request: BrokerHeartbeatRequest) -> list[PartitionKey]:
     """The partitions that may have records. A broker of an older release does not say, so all of its partitions may."""
     broker_id = request.broker_id
-    if isinstance(request, Heartbeat) and request.written is not None:
+    if request.written is not None:
         state.older_brokers.discard(broker_id)
         return [(each.topic_id, each.partition_index) for each in request.written]
     if broker_id in state.older_brokers:
@@ -97,7 +97,7 @@ def _written(state: ControllerState, request: BrokerHeartbeatRequest) -> list[Pa
 
 
 def _used_buckets(state: ControllerState, request: BrokerHeartbeatRequest) -> Iterator[PartitionChangeRecord]:
-    for each in request.buckets if isinstance(request, Heartbeat) else ():
+    for each in request.buckets:
         partition = state.image.topics.partition(each.topic_id, each.partition_index)
         if partition is None or partition.leader != request.broker_id:
             continue
@@ -106,7 +106,3 @@ def _used_buckets(state: ControllerState, request: BrokerHeartbeatRequest) -> It
             yield PartitionChangeRecord(
                 partition_id=partition.index, topic_id=partition.topic_id, bucket=each.url, uploaded=uploaded
             )
-
-
-def _load(request: BrokerHeartbeatRequest) -> Heartbeat.LoadPart | None:
-    return request.load if isinstance(request, Heartbeat) else None

@@ -1,8 +1,12 @@
 """The load that brokers report with their heartbeats, which the balancer uses for its decisions.
 
 It is not replicated. A new active controller asks every broker at its first heartbeat, and the balancer waits until all
-have answered. `protocol/broker_load.py` shows how a report comes in parts. The room in each log directory comes
-with every heartbeat, even if the balancer is off.
+have answered. The room in each log directory comes with every heartbeat, even if the balancer is off.
+
+A broker may lead 10,000 partitions, so its report comes in parts, one with each heartbeat:
+
+    response   load_from=0        load_from=1000       load_from=-1: no more for now
+    heartbeat          partitions 0-999     partitions 1000-1420, complete
 """
 
 from __future__ import annotations
@@ -13,12 +17,12 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from barnabas.protocol.broker_load import NOTHING_WANTED
+from barnabas.protocol.types import NOTHING_WANTED
 
 if TYPE_CHECKING:
     from barnabas.metadata.cluster import BrokerRegistration
     from barnabas.metadata.topics import PartitionImage, PartitionKey
-    from barnabas.protocol.broker_load import Heartbeat
+    from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
 
 Load = tuple[int, int]
 """The size of a partition in bytes, and the bytes written to it per second."""
@@ -64,7 +68,7 @@ class BrokerLoads:
         self._next.pop(broker_id, None)
         self._rooms.pop(broker_id, None)
 
-    def heard_rooms(self, broker_id: int, rooms: Iterable[Heartbeat.Room]) -> None:
+    def heard_rooms(self, broker_id: int, rooms: Iterable[BrokerHeartbeatRequest.Room]) -> None:
         """Note the room in a broker's log directories."""
         self._rooms[broker_id] = {each.directory_id: max(each.size, 0) for each in rooms}
 
@@ -82,7 +86,7 @@ class BrokerLoads:
         """Whether the broker has said that the directory of its replica has no room for copies."""
         return self._rooms.get(broker_id, {}).get(partition.directory(broker_id) or b"") == 0
 
-    def heard(self, broker_id: int, part: Heartbeat.LoadPart | None, now: float) -> int:
+    def heard(self, broker_id: int, part: BrokerHeartbeatRequest.LoadPart | None, now: float) -> int:
         """A heartbeat has arrived, perhaps with a part of a report.
 
         Returns the part that the next heartbeat should carry: the position of its first partition, or `NOTHING_WANTED`.

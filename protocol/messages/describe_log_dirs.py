@@ -40,11 +40,27 @@ class DescribeLogDirsResponse(ResponseMessage, kw_only=True):
     throttle_time_ms: int = 0
     error_code: int = 0
     results: list[DescribeLogDirsResponse.DescribeLogDirsResult] = []
+    now_ms: int = -1
+    set_aside: list[DescribeLogDirsResponse.SetAsideLog] = []
+    almost_full: list[str] = []
+    rooms: list[int] = []
+    tiers: list[DescribeLogDirsResponse.TieredReplica] = []
+    failing_apis: list[str] = []
+    damaged: list[str] = []
+    disputed_starts: list[str] = []
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("error_code", "int16", (3, 32767), None, None, -1, 0, True, True),
         ("results", "[]DescribeLogDirsResult", (0, 32767), None, None, -1, (), False, True),
+        ("now_ms", "int64", (2, 32767), None, (2, 32767), 10000, -1, True, True),
+        ("set_aside", "[]SetAsideLog", (2, 32767), None, (2, 32767), 10001, (), True, True),
+        ("almost_full", "[]string", (2, 32767), None, (2, 32767), 10002, (), True, True),
+        ("rooms", "[]int64", (2, 32767), None, (2, 32767), 10003, (), True, True),
+        ("tiers", "[]TieredReplica", (2, 32767), None, (2, 32767), 10004, (), True, True),
+        ("failing_apis", "[]string", (2, 32767), None, (2, 32767), 10005, (), True, True),
+        ("damaged", "[]string", (2, 32767), None, (2, 32767), 10006, (), True, True),
+        ("disputed_starts", "[]string", (2, 32767), None, (2, 32767), 10007, (), True, True),
     )
     NAME: ClassVar[str] = "DescribeLogDirsResponse"
     VERSIONS: ClassVar[tuple[int, int]] = (1, 5)
@@ -94,4 +110,56 @@ class DescribeLogDirsResponse(ResponseMessage, kw_only=True):
             ("total_bytes", "int64", (4, 32767), None, None, -1, -1, True, True),
             ("usable_bytes", "int64", (4, 32767), None, None, -1, -1, True, True),
             ("is_cordoned", "bool", (5, 32767), None, None, -1, False, True, True),
+        )
+
+    class SetAsideLog(Struct, kw_only=True):
+        """A struct of DescribeLogDirsResponse."""
+
+        log_dir: str = ""
+        folder: str = ""
+        size: int = 0
+
+        FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
+            ("log_dir", "string", (0, 32767), None, None, -1, "", False, True),
+            ("folder", "string", (0, 32767), None, None, -1, "", False, True),
+            ("size", "int64", (0, 32767), None, None, -1, 0, False, True),
+        )
+
+    class TieredReplica(Struct, kw_only=True):
+        """A struct of DescribeLogDirsResponse."""
+
+        topic: str = ""
+        partition: int = 0
+        is_leader: bool = False
+        awaits_restore: bool = False
+        start_offset: int = 0
+        local_start_offset: int = 0
+        end_offset: int = 0
+        local_bytes: int = 0
+        remote_end_offset: int = -1
+        remote_bytes: int = -1
+        remote_segments: int = -1
+        lag_bytes: int = 0
+        lag_segments: int = 0
+        lag_ms: int = 0
+        error: str = ""
+        note: str = ""
+
+        FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
+            ("topic", "string", (0, 32767), None, None, -1, "", False, True),
+            ("partition", "int32", (0, 32767), None, None, -1, 0, False, True),
+            ("is_leader", "bool", (0, 32767), None, None, -1, False, False, True),
+            ("awaits_restore", "bool", (0, 32767), None, None, -1, False, False, True),
+            ("start_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
+            ("local_start_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
+            ("end_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
+            ("local_bytes", "int64", (0, 32767), None, None, -1, 0, False, True),
+            ("remote_end_offset", "int64", (0, 32767), None, None, -1, -1, False, True),
+            ("remote_bytes", "int64", (0, 32767), None, None, -1, -1, False, True),
+            ("remote_segments", "int64", (0, 32767), None, None, -1, -1, False, True),
+            ("lag_bytes", "int64", (0, 32767), None, None, -1, 0, False, True),
+            ("lag_segments", "int64", (0, 32767), None, None, -1, 0, False, True),
+            ("lag_ms", "int64", (0, 32767), None, None, -1, 0, False, True),
+            ("error", "string", (0, 32767), None, None, -1, "", False, True),
+            ("note", "string", (2, 32767), None, (2, 32767), 0, "", True, True),
         )

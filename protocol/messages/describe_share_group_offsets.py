@@ -50,10 +50,16 @@ class DescribeShareGroupOffsetsResponse(ResponseMessage, kw_only=True):
 
     throttle_time_ms: int = 0
     groups: list[DescribeShareGroupOffsetsResponse.DescribeShareGroupOffsetsResponseGroup] = []
+    in_flight: list[int] = []
+    letter_obstacles: list[str] = []
+    waiting_letters: list[int] = []
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
         ("groups", "[]DescribeShareGroupOffsetsResponseGroup", (0, 32767), None, None, -1, (), False, True),
+        ("in_flight", "[]int64", (0, 32767), None, (0, 32767), 10000, (), True, True),
+        ("letter_obstacles", "[]string", (0, 32767), None, (0, 32767), 10001, (), True, True),
+        ("waiting_letters", "[]int64", (0, 32767), None, (0, 32767), 10002, (), True, True),
     )
     NAME: ClassVar[str] = "DescribeShareGroupOffsetsResponse"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 1)

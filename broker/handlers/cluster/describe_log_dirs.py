@@ -1,7 +1,7 @@
 """DescribeLogDirs (v1–v5): the log directories with their replicas, and how much room there is (KIP-113, KIP-827).
 
 v3: an error for the whole answer. v4: the size of the file system. v5: whether new replicas are kept out (KIP-1066).
-The additions from `protocol.log_dirs` go to every client whose version has tagged fields.
+Barnabas' own tags go to every client whose version has tagged fields.
 """
 
 from __future__ import annotations
@@ -16,8 +16,7 @@ from barnabas.broker.parts import BrokerParts
 from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.metadata.features import Release
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.log_dirs import LogDirsAnswer
-from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest
+from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest, DescribeLogDirsResponse
 from barnabas.runtime.environment import Threads
 from barnabas.runtime.logging import get_logger
 from barnabas.server.requests.dispatch import Handler, Request
@@ -50,7 +49,7 @@ class DescribeLogDirsHandler:
         replicas: ReplicaManager,
         threads: Threads,
         futures: Callable[[], Futures] = list,
-        tiers: Callable[[Partition], LogDirsAnswer.TieredReplica | None] | None = None,
+        tiers: Callable[[Partition], DescribeLogDirsResponse.TieredReplica | None] | None = None,
         injected: Sequence[ChosenFailure] = (),
     ) -> None:
         self._injected = injected
@@ -69,21 +68,21 @@ class DescribeLogDirsHandler:
                     log.warning("cannot look at a log directory", directory=directory.path, reason=str(error))
         request.reply(self.answer(request.body, looks))
 
-    def answer(self, body: DescribeLogDirsRequest, looks: dict[str, Look]) -> LogDirsAnswer:
+    def answer(self, body: DescribeLogDirsRequest, looks: dict[str, Look]) -> DescribeLogDirsResponse:
         """Build the answer. A directory that the thread could not read has an error."""
         wanted = _wanted(body)
-        return LogDirsAnswer(
+        return DescribeLogDirsResponse(
             results=[
                 self._result(directory, looks[directory.path][0], wanted)
                 if directory.offline is None and directory.path in looks
-                else LogDirsAnswer.DescribeLogDirsResult(
+                else DescribeLogDirsResponse.DescribeLogDirsResult(
                     error_code=ErrorCode.KAFKA_STORAGE_ERROR, log_dir=directory.path
                 )
                 for directory in self._replicas.logs.directories
             ],
             now_ms=self._replicas.wall_clock_ms(),
             set_aside=[
-                LogDirsAnswer.SetAsideLog(log_dir=path, folder=each.folder, size=each.size)
+                DescribeLogDirsResponse.SetAsideLog(log_dir=path, folder=each.folder, size=each.size)
                 for path, (_, found) in looks.items()
                 for each in found
             ],
@@ -111,27 +110,27 @@ class DescribeLogDirsHandler:
             except StorageError as error:
                 replicas.storage_failed(error)
 
-    def _tiered(self, wanted: Callable[[str, int], bool]) -> Iterator[LogDirsAnswer.TieredReplica]:
+    def _tiered(self, wanted: Callable[[str, int], bool]) -> Iterator[DescribeLogDirsResponse.TieredReplica]:
         if self._tiers is not None:
             yield from filter(None, (self._tiers(each) for each in self._replicas if wanted(each.topic, each.index)))
 
     def _result(
         self, directory: LogDirectory, space: tuple[int, int], wanted: Callable[[str, int], bool]
-    ) -> LogDirsAnswer.DescribeLogDirsResult:
-        topics: dict[str, list[LogDirsAnswer.DescribeLogDirsPartition]] = {
+    ) -> DescribeLogDirsResponse.DescribeLogDirsResult:
+        topics: dict[str, list[DescribeLogDirsResponse.DescribeLogDirsPartition]] = {
             topic: [_described(each) for each in self._in(directory, hosted) if wanted(topic, each.index)]
             for topic, hosted in self._replicas.by_name.items()
         }
         for partition, target, size, lag in self._futures():
             if target is directory and wanted(partition.topic, partition.index):
-                future = LogDirsAnswer.DescribeLogDirsPartition(
+                future = DescribeLogDirsResponse.DescribeLogDirsPartition(
                     partition_index=partition.index, partition_size=size, offset_lag=lag, is_future_key=True
                 )
                 topics.setdefault(partition.topic, []).append(future)
-        return LogDirsAnswer.DescribeLogDirsResult(
+        return DescribeLogDirsResponse.DescribeLogDirsResult(
             log_dir=directory.path,
             topics=[
-                LogDirsAnswer.DescribeLogDirsTopic(name=topic, partitions=partitions)
+                DescribeLogDirsResponse.DescribeLogDirsTopic(name=topic, partitions=partitions)
                 for topic, partitions in topics.items()
                 if partitions
             ],
@@ -156,8 +155,8 @@ def _wanted(body: DescribeLogDirsRequest) -> Callable[[str, int], bool]:
     return lambda topic, partition: (topic, partition) in named
 
 
-def _described(partition: Partition) -> LogDirsAnswer.DescribeLogDirsPartition:
-    return LogDirsAnswer.DescribeLogDirsPartition(
+def _described(partition: Partition) -> DescribeLogDirsResponse.DescribeLogDirsPartition:
+    return DescribeLogDirsResponse.DescribeLogDirsPartition(
         partition_index=partition.index,
         partition_size=partition.log.size,
         offset_lag=max(partition.high_watermark - partition.log.log_end_offset, 0),

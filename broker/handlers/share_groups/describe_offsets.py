@@ -17,7 +17,6 @@ from barnabas.protocol.messages.describe_share_group_offsets import (
     DescribeShareGroupOffsetsRequest,
     DescribeShareGroupOffsetsResponse,
 )
-from barnabas.protocol.records_in_flight import InFlightAnswer
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.replicated.share_state.values import ShareKey
 from barnabas.server.requests.dispatch import Handler
@@ -46,7 +45,7 @@ class DescribeShareGroupOffsetsHandler:
 
     async def handle(self, request: Request[DescribeShareGroupOffsetsRequest]) -> None:
         """The groups are answered in the order of the request."""
-        answer = InFlightAnswer()
+        answer = DescribeShareGroupOffsetsResponse()
         for asked in request.body.groups:
             group, progress = await self._group(asked)
             keys = self._keys(asked)

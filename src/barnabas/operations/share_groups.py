@@ -15,7 +15,10 @@ from barnabas.client.admin import Admin, GroupListing, ShareOffset, TopicDescrip
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import Place
 from barnabas.operations.wording import counted
-from barnabas.protocol.records_in_flight import InFlightAnswer, InFlightQuestion
+from barnabas.protocol.messages.describe_share_group_offsets import (
+    DescribeShareGroupOffsetsRequest,
+    DescribeShareGroupOffsetsResponse,
+)
 
 _GROUPS_AT_ONCE: Final = 8
 _LEADER_SECONDS: Final = 2.0
@@ -102,7 +105,7 @@ async def _ask_leaders(
 
     async def ask(leader: int) -> None:
         is_away = leader < 0 or leader in without
-        answer = InFlightAnswer() if is_away else await _ask_leader(admin, leader, by_leader[leader])
+        answer = DescribeShareGroupOffsetsResponse() if is_away else await _ask_leader(admin, leader, by_leader[leader])
         groups = [group.group_id for group in answer.groups]
         told = dict(zip(groups, answer.in_flight, strict=False))
         obstacles.update((group, why) for group, why in zip(groups, answer.letter_obstacles, strict=False) if why)
@@ -115,18 +118,20 @@ async def _ask_leaders(
     return {group: None if group in unknown else held[group] for group in places}, obstacles
 
 
-async def _ask_leader(admin: Admin, leader: int, places: Mapping[str, Iterable[Place]]) -> InFlightAnswer:
+async def _ask_leader(
+    admin: Admin, leader: int, places: Mapping[str, Iterable[Place]]
+) -> DescribeShareGroupOffsetsResponse:
     """The answer is empty if this leader does not tell."""
     with trio.move_on_after(_LEADER_SECONDS), suppress(ClientError):
-        return await admin.cluster.ask(_question(places), InFlightAnswer, broker=leader)
-    return InFlightAnswer()
+        return await admin.cluster.ask(_question(places), DescribeShareGroupOffsetsResponse, broker=leader)
+    return DescribeShareGroupOffsetsResponse()
 
 
 async def letter_losses(admin: Admin, group: str, places: Iterable[Place]) -> list[str]:
     """A line for each topic in which the group may lose dead letters if it forgets or skips these partitions."""
     lines: list[str] = []
     for topic, of_topic in groupby(sorted(places), key=lambda place: place[0]):
-        answer = await admin.cluster.ask(_question({group: of_topic}), InFlightAnswer)
+        answer = await admin.cluster.ask(_question({group: of_topic}), DescribeShareGroupOffsetsResponse)
         if count := sum(answer.waiting_letters):
             lines.append(f"{group} may lose {counted(count, 'dead letter')} of {topic} that it has yet to write")
         if any(each.error_code for told in answer.groups for part in told.topics for each in part.partitions):
@@ -134,8 +139,8 @@ async def letter_losses(admin: Admin, group: str, places: Iterable[Place]) -> li
     return lines
 
 
-def _question(places: Mapping[str, Iterable[Place]]) -> InFlightQuestion:
-    new = InFlightQuestion
+def _question(places: Mapping[str, Iterable[Place]]) -> DescribeShareGroupOffsetsRequest:
+    new = DescribeShareGroupOffsetsRequest
     groups = [
         new.DescribeShareGroupOffsetsRequestGroup(
             group_id=group,

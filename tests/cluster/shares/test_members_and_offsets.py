@@ -8,11 +8,11 @@ from barnabas.broker.groups.lag import Position, share_positions
 from barnabas.metadata import features
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.delete_groups import DeleteGroupsRequest
+from barnabas.protocol.messages.describe_share_group_offsets import DescribeShareGroupOffsetsRequest
 from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest
 from barnabas.protocol.messages.share_group_describe import ShareGroupDescribeRequest
 from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest
-from barnabas.protocol.records_in_flight import InFlightQuestion
 from barnabas.replicated.share_state.values import StateSummary
 from tests.cluster.shares.queues import SMALL, new_queue
 from tests.support.clusters.in_process import READY_SECONDS, in_process_cluster, until
@@ -81,7 +81,7 @@ async def test_lag_and_records_in_flight_follow_the_work_and_a_reset_brings_reco
         cluster, parts = queue.cluster, queue.parts()
 
         async def seen():
-            answer = await ask(cluster, InFlightQuestion(groups=offsets("g", {"jobs": [0]}).groups))
+            answer = await ask(cluster, DescribeShareGroupOffsetsRequest(groups=offsets("g", {"jobs": [0]}).groups))
             (partition,) = answer.groups[0].topics[0].partitions
             return partition.start_offset, partition.lag, answer.in_flight
 

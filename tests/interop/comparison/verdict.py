@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import pytest
 
+from barnabas.protocol.schema import load_own_tags, snake_case
 from tests.interop.comparison.answers import without_additions
 from tests.interop.comparison.case import SAID_AT_THE_END, Case
 from tests.interop.comparison.judge import Judge
@@ -23,7 +24,9 @@ TRIES: Final = 3
 """Apache Kafka answers some requests before others have taken effect, by chance and by load. Then answers differ, or a
 case cannot prepare what it asks about. What happens once is said at the end of the tests; it counts if it is so each
 time."""
-_OURS: Final = frozenset({"waiting_letters", "host_id", "offered_start"})
+_OURS: Final = frozenset(
+    snake_case(tag["name"]) for place, tags in load_own_tags().items() if "Response" in place for tag in tags
+)
 """Tagged fields that Apache Kafka does not have."""
 _TOKEN: Final = re.compile(f"case[0-9a-f]{{8}}|{b'case'.hex()}[0-9a-f]{{16}}")
 

@@ -10,10 +10,10 @@ import struct
 from pathlib import Path
 from random import Random
 
-from barnabas.protocol import broker_load, codec, framing, log_dirs, records_in_flight
+from barnabas.protocol import codec, framing
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import LocalProtocolError, MalformedMessage
-from barnabas.protocol.message import Message, Struct
+from barnabas.protocol.message import Struct
 from barnabas.protocol.tables import root_row
 from barnabas.protocol.types import FileSlice
 from tests.support.protocol import sanitizers
@@ -22,13 +22,7 @@ from tests.support.protocol.record_fuzz import damaged
 from tests.support.protocol.sanitizers import exact
 
 SOURCE = Path(codec.__file__).with_name("_codec.c")
-CASES = all_cases() + [
-    (cls, version)
-    for module in (broker_load, log_dirs, records_in_flight)
-    for cls in vars(module).values()
-    if isinstance(cls, type) and issubclass(cls, Message) and cls.__module__ == module.__name__
-    for version in range(cls.VERSIONS[0], cls.VERSIONS[1] + 1)
-]
+CASES = all_cases()
 Random(0).shuffle(CASES)  # so that a few seeds in a row meet different messages
 EDGES = [sign * (1 << bits) - less for bits in (0, 7, 15, 16, 31, 32, 63) for sign in (1, -1) for less in (0, 1)]
 ODD_VALUES = [

@@ -10,8 +10,9 @@ import pytest
 from barnabas.controller.config import BalancerConfig
 from barnabas.controller.partitions.balancer import BALANCED, BalancerDecision
 from barnabas.metadata.records import ResourceType
-from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
+from barnabas.protocol.types import NOTHING_WANTED
 from tests.support.nodes.controller_harness import ControllerHarness, directory
 from tests.unit.controller.test_tiered_topics import WITH_BUCKET
 
@@ -45,15 +46,14 @@ class BalancedCluster(ControllerHarness):
 
     def report(self, broker_id: int) -> None:
         answer = self.heartbeat(broker_id)
-        assert isinstance(answer, HeartbeatAnswer)
         if answer.load_from == NOTHING_WANTED:
             return
         led = [*self.image.topics.led_by(broker_id)]
         topics = [
-            Heartbeat.TopicLoad(
+            BrokerHeartbeatRequest.TopicLoad(
                 topic_id=each.topic_id,
                 partitions=[
-                    Heartbeat.PartitionLoad(
+                    BrokerHeartbeatRequest.PartitionLoad(
                         partition_index=each.index,
                         size=self.sizes.get((self.image.topics.by_id[each.topic_id].name, each.index), SIZE),
                         rate=self.written,
@@ -62,9 +62,9 @@ class BalancedCluster(ControllerHarness):
             )
             for each in led
         ]
-        load = Heartbeat.LoadPart(start=answer.load_from, total=len(led), capacity=10**12, topics=topics)
+        load = BrokerHeartbeatRequest.LoadPart(start=answer.load_from, total=len(led), capacity=10**12, topics=topics)
         self.request(
-            Heartbeat(
+            BrokerHeartbeatRequest(
                 broker_id=broker_id,
                 broker_epoch=self.epoch(broker_id),
                 current_metadata_offset=len(self.log.records),
@@ -296,7 +296,6 @@ def test_it_is_off_by_default() -> None:
     cluster.start(1, 2)
     cluster.create("t", *[[1]] * 10)
     answer = cluster.heartbeat(1)
-    assert isinstance(answer, HeartbeatAnswer)
     assert answer.load_from == NOTHING_WANTED
     assert cluster.controller.balancer.next_deadline() == float("inf")
 

@@ -7,7 +7,8 @@ import pytest
 from barnabas.protocol import codec
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import WireError
-from barnabas.server.requests.apis import APIS, served_request_class
+from barnabas.protocol.messages import request_class
+from barnabas.server.requests.apis import APIS
 from tests.support.nodes.controller_harness import ControllerHarness
 from tests.support.security.permissions import sample
 
@@ -24,7 +25,7 @@ def test_answers_can_be_encoded(key: ApiKey, version: int) -> None:
     cluster = ControllerHarness(checks_acls=True)
     cluster.start(1)
     encoded = memoryview(codec.encode(sample(key, version), version))
-    request, _ = codec.decode(served_request_class(key), version, encoded, 0)
+    request, _ = codec.decode(request_class(key), version, encoded, 0)
     try:
         answer = cluster.request(request, version)
     except WireError:

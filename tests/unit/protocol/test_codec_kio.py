@@ -22,7 +22,7 @@ from kio.serial import entity_writer
 from barnabas.protocol import codec
 from barnabas.protocol.message import Message
 from barnabas.protocol.messages import message_class
-from barnabas.protocol.schema import MessageSchema, load_messages, snake_case
+from barnabas.protocol.schema import MessageSchema, load_messages, load_own_tags, snake_case
 from barnabas.protocol.types import ZERO_UUID
 
 Make = Callable[[type[Message], int, int], Message]
@@ -111,16 +111,7 @@ def to_kio(cls: type[Any], value: Any, version: int) -> Any:
     return cls(**arguments)
 
 
-OUR_OWN = {
-    ("BrokerRegistrationRequest", "host_id"),
-    ("DescribeClusterRequest", "include_host_ids"),
-    ("DescribeClusterResponse.DescribeClusterBroker", "host_id"),
-    ("EnvelopeRequest", "request_id"),
-    ("EnvelopeResponse", "metadata_offset"),
-    ("FetchResponse.PartitionData", "offered_start"),
-    ("ReadShareGroupStateRequest.PartitionData", "cuts"),
-    ("ReadShareGroupStateSummaryResponse.PartitionResult", "waiting_letters"),
-}
+OUR_OWN = {(place, snake_case(tag["name"])) for place, tags in load_own_tags().items() for tag in tags}
 """Tagged fields that Kafka does not have, and skips."""
 
 

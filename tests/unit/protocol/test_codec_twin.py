@@ -1,17 +1,15 @@
 """The compiled codec against a naive twin, for every message at every version.
 
-The twin reads Kafka's schema as it is in the JSON and writes a message field by field; it shares nothing with the
+The twin reads the schema's JSON, with our own tags, and writes a message field by field; it shares nothing with the
 compilers but the message classes. Besides kio (test_codec_kio.py) it is the judge of the messages that kio lacks.
 """
 
 from __future__ import annotations
 
 import ast
-import json
 import re
 import struct
 from collections.abc import Callable
-from importlib.resources import files
 from typing import Any
 
 import pytest
@@ -19,11 +17,12 @@ import pytest
 from barnabas.protocol import codec
 from barnabas.protocol.message import Message
 from barnabas.protocol.messages import message_class
+from barnabas.protocol.schema import load_definitions
 
 Make = Callable[[type[Message], int, int], Message]
 Cases = list[tuple[type[Message], int]]
 FORMATS = dict(zip(("bool", "int8", "int16", "uint16", "int32", "uint32", "int64", "float64"), "?bhHiIqd", strict=True))
-SCHEMA = json.loads((files("barnabas.protocol") / "schema" / "messages.json").read_text("utf-8"))
+SCHEMA = load_definitions()
 
 
 def within(versions: str, version: int) -> bool:

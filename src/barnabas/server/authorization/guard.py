@@ -9,10 +9,10 @@ from typing import Any, Final, Literal, cast
 from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError
+from barnabas.protocol.messages import request_class
 from barnabas.server.authorization.coverage import unchecked
 from barnabas.server.authorization.needs import Need, refuse
 from barnabas.server.authorization.table import NODE, needs_of
-from barnabas.server.requests.apis import served_request_class
 from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.server.rights import Rights, Subject, on_cluster
 
@@ -28,7 +28,7 @@ class PermissionGuard:
 
     def __call__(self, key: ApiKey, handler: Handler) -> Handler:
         needs = needs_of(key, self._node)
-        if open_fields := unchecked(served_request_class(key), needs):
+        if open_fields := unchecked(request_class(key), needs):
             raise LocalProtocolError(f"the permissions of {key.name} do not cover {', '.join(open_fields)}")
         admits, is_for_nodes = _together(needs), needs == [NODE]
 

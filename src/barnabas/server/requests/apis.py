@@ -10,15 +10,11 @@ To add an API, write its line here, and a module for its handler:
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import cache
-from importlib import import_module
-from typing import Final, cast
+from typing import Final
 
 import msgspec
 
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.protocol.message import RequestMessage
-from barnabas.protocol.messages import request_class
 
 
 class Served(msgspec.Struct, frozen=True):
@@ -36,8 +32,6 @@ class Served(msgspec.Struct, frozen=True):
     """The answer needs no replicas, but depends on the list of brokers."""
     controller_versions: tuple[int | None, int | None] = (None, None)
     """The first and last versions that controllers serve, if they do not serve all versions."""
-    extended: tuple[str, str] | None = None
-    """The module in `protocol` and the class of the request, if Barnabas adds fields to those of Apache Kafka."""
 
 
 def _decided(module: str, controller: str = "decide", last_version: int | None = None) -> Served:
@@ -147,9 +141,7 @@ APIS: Final[Mapping[ApiKey, Served]] = {
     # From brokers and controllers to the active controller
     ApiKey.ENVELOPE: Served(controller="envelope"),
     ApiKey.BROKER_REGISTRATION: _decided("brokers.registration"),
-    ApiKey.BROKER_HEARTBEAT: Served(
-        None, "broker_heartbeat", "brokers.heartbeats", extended=("broker_load", "Heartbeat")
-    ),
+    ApiKey.BROKER_HEARTBEAT: Served(None, "broker_heartbeat", "brokers.heartbeats"),
     ApiKey.CONTROLLER_REGISTRATION: _decided("brokers.registration"),
     ApiKey.ALTER_PARTITION: _decided("partitions.alter_partition"),
     ApiKey.ASSIGN_REPLICAS_TO_DIRS: _decided("brokers.directories"),
@@ -169,13 +161,3 @@ FORWARDED: Final = frozenset(key for key, served in APIS.items() if served.forwa
 OWN: Final = frozenset(key for key in APIS if key >= ApiKey.ALTER_MIRROR_LINK)
 """The APIs that Apache Kafka does not have. Its tools call them UNKNOWN, so only our own client is told of them."""
 TELLING_OF_BROKERS: Final = frozenset(key for key, served in APIS.items() if served.tells_of_brokers)
-
-
-@cache
-def served_request_class(api_key: ApiKey) -> type[RequestMessage]:
-    """The class of an API's request, with Barnabas' own fields if there are any."""
-    served = APIS.get(api_key)
-    if served is None or served.extended is None:
-        return request_class(api_key)
-    module, name = served.extended
-    return cast("type[RequestMessage]", getattr(import_module(f"barnabas.protocol.{module}"), name))

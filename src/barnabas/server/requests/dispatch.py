@@ -23,13 +23,14 @@ from barnabas.protocol import codec, framing
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, RemoteProtocolError
 from barnabas.protocol.framing import RequestHeader
+from barnabas.protocol.messages import request_class
 from barnabas.protocol.messages.api_versions import ApiVersionsResponse
 from barnabas.protocol.messages.index import APIS as API_NAMES
 from barnabas.runtime.late_imports import import_late
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import ApiStatistics
 from barnabas.runtime.principal import Principal
-from barnabas.server.requests.apis import APIS, OWN, served_request_class
+from barnabas.server.requests.apis import APIS, OWN
 from barnabas.server.requests.connection import Connection
 from barnabas.server.requests.response_order import Slot
 from barnabas.server.requests.throttling import count_arrival, count_work, throttled
@@ -191,7 +192,7 @@ class Api(msgspec.Struct, eq=False):
     @property
     def request_class(self) -> type[RequestMessage]:
         """The class is imported with the first request, like the handler."""
-        return served_request_class(self.key)
+        return request_class(self.key)
 
 
 class Features(msgspec.Struct, frozen=True):
@@ -301,7 +302,7 @@ class ApiTable:
             connection.catch_up()
             connection.last_api = api_key
         header, offset = framing.decode_request_header(frame)
-        body, _ = codec.decode(served_request_class(api.key), version, frame, offset)
+        body, _ = codec.decode(request_class(api.key), version, frame, offset)
         request: Request = Request(header, body, connection, api, connection.active_at, size)
         api.statistics.bytes_in += size
         connection.open(request)

@@ -8,9 +8,7 @@ from typing import Any
 import pytest
 
 from barnabas.broker.handlers.cluster.describe_log_dirs import DescribeLogDirsHandler
-from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.log_dirs import LogDirsAnswer
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest, DescribeLogDirsResponse
 from barnabas.runtime.environment import in_thread
 from barnabas.storage.disk.disk import StorageError
@@ -71,7 +69,7 @@ async def test_logs_that_are_set_aside(filled: BrokerHarness, tmp_path: Path) ->
     (tmp_path / "data" / folder / "log").write_bytes(b"12345")
     response = await described(filled)
     path = str(tmp_path / "data")
-    assert response.set_aside == [LogDirsAnswer.SetAsideLog(log_dir=path, folder=folder, size=5)]
+    assert response.set_aside == [DescribeLogDirsResponse.SetAsideLog(log_dir=path, folder=folder, size=5)]
 
 
 async def test_damage_is_told_until_its_segment_is_gone(filled: BrokerHarness, tmp_path: Path) -> None:
@@ -84,12 +82,3 @@ async def test_damage_is_told_until_its_segment_is_gone(filled: BrokerHarness, t
     log.roll(0)
     log.advance_log_start(1)
     assert (await described(filled)).damaged == []
-
-
-def test_other_clients_skip_what_is_added() -> None:
-    answer = LogDirsAnswer(now_ms=5, set_aside=[LogDirsAnswer.SetAsideLog(log_dir="/d", folder="f", size=1)])
-    for version in range(1, 6):
-        data = codec.encode(answer, version)
-        assert codec.decode(DescribeLogDirsResponse, version, data) == (DescribeLogDirsResponse(), len(data))
-        assert codec.decode(LogDirsAnswer, version, data)[0] == (answer if version >= 2 else LogDirsAnswer())
-    assert codec.encode(LogDirsAnswer(), 5) == codec.encode(DescribeLogDirsResponse(), 5)

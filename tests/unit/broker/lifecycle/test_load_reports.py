@@ -10,9 +10,8 @@ from msgspec.structs import replace
 
 from barnabas.broker.lifecycle.load_reports import LoadReports
 from barnabas.controller.state.broker_loads import BrokerLoads
-from barnabas.protocol import codec
-from barnabas.protocol.broker_load import NOTHING_WANTED, Heartbeat, HeartbeatAnswer
-from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
+from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
+from barnabas.protocol.types import NOTHING_WANTED
 from tests.support.nodes.broker_harness import BrokerHarness, batch
 
 INTERVAL = 30.0
@@ -106,7 +105,7 @@ def test_a_part_that_is_lost_is_asked_for_again(broker: BrokerHarness) -> None:
 
 
 def test_brokers_report_rarely_and_again_after_a_registration() -> None:
-    loads, nothing = BrokerLoads(INTERVAL), Heartbeat.LoadPart()
+    loads, nothing = BrokerLoads(INTERVAL), BrokerHeartbeatRequest.LoadPart()
     assert loads.heard(1, None, 0.0) == 0
     assert loads.heard(1, nothing, 1.0) == NOTHING_WANTED
     assert [loads.heard(1, None, now) for now in (2.0, 30.9, 31.0)] == [NOTHING_WANTED, NOTHING_WANTED, 0]
@@ -123,22 +122,6 @@ def test_a_directory_that_does_not_answer_counts_nothing(broker: BrokerHarness, 
     assert loads.capacity(1) == 0
 
 
-def test_older_nodes_skip_what_is_added() -> None:
-    topic = Heartbeat.TopicLoad(topic_id=bytes(16), partitions=[Heartbeat.PartitionLoad(size=5, rate=6)])
-    heartbeat = Heartbeat(broker_id=1, load=Heartbeat.LoadPart(total=1, capacity=7, topics=[topic]))
-    answer = HeartbeatAnswer(load_from=1000)
-    for version in range(2):
-        data = codec.encode(heartbeat, version)
-        assert codec.decode(BrokerHeartbeatRequest, version, data) == (BrokerHeartbeatRequest(broker_id=1), len(data))
-        assert codec.decode(Heartbeat, version, data)[0] == heartbeat
-        assert codec.encode(Heartbeat(broker_id=1), version) == codec.encode(
-            BrokerHeartbeatRequest(broker_id=1), version
-        )
-        data = codec.encode(answer, version)
-        assert codec.decode(BrokerHeartbeatResponse, version, data) == (BrokerHeartbeatResponse(), len(data))
-        assert codec.decode(HeartbeatAnswer, version, data)[0] == answer
-
-
 def test_a_partition_weighs_as_much_when_it_has_left_the_broker_that_reported_it(broker: BrokerHarness) -> None:
     broker.create_topic("t")
     broker.produce(("t", 0, batch(b"value")))
@@ -150,9 +133,9 @@ def test_a_partition_weighs_as_much_when_it_has_left_the_broker_that_reported_it
     assert loads.of(replace(state, leader=2, replicas=(2, 3), isr=(2, 3))) == loads.of(state)
 
     weight = loads.of(state)
-    loads.heard(1, Heartbeat.LoadPart(), clock.now + INTERVAL)
+    loads.heard(1, BrokerHeartbeatRequest.LoadPart(), clock.now + INTERVAL)
     assert loads.of(state) == weight, "the old leader has reported without it, and the new one not yet"
-    loads.heard(1, Heartbeat.LoadPart(), clock.now + 20 * INTERVAL)
+    loads.heard(1, BrokerHeartbeatRequest.LoadPart(), clock.now + 20 * INTERVAL)
     assert loads.of(state) == (0, 0)
 
 
@@ -162,8 +145,10 @@ def test_plans_follow_a_lasting_rate_but_no_burst_whoever_leads(broker: BrokerHa
     loads, usual = BrokerLoads(INTERVAL), []
     for number, rate in enumerate([1000, 21_000, *[5000] * 100]):
         leader = 1 + bool(number)
-        topic = Heartbeat.TopicLoad(topic_id=state.topic_id, partitions=[Heartbeat.PartitionLoad(size=5, rate=rate)])
-        loads.heard(leader, Heartbeat.LoadPart(total=1, topics=[topic]), number * INTERVAL)
+        topic = BrokerHeartbeatRequest.TopicLoad(
+            topic_id=state.topic_id, partitions=[BrokerHeartbeatRequest.PartitionLoad(size=5, rate=rate)]
+        )
+        loads.heard(leader, BrokerHeartbeatRequest.LoadPart(total=1, topics=[topic]), number * INTERVAL)
         assert loads.of(replace(state, leader=leader)) == (5, rate), "a throttle must outrun the latest rate"
         usual.append(loads.usual(replace(state, leader=leader))[1])
     assert usual[:2] == [1000, 2000]

@@ -10,7 +10,7 @@ import typer
 from barnabas.cli.kafka_tools.partitions import leader_election
 from barnabas.cli.tier.view import show_status
 from barnabas.operations.tier.status import TopicTiers
-from barnabas.protocol.records_in_flight import InFlightAnswer
+from barnabas.protocol.messages.describe_share_group_offsets import DescribeShareGroupOffsetsResponse
 from tests.support.cli.command_cluster import FakeEverything, FakeGroups
 from tests.support.cli.command_harness import FakeAdmin, Run, partition
 
@@ -97,7 +97,7 @@ def test_only_the_acls_that_were_shown_go(run: Run, admin: FakeAdmin, monkeypatc
 def test_waiting_dead_letters_are_named(run: Run, monkeypatch: pytest.MonkeyPatch, line: str, drops: bool) -> None:
     admin = FakeEverything()
     admin.add("orders", partition(1), partition(1))
-    cluster = mock.Mock(ask=mock.AsyncMock(return_value=InFlightAnswer(waiting_letters=[3])))
+    cluster = mock.Mock(ask=mock.AsyncMock(return_value=DescribeShareGroupOffsetsResponse(waiting_letters=[3])))
     monkeypatch.setattr(admin, "cluster", cluster, raising=False)
     monkeypatch.setattr("barnabas.cli.connection.session.Admin", admin)
     assert ("3 dead letters of orders" in run("share", *line.split(), stdin=b"n\n").err) == drops

@@ -18,13 +18,12 @@ from barnabas.client.metadata import Node
 from barnabas.client.offsets import ListedOffset
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
-from barnabas.protocol.log_dirs import LogDirsAnswer
 from barnabas.protocol.messages.create_partitions import CreatePartitionsRequest, CreatePartitionsResponse
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicsResponse
 from barnabas.protocol.messages.describe_cluster import DescribeClusterResponse
 from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResponse
-from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest
+from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest, DescribeLogDirsResponse
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest, DescribeQuorumResponse
 from barnabas.protocol.messages.incremental_alter_configs import (
     IncrementalAlterConfigsRequest,
@@ -121,8 +120,8 @@ def describe_quorum(broker: int, body: DescribeQuorumRequest) -> DescribeQuorumR
     return new(topics=[topic], nodes=[new.Node(node_id=100, listeners=[new.Listener(name="C", host="h", port=5)])])
 
 
-def log_dirs(broker: int, _: DescribeLogDirsRequest) -> LogDirsAnswer:
-    new = LogDirsAnswer
+def log_dirs(broker: int, _: DescribeLogDirsRequest) -> DescribeLogDirsResponse:
+    new = DescribeLogDirsResponse
     part = new.DescribeLogDirsPartition(partition_index=3, partition_size=10)
     topic = new.DescribeLogDirsTopic(name="t", partitions=[part])
     return new(

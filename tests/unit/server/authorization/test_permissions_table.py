@@ -33,7 +33,7 @@ from barnabas.server.authorization.coverage import resource_fields, unchecked
 from barnabas.server.authorization.guard import PermissionGuard
 from barnabas.server.authorization.needs import Each
 from barnabas.server.authorization.table import ON_BROKERS, needs_of
-from barnabas.server.requests.apis import APIS, FORWARDED, served_request_class
+from barnabas.server.requests.apis import APIS, FORWARDED
 from barnabas.server.requests.dispatch import Request
 from barnabas.server.rights import Rights
 from tests.support.security.permissions import ID, NEEDED, filled, requirements, sample
@@ -241,4 +241,4 @@ def test_every_line_covers_its_api() -> None:
     for key, served in APIS.items():
         for node in ("broker", "controller"):
             if getattr(served, node) is not None:
-                assert unchecked(served_request_class(key), needs_of(key, node)) == [], f"{key.name} on {node}s"
+                assert unchecked(request_class(key), needs_of(key, node)) == [], f"{key.name} on {node}s"
