@@ -17,7 +17,7 @@ from barnabas.client.admin import BROKER, Admin
 from barnabas.controller.partitions.balancer import BALANCED
 from tests.simulation.invariants.metadata import NO_LEADER
 from tests.simulation.workloads.balancer import CORDONED, INTERVAL, PAUSE
-from tests.simulation.world.anatomy import balancer_of
+from tests.simulation.world.anatomy import balancer_of, deciding_image_of
 from tests.simulation.world.cluster import Cluster, Node, Violation
 
 if TYPE_CHECKING:
@@ -72,9 +72,9 @@ async def _rests(cluster: Cluster, empty: Collection[Node]) -> None:
         if trio.current_time() > since + _REST_SECONDS:
             raise Violation(f"the balancer has not come to rest after {_REST_SECONDS:g} s: {why}")
         await trio.sleep(_POLL_SECONDS)
-    before = _places(cluster)
+    before = _places(cluster.newest_image)
     await trio.sleep(_STILL_SECONDS)
-    after = _places(cluster)
+    after = _places(cluster.newest_image)
     for key, replicas in before.items():
         if after.get(key) != replicas:
             raise Violation(
@@ -92,8 +92,8 @@ def _unrest(cluster: Cluster, empty: Collection[Node]) -> str | None:
         for node in empty:
             if node.id in state.replicas:
                 return f"{node} still has a replica of {state}"
-    if any(state.leader != NO_LEADER for state in cluster.newest_image.topics.reassigning()):
-        return "partitions move"  # the balancer sees the end of a move before that is committed
+    if _places(cluster.newest_image) != _places(deciding_image_of(controller)):
+        return "partitions move"  # the balancer sees its decisions before they are committed
     waits_for = balancer_of(controller).waits_for
     return None if waits_for == BALANCED else waits_for or "partitions move"
 
@@ -102,5 +102,5 @@ def _partitions(cluster: Cluster) -> list[Any]:
     return [state for topic in cluster.newest_image.topics for state in topic]
 
 
-def _places(cluster: Cluster) -> dict[Any, tuple[int, ...]]:
-    return {state.key: state.replicas for state in _partitions(cluster)}
+def _places(image: Any) -> dict[Any, tuple[int, ...]]:
+    return {state.key: state.replicas for topic in image.topics for state in topic}
