@@ -4,6 +4,9 @@ A module gets its logger from `get_logger`, and spells out the name. Operators u
 logger`, so a name stays when its module moves. A node in its own process calls `set_up`. A node inside another program
 leaves the program's structlog alone, and calls `set_up_embedded`. Nothing is logged on hot paths.
 
+If nobody has set up a log, as in a command, events go to the standard library's logger `barnabas`. By default that
+writes warnings and errors to standard error, so standard output has only results.
+
 structlog formats the log for people, and takes the events of a program that has set it up. It is imported only then,
 because it imports rich: together they cost 0.1 s and 6 MB in each process.
 """
@@ -74,16 +77,14 @@ class Logger:
             return
         if has_provided() and not is_forced:
             values = {name: hidden_within(value, hidden_in_log) for name, value in _with_traceback(values).items()}
-        if _embedded and not _has_set_up_structlog():
+        if _has_set_up_structlog():
+            getattr(sys.modules["structlog"].get_logger(self._name), level)(event, **values)
+        elif _json_lines is not None and not _embedded:
+            _json_lines.write(level, event, values)
+        else:
             exception = values.pop("exc_info", False)
             text = " ".join(f"{name}={value!r}" for name, value in {"event": event, **values}.items())
             _PROGRAMS_LOGGER.log(number, "%s", text, exc_info=exception)
-        elif _json_lines is not None and not _has_set_up_structlog():
-            _json_lines.write(level, event, values)
-        else:
-            import structlog  # noqa: PLC0415 - 0.1 s and 6 MB
-
-            getattr(structlog.get_logger(self._name), level)(event, **values)
 
 
 class FieldWarning:

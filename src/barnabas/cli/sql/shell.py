@@ -23,7 +23,6 @@ from barnabas.cli.terminal.wrapping import width_of
 from barnabas.client.admin import Admin
 from barnabas.client.security import SecuritySettings
 from barnabas.client.text_files import UnreadableText, decode_text
-from barnabas.runtime.logging import set_up_embedded
 from barnabas.sql.client import SqlClient
 from barnabas.sql.shell import program
 from barnabas.sql.shell.output import Output, Screen
@@ -53,7 +52,6 @@ def run_shell(
             system.require_unix("SQL without a server (--url)")
             greeting = f"Statements run in this process, on {access.bootstrap}. What you declare ends with the shell."
             opening, task = _in_this_process(access, registry), replace(task, greeting=greeting, is_local=True)
-    set_up_embedded()
     return in_trio(program.run, opening, Output(Screen(_write, _note, _width, _height), as_json=as_json), task)
 
 
