@@ -5,12 +5,12 @@ import pytest
 from barnabas.connect.api import PRIVATE, Offsets
 from tests.support.connect.debezium.in_a_driver import Watcher
 from tests.support.connect.debezium.signals import LATER, ask, finish
-from tests.support.releases.previous_release import PREVIOUS_COMMIT, NoHistory, before
+from tests.support.releases.previous_release import THIRD_COMMIT, NoHistory, before
 
 
-def test_the_previous_release_refuses_an_offset_until_its_incremental_snapshot_has_ended(postgres):
+def test_the_third_release_refuses_an_offset_until_its_incremental_snapshot_has_ended(postgres):
     try:
-        parse = before(PREVIOUS_COMMIT, "connect.connectors.postgres.position").Position.from_offset
+        parse = before(THIRD_COMMIT, "connect.connectors.postgres.position").Position.from_offset
     except NoHistory as error:
         pytest.skip(f"the previous release cannot be had from its commit: {error}")
     postgres.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 40)")

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.releases.platform import of_brokers, of_services
 from tests.support.releases.platform.site import running_site, start_together
-from tests.support.releases.previous_release import PREVIOUS_COMMIT, NoHistory, previous_sources
+from tests.support.releases.previous_release import PREVIOUS_COMMIT, THIRD_COMMIT, NoHistory, previous_sources
 from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.proof]
@@ -115,16 +115,35 @@ def stop_applications(site):
 
 
 @pytest.fixture
-def site(tmp_path, postgres):
+def site(commit, tmp_path, postgres):
     try:
-        sources = previous_sources(PREVIOUS_COMMIT, tmp_path / "previous")
+        sources = previous_sources(commit, tmp_path / "previous")
     except NoHistory as error:
         pytest.skip(f"the previous release cannot be had from its commit: {error}")
     with running_site(tmp_path, sources, postgres) as running:
         yield running
 
 
+@pytest.mark.parametrize("commit", [PREVIOUS_COMMIT])
 def test_every_feature_survives_an_upgrade_and_a_rollback(site):
+    users = Users(site)
+    users.work("before")
+    roll_nodes(site, "this", users)
+    roll_services(site, "this", users)
+    users.work("upgraded")
+
+    roll_services(site, "previous", users)
+    roll_nodes(site, "previous", users)
+    users.work("returned")
+
+    roll_nodes(site, "this", users)
+    roll_services(site, "this", users)
+    site.run("features", "upgrade")
+    users.work("finalised")
+
+
+@pytest.mark.parametrize("commit", [THIRD_COMMIT])
+def test_every_feature_survives_the_further_steps_from_the_third_release(site):
     users = Users(site)
     users.work("before")
 

@@ -39,6 +39,13 @@ async def test_the_bucket_is_read_and_takes_more(site):
         assert await site.texts("archive") == ["old 0", "old 1", "local 2", "new 3"]
 
 
+@pytest.mark.parametrize("site", formats(since=4), indirect=True)
+async def test_a_tiered_log_stays_trimmed(site):
+    assert len(list(site.home.glob("broker-*/data/trimmed-0/ordered-start-1"))) == 2
+    async with running(site):
+        assert await site.texts("trimmed") == ["kept 1"]
+
+
 async def test_the_queue_delivers_only_unfinished_jobs(site):
     delivered = []
     async with running(site) as cluster, ShareConsumer(cluster, group="queue", topics="jobs") as queue:

@@ -17,6 +17,7 @@ from tests.support.releases.previous_release import (
     OLDER_COMMITS,
     PREVIOUS_COMMIT,
     SECOND_COMMIT,
+    THIRD_COMMIT,
     NoHistory,
     previous_sources,
 )
@@ -84,6 +85,7 @@ def test_a_cluster_is_upgraded_node_by_node(
             assert (code, "only supports versions 30-30" in said) == (1, True), said
         else:
             assert code == 0, said
+        if commit in (SECOND_COMMIT, THIRD_COMMIT):  # no level is newer than 0.4
             code, said = barnabas("features", "upgrade")
             assert (code, "does not support this feature" in said) == (1, True), said
 

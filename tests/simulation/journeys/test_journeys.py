@@ -7,7 +7,7 @@ import pytest
 from tests.simulation.journeys.plan import Plan, drawn
 from tests.simulation.journeys.story import run_journey
 from tests.simulation.trace import Trace
-from tests.support.releases.previous_release import OLDER_COMMITS, PREVIOUS_COMMIT, NoHistory
+from tests.support.releases.previous_release import OLDER_COMMITS, PREVIOUS_COMMIT, THIRD_COMMIT, NoHistory
 
 LOSSES = {
     "a rollback loses tiered records": (3190, "upgrade, rollback"),
@@ -35,7 +35,7 @@ def test_it_no_longer_happens_that(seed, steps):
 
 
 def test_groups_move_back_before_an_upgrade_is_finalised():
-    run(1, Plan(("upgrade", "empty disk"), ("queue",), brokers=2, release=PREVIOUS_COMMIT))
+    run(1, Plan(("upgrade", "empty disk"), ("queue",), brokers=2, release=THIRD_COMMIT))
 
 
 @pytest.mark.turns("commit")

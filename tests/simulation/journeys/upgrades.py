@@ -31,7 +31,7 @@ async def upgrade(journey):
 async def roll_back(journey):
     """Some nodes or all, and then forward again."""
     site = journey.sites[0]
-    if _is_finalised(site):
+    if _is_finalised(site) and _has_new_levels(site):
         return
     nodes, (before, now) = site.cluster.nodes, site.cluster.releases
     nodes = journey.rng.choice([nodes, nodes, journey.rng.sample(nodes, 1)])
@@ -46,6 +46,11 @@ async def finalise(journey):
     await until(lambda: _is_finalised(site), "the upgrade is not finalised")
     await trio.sleep(1)
     await journey.use_features()
+
+
+def _has_new_levels(site):
+    """Otherwise the way back stays open."""
+    return site.cluster.releases[0].module("metadata.features").NEW_CLUSTER_LEVELS != NEW_CLUSTER_LEVELS
 
 
 def _is_finalised(site):
@@ -73,7 +78,7 @@ async def _roll(journey, nodes, release, *, is_hasty=False):
 
 async def _check_refused(site):
     """Some node has never had this release."""
-    if site.cluster.releases[0].module("metadata.features").NEW_CLUSTER_LEVELS != NEW_CLUSTER_LEVELS:
+    if _has_new_levels(site):
         with suppress(ClientError):
             async with site.client() as client:
                 await Admin(client).update_features(NEW_CLUSTER_LEVELS)

@@ -26,7 +26,7 @@ from barnabas.runtime.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
 from barnabas.storage.bucket.errors import BucketError
 from tests.simulation.world.disk import Platter, SimulatedDisk
-from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, SECOND_COMMIT, before
+from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, SECOND_COMMIT, THIRD_COMMIT, before
 
 
 class Release:
@@ -81,7 +81,7 @@ class PreviousRelease(Release):
     """The modules that have moved since, with the paths that they had."""
 
     def __init__(self) -> None:
-        self.failure = self.module("server.failure").NodeFailure
+        self.failure = self.module("runtime.failure").NodeFailure
         self._images: dict[int, tuple[Any, Any]] = {}
         """By the ids of the images of the release before: these, and what this release has for them."""
 
@@ -122,7 +122,7 @@ class PreviousRelease(Release):
 
     def _environment(self, environment: Environment) -> Any:
         """The same network, disks and clocks, in the class of the release."""
-        kind = self.module("server.environment").Environment
+        kind = self.module("runtime.environment").Environment
         parts = {name: getattr(environment, name) for name in kind.__match_args__}
         if "bucket" in parts:
             errors = self.module("storage.bucket.errors")
@@ -131,7 +131,7 @@ class PreviousRelease(Release):
 
     def _settings(self, settings: Settings) -> Any:
         """Those settings that the release knows."""
-        module = self.module("server.settings.settings")
+        module = self.module("runtime.settings.settings")
         names = module.node_definitions()
         known = (given for given in settings.given.values() if given.name in names)
         return module.Settings(module.Given(given.name, given.text, given.place) for given in known)
@@ -155,14 +155,25 @@ class PreviousRelease(Release):
         return self.module("raft.voters").VoterEndpoint
 
 
-class SecondRelease(PreviousRelease):
+class ThirdRelease(PreviousRelease):
+    """The third release, which had no package `runtime`."""
+
+    commit = THIRD_COMMIT
+    former_names: ClassVar[dict[str, str]] = {
+        "runtime.environment": "server.environment",
+        "runtime.failure": "server.failure",
+        "runtime.settings.settings": "server.settings.settings",
+    }
+
+
+class SecondRelease(ThirdRelease):
     """The second release, whose packages had few subpackages."""
 
     commit = SECOND_COMMIT
-    former_names: ClassVar[dict[str, str]] = {
+    former_names: ClassVar[dict[str, str]] = ThirdRelease.former_names | {
         "broker.partitions.follower": "broker.partition_follower",
         "broker.partitions.leader": "broker.partition_leader",
-        "server.settings.settings": "server.settings",
+        "runtime.settings.settings": "server.settings",
         "server.startup.format": "server.format",
         "storage.disk.disk": "storage.disk",
         "storage.log.partition_log": "storage.log",
@@ -213,7 +224,7 @@ class _EarlierBucket:
 
 def earlier_release(commit: str) -> Release:
     """The release of this commit."""
-    return {PREVIOUS_COMMIT: PreviousRelease, SECOND_COMMIT: SecondRelease, FIRST_COMMIT: FirstRelease}[commit]()
+    return {each.commit: each for each in (PreviousRelease, ThirdRelease, SecondRelease, FirstRelease)}[commit]()
 
 
 def _read(image: Any, values: Iterable[bytes]) -> MetadataImage:

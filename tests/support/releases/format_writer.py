@@ -256,7 +256,9 @@ def keep(home: Path, target: Path) -> None:
     for properties in target.glob("*/*.properties"):
         properties.write_text(properties.read_text().partition("log.dirs=")[0])
     for file in filter(Path.is_file, target.rglob("*")):
-        assert bytes(home) not in file.read_bytes(), f"{file} has a path of this machine"
+        # The metadata records the bucket's URL. To the tests, it is a bucket that has moved.
+        content = file.read_bytes().replace((home / "bucket").as_uri().encode(), b"")
+        assert bytes(home) not in content, f"{file} has a path of this machine"
 
 
 if __name__ == "__main__":

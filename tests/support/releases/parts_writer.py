@@ -19,9 +19,10 @@ INSERT INTO sales VALUES ('tea', 1); INSERT INTO sales VALUES ('tea', 2); INSERT
 
 async def write_parts(site: Site) -> None:
     async with site.cluster() as cluster, Admin(cluster) as admin:
-        topics = ("archive", "jobs", "lines", "purchases", "baskets", "minutes", "visits")
+        topics = ("archive", "trimmed", "jobs", "lines", "purchases", "baskets", "minutes", "visits")
         await admin.create_topics([NewTopic(name, 1, 2) for name in topics])
         await _bucket(site, admin)
+        await _trim(site, admin)
         await _queue(site, admin)
     for write in (_connect, _sql, _streams):
         await write(site)
@@ -41,6 +42,13 @@ async def _bucket(site: Site, admin: Admin) -> None:
     await site.move_to_bucket("archive", end=2)
     await admin.alter_configs("topic", {"archive": {"local.retention.bytes": "-2"}})
     await site.send("archive", "local 2")
+
+
+async def _trim(site: Site, admin: Admin) -> None:
+    """The log starts within a segment that only the bucket has."""
+    await site.send("trimmed", "deleted 0", "kept 1")
+    await site.move_to_bucket("trimmed", end=2)
+    await admin.delete_records({("trimmed", 0): 1})
 
 
 async def _queue(site: Site, admin: Admin) -> None:

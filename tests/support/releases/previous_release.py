@@ -18,12 +18,16 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
-PREVIOUS_COMMIT: Final = "83a94840"
+FOURTH_COMMIT: Final = "6f267224"
+"""Its replicas may dispute a start that they have from an earlier release."""
+THIRD_COMMIT: Final = "83a94840"
+"""Its files have no checksums."""
 SECOND_COMMIT: Final = "6defb92"
 """It has neither share groups nor streams groups."""
 FIRST_COMMIT: Final = "58406ff"
 """Its metadata version is lower, so its clusters need `barnabas features upgrade`."""
-OLDER_COMMITS: Final = (SECOND_COMMIT, FIRST_COMMIT)
+PREVIOUS_COMMIT: Final = FOURTH_COMMIT
+OLDER_COMMITS: Final = (THIRD_COMMIT, SECOND_COMMIT, FIRST_COMMIT)
 REPOSITORY: Final = Path(__file__).parents[3]
 
 _NAME: Final = re.compile(

@@ -18,20 +18,37 @@ from barnabas.metadata.records import (
 )
 
 RELEASED = {
-    0: "broker_id broker_epoch incarnation_id endpoints features rack fenced in_controlled_shutdown log_dirs",
+    0: "broker_id broker_epoch incarnation_id endpoints features rack fenced in_controlled_shutdown log_dirs "
+    "cordoned_log_dirs host_id",
     1: "broker_id broker_epoch",
     2: "name topic_id",
     3: "partition_id topic_id replicas isr leader leader_epoch partition_epoch directories removing_replicas "
-    "adding_replicas leader_recovery_state elr last_known_elr",
+    "adding_replicas leader_recovery_state elr last_known_elr emptied removed balancer_rate cancelled blank "
+    "cuts bucket uploaded emptied_epoch",
     4: "resource_type resource_name name value",
-    5: "partition_id topic_id isr leader replicas removing_replicas adding_replicas leader_recovery_state directories "
-    "elr last_known_elr",
+    5: "partition_id topic_id isr leader replicas removing_replicas adding_replicas leader_recovery_state "
+    "directories elr last_known_elr emptied removed balancer_rate cancelled blank cuts bucket uploaded "
+    "emptied_epoch",
     9: "topic_id",
+    10: "token_id owner requester renewers issue_timestamp_ms max_timestamp_ms expiry_timestamp_ms",
+    11: "name mechanism salt stored_key server_key iterations",
     12: "name feature_level",
+    14: "entity key value",
     15: "broker_id broker_epoch next_producer_id",
-    17: "broker_id broker_epoch fenced in_controlled_shutdown log_dirs",
-    20: "",
-    27: "controller_id incarnation_id endpoints features",
+    17: "broker_id broker_epoch fenced in_controlled_shutdown log_dirs cordoned_log_dirs",
+    18: "id resource_type resource_name pattern_type principal host operation permission_type",
+    19: "id",
+    20: "request_id api_key version answer restored_end restored_epoch",
+    22: "name mechanism",
+    26: "token_id",
+    27: "controller_id incarnation_id endpoints features is_gone",
+    1000: "epochs start_offsets",
+    1001: "name link_id bootstrap_servers source source_cluster_id topics excluded_topics groups acls schemas paused "
+    "throttle replication_factor is_closing sync_interval_ms",
+    1002: "name",
+    1003: "topic_id link source_topic_id state notes_gaps",
+    1004: "topic_id partition_id version source_epochs stop_reason stop_offset stop_detail end_offset sealed "
+    "cut_offset cut_epoch caught_up_ms sealed_epoch",
 }
 """The fields of each type in the previous release. After a release, add what it has added."""
 
