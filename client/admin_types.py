@@ -218,7 +218,7 @@ class BrokerDisks:
     damaged: Sequence[str] = ()
     """For each replica that has refused a reader at a damaged batch, the file and the byte."""
     disputed_starts: Sequence[str] = ()
-    """The partitions whose copies start at different offsets after an upgrade."""
+    """The partitions whose copies start at different offsets. Only brokers of release 0.4 report any."""
 
 
 @dataclass(frozen=True, slots=True)

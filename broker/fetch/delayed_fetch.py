@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from barnabas.broker.fetch.fetch_params import MIRROR_CLIENT, FetchParams
+from barnabas.broker.fetch.fetch_params import FetchParams
 from barnabas.broker.fetch.fetch_session import FetchContext, SessionPartition, TopicKey
 from barnabas.broker.fetch.replication_throttle import later
 from barnabas.broker.fetch.whole_batches import whole_batches
@@ -33,13 +33,6 @@ from barnabas.broker.partitions.remote_logs import (
     RemoteRecords,
     is_remote,
     remote_logs_or_error,
-)
-from barnabas.broker.partitions.unconfirmed_starts import (
-    DisputedStart,
-    check_reader,
-    offer_start,
-    offer_to_mirror,
-    start_for_followers,
 )
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
@@ -233,8 +226,6 @@ class PendingFetch(msgspec.Struct, eq=False):
                 data.preferred_read_replica, data.aborted_transactions = preferred, None
                 look.urgent = self._urgent = True
                 return
-        if partition.log.unconfirmed_start:
-            self._guard_start(partition, look)
         diverging = diverging_epoch(partition.log, asked.last_fetched_epoch, asked.fetch_offset)
         if diverging is not None:
             self._describe(partition, look)
@@ -280,20 +271,6 @@ class PendingFetch(msgspec.Struct, eq=False):
                     ErrorCode.NOT_LEADER_OR_FOLLOWER
                 )  # reported when the wait times out, so that clients do not retry at once
             partition.readers.watch(asked, from_follower=params.from_follower)
-
-    def _guard_start(self, partition: Partition, look: _Look) -> None:
-        start, end = look.asked.log_start_offset, look.asked.fetch_offset
-        if not self._params.from_follower:
-            check_reader(partition, end)
-            if self._params.client_id.startswith(MIRROR_CLIENT):
-                look.data.offered_start = offer_to_mirror(partition)
-                look.urgent = look.data.offered_start >= 0
-            return
-        offered = offer_start(partition, self._params.replica_id, start, end, self._host.wall_clock_ms())
-        look.data.offered_start = offered
-        look.urgent = start != partition.log.log_start_offset  # the records in dispute may expire
-        if offered >= 0 and start < end < partition.log.log_start_offset:
-            raise DisputedStart("a follower of 0.3 would delete a log that is out of range")
 
     def _look_in_bucket(self, partition: Partition, look: _Look, max_bytes: int, limit: int, first: bool) -> None:
         if self._params.from_follower:
@@ -354,8 +331,6 @@ class PendingFetch(msgspec.Struct, eq=False):
         data.high_watermark = partition.high_watermark
         data.last_stable_offset = partition.last_stable_offset
         data.log_start_offset = partition.log.log_start_offset
-        if partition.log.unconfirmed_start and self._params.from_follower:
-            data.log_start_offset = start_for_followers(partition)
         data.aborted_transactions = [] if self._params.read_committed else None
 
     # Answering

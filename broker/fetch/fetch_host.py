@@ -26,10 +26,6 @@ class FetchHost(Protocol[Fetch_contra]):
         """The time in seconds."""
         ...
 
-    def wall_clock_ms(self) -> int:
-        """The time of records."""
-        ...
-
     def find(self, topic: TopicKey, index: int) -> Partition:
         """The replica on this broker. WireError if there is none."""
         ...

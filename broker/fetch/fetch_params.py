@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
 
 import msgspec
 
 from barnabas.broker.fetch.fetch_session import TopicKey
-
-MIRROR_CLIENT: Final = "barnabas-mirror-"
-"""How the client id of a link's fetches begins."""
 
 
 class FetchParams(msgspec.Struct, kw_only=True):
@@ -29,7 +25,6 @@ class FetchParams(msgspec.Struct, kw_only=True):
     """Returns whether the client may read a topic. None allows all topics."""
     quota: Callable[[], int | None] | None = None
     """Returns the most bytes that the client's quota allows now, or None if it has no quota."""
-    client_id: str = ""
     from_follower: bool = False
     leader_only: bool = False
 

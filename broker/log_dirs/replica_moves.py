@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from barnabas.broker.partitions.unconfirmed_starts import DisputedStart, check_movable
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.runtime.logging import get_logger
@@ -70,7 +69,6 @@ class ReplicaMoves:
             raise WireError(partition.error)
         if self._manager.logs.directory_of(partition.log) is not target and self._targets.get(partition) is not target:
             self.check_room(target, partition.log.size)
-            check_movable(partition)
         self._enqueue(partition, target)
 
     def check_room(self, target: LogDirectory, size: int) -> None:
@@ -129,7 +127,6 @@ class ReplicaMoves:
         source = manager.logs.directory_of(partition.log).path if not partition.error else ""
         is_done = False
         try:
-            check_movable(partition)
             while not is_done and self._is_wanted(partition, target):
                 is_done = await self._copy(partition, target)
         except StorageError as error:
@@ -137,8 +134,6 @@ class ReplicaMoves:
             if error.is_shortage and self._is_wanted(partition, target):
                 await trio.sleep(_FULL_SECONDS)
                 return
-        except DisputedStart:
-            pass  # it is logged
         except (CorruptRecords, MissingSegment) as error:
             name = f"{partition.topic}-{partition.index}"
             log.error("replica not moved, because its log is damaged", replica=name, source=source, reason=str(error))

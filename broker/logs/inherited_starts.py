@@ -35,8 +35,7 @@ def _was_ordered(log: PartitionLog, directory: LogDirectory) -> bool:
     if start in log.local_starts.offsets:
         return True  # no release with tiers moves the start of such a log for a lack of segments
     is_noted = directory.is_inherited and directory.log_start_offsets.get((log.topic, log.partition)) == start
-    is_applied = log.unconfirmed_start is None or log.unconfirmed_start.is_applied
-    return is_noted and is_applied and start == log.log_end_offset  # a trim to the end
+    return is_noted and start == log.log_end_offset  # a trim to the end
 
 
 def judge_leader(log: PartitionLog, leader_id: int, image: MetadataImage) -> None:

@@ -30,7 +30,7 @@ log = get_logger("barnabas.broker.log_loading")
 T = TypeVar("T")
 
 _NAMED: Final = 5
-"""The most folders or topics that one log line names."""
+"""The most folders that one log line names."""
 _RETRY_SECONDS: Final = 0.5
 
 
@@ -74,7 +74,6 @@ class LogLoader:
         self.progress: Final = LoadProgress()
         self.displaced: Final = set[tuple[str, int]]()
         """Partitions that have had records here, and whose folders named another topic."""
-        self._unverified: Final = set[str]()
         self._logs = logs
         self._log_config = log_config
         self._wanted = wanted
@@ -116,15 +115,6 @@ class LogLoader:
             for mine in by_directory.values():
                 for part in _dealt(mine, self._threads_per_directory):
                     nursery.start_soon(self._load_some, part)
-        if self._unverified:
-            log.warning(
-                "inherited logs have offsets that no checksum has covered",
-                topics=len(self._unverified),
-                first=sorted(self._unverified)[:_NAMED],
-                why="they are compacted or trimmed, so a flipped bit can leave them valid",
-                advice="if they have other replicas, run `barnabas topic verify` before the next broker restarts",
-            )
-            self._unverified.clear()
 
     async def _load_some(self, loads: list[LogLoad]) -> None:
         for load in loads:
@@ -184,8 +174,6 @@ class LogLoader:
         elif isinstance(found, PartitionLog) and newer is None:
             for note in found.recovery_notes:
                 log.warning("log repaired", topic=load.topic, partition=load.partition, what=note)
-            if found.is_inherited and (found.log_start_offset or (found.size and found.config.compact)):
-                self._unverified.add(load.topic)
             self._logs.add(load, found)
         elif isinstance(found, PartitionLog) or found.is_log:
             key, has_id = (load.topic, load.partition), found.topic_id != ZERO_UUID  # a power cut may take the id

@@ -202,8 +202,6 @@ class Partition:
             # The last case is metadata older than the log. Leading in an old epoch would wipe out the later epochs in
             # the log.
             return False
-        if state.leader_epoch > self.leader_epoch:
-            self.log.start_dispute = None
         return self._lead(state, now) if state.leader == self.broker_id else self._follow(state)
 
     def _lead(self, state: PartitionState, now: float) -> bool:

@@ -62,8 +62,6 @@ class Fetched(msgspec.Struct, frozen=True):
     records: memoryview | None
     high_watermark: int
     log_start_offset: int
-    offered_start: int = -1
-    """See `broker/partitions/unconfirmed_starts.py`."""
 
 
 class Diverged(msgspec.Struct, frozen=True):
@@ -82,7 +80,6 @@ class OutOfRange(msgspec.Struct, frozen=True):
 
     key: Key
     leader_epoch: int
-    offered_start: int = -1
 
 
 class MovedToBucket(msgspec.Struct, frozen=True):
@@ -385,14 +382,15 @@ class ReplicaFetcher:
         partition = self._partitions.get(key)
         if partition is None or not partition.is_answered_by(request_number) or partition.delayed_until is not None:
             return None
+        # A leader of 0.4 may give its start only as an offer, and then has another error for an offset before it.
         if not answer.error_code:
             if answer.diverging_epoch.epoch != _UNKNOWN or answer.diverging_epoch.end_offset != _UNKNOWN:
                 return Diverged(key, answer.diverging_epoch.epoch, answer.diverging_epoch.end_offset)
             records = answer.records if isinstance(answer.records, memoryview) else None
-            return Fetched(key, records, answer.high_watermark, answer.log_start_offset, answer.offered_start)
+            return Fetched(key, records, answer.high_watermark, max(answer.log_start_offset, answer.offered_start))
         error = ErrorCode.of(answer.error_code)
         if error == ErrorCode.OFFSET_OUT_OF_RANGE or partition.offset < answer.offered_start:
-            return OutOfRange(key, partition.leader_epoch, answer.offered_start)
+            return OutOfRange(key, partition.leader_epoch)
         if error == ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE:
             self.pause(key, inf)
             return MovedToBucket(key)

@@ -26,7 +26,6 @@ from msgspec.structs import replace
 from barnabas.broker.channels.peer_channels import PeerUnavailable
 from barnabas.broker.metadata.lost_leaders import LostLeaders
 from barnabas.broker.partitions.remote_logs import remote_logs_or_error
-from barnabas.broker.partitions.unconfirmed_starts import copy_again, may_take, share_doubt, start_to_follow
 from barnabas.broker.replication.local_tail import (
     EARLIEST,
     LATEST,
@@ -373,19 +372,14 @@ class LeaderFetcher:
                 end = partition.truncate_diverged(outcome.epoch, outcome.end_offset, now_ms)
                 say = log.warning if end < committed else log.info
                 say("truncated", topic=partition.topic, partition=partition.index, before=before, end=end)
-            elif not (
-                replica_log.unconfirmed_start
-                and copy_again(partition, max(outcome.log_start_offset, outcome.offered_start), now_ms)
-            ):
+            else:
                 result = partition.append_as_follower(records if fits else None, outcome.high_watermark, now_ms)
                 if result is not None:
                     size = result.size
                     self._manager.statistics.replication_bytes_in += result.size
                     self._manager.flusher.appended(partition, now_ms)
-                start = outcome.log_start_offset
-                if outcome.offered_start >= 0 or replica_log.unconfirmed_start or replica_log.start_dispute:
-                    start = start_to_follow(partition, start, outcome.offered_start, now_ms)
-                if (start := partition.start_as_follower(start)) > replica_log.log_start_offset:
+                start = partition.start_as_follower(outcome.log_start_offset)
+                if start > replica_log.log_start_offset:
                     self._manager.log_starts.move_to(partition, start)
         except StorageError as error:
             self._manager.storage_failed(error)
@@ -465,12 +459,8 @@ class LeaderFetcher:
         replica_log, now_ms = partition.log, self._manager.wall_clock_ms()
         before = replica_log.log_end_offset
         try:
-            if not may_take(partition, outcome.offered_start, now_ms, f"broker {self.leader_id}"):
-                self._core.delay(outcome.key, trio.current_time())
-                return
             if earliest > before or latest < replica_log.log_start_offset:
                 partition.restart_at(earliest, now_ms)
-                share_doubt(partition, outcome.offered_start)
             elif latest < before:
                 partition.truncate_to(latest, now_ms)
         except StorageError as error:

@@ -8,7 +8,6 @@ from struct import Struct
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from barnabas.broker.partitions.remote_logs import RemoteLogs, RemoteRecords, is_remote, remote_logs_or_error
-from barnabas.broker.partitions.unconfirmed_starts import check_reader
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import BATCH_OVERHEAD, LOG_OVERHEAD, MAGIC, TRANSACTIONAL_FLAG
 from barnabas.storage.disk.disk import File, LogSlice
@@ -81,7 +80,6 @@ class LogReader:
 
         If they must come from the bucket first, raises NotDownloaded and calls `wake` later.
         """
-        check_reader(self._partition, offset)
         if not is_remote(self._partition, offset):
             return self._partition.log.locate(offset, _AT_ONCE, end)
         try:

@@ -26,7 +26,6 @@ from barnabas.broker.tiering.known_bucket import (
 from barnabas.broker.tiering.later_epochs import Fenced, ask_for_later_epoch
 from barnabas.broker.tiering.local_retention import (
     LastCopy,
-    check_inherited_start,
     delete_expired,
     gives_up_remote_records,
     is_trusted,
@@ -130,8 +129,8 @@ class Leadership:
     async def work(self) -> None:
         """Take steps until nothing is left to do now.
 
-        Raises Superseded, Fenced, WrongBucket, MissingRecords, LastCopy, UnrecordedBucket, DisputedStart,
-        StorageError and the errors of a `RemoteLog`.
+        Raises Superseded, Fenced, WrongBucket, MissingRecords, LastCopy, UnrecordedBucket, StorageError and the
+        errors of a `RemoteLog`.
         """
         self.awaited = self._failed_deletion = None
         is_done = False
@@ -240,7 +239,6 @@ class Leadership:
         self._complete_epochs(head)
         self.stop_waiting()
         self.report_bucket()
-        await check_inherited_start(self._resources, self._remote, head)  # readers go on meanwhile
         return head
 
     async def _check_unreported(self, head: Head) -> None:

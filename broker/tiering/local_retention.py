@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 import trio
 from msgspec import UNSET
 
-from barnabas.broker.partitions.unconfirmed_starts import compare_with_bucket
 from barnabas.broker.restore.leader_claims import is_claimed
 from barnabas.broker.tiering.resources import Resources, Superseded, check_unchanged
 from barnabas.broker.tiering.uploads import outline, segments_after
@@ -66,40 +65,14 @@ def retained_start(partition: Partition, head: Head, now_ms: int, pages: Pages) 
     return retained_from(head.log, local, partition.log.config, now_ms, pages)
 
 
-async def check_inherited_start(resources: Resources, remote: RemoteLog, head: Head) -> None:
-    """Raises like `settle_start`."""
-    partition, generation = remote.partition, remote.partition.log.generation
-
-    def compare(pages: Pages) -> None:
-        check_unchanged(partition, generation)
-        kept, is_full = range(0), False
-        if head.sequence and not gives_up_remote_records(partition.log.config):
-            kept = range(retained_start(partition, head, resources.now_ms(), pages), head.log.end)
-            is_full = _is_full(partition, head)
-        compare_with_bucket(partition, kept, is_full=is_full)
-
-    if partition.log.unconfirmed_start is not None:
-        await remote.with_pages(compare)
-
-
-def _is_full(partition: Partition, head: Head) -> bool:
-    config = partition.log.config
-    local = sum(
-        outline(segment, head.log.end, end).bytes for segment, end in segments_after(partition.log, head.log.end)
-    )
-    return config.delete and 0 <= config.retention_bytes <= head.log.bytes + local
-
-
 async def settle_start(resources: Resources, remote: RemoteLog, head: Head) -> None:
     """Take back the bucket's records before the log's start, unless they were given up or have expired.
 
-    Raises DisputedStart, Superseded, StorageError and the errors of a `RemoteLog`.
+    Raises Superseded, StorageError and the errors of a `RemoteLog`.
     """
     partition, log, generation = remote.partition, remote.partition.log, remote.partition.log.generation
     if not head.sequence or log.certain_start == log.log_start_offset:
         return
-    if head.log.end < log.log_start_offset:  # going back would leave a gap
-        await check_inherited_start(resources, remote, head)
 
     def first_kept(pages: Pages) -> int:
         check_unchanged(partition, generation)

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from barnabas.broker.partitions.unconfirmed_starts import DisputedStart
 from barnabas.broker.tiering.continuing import must_await_bucket
 from barnabas.broker.tiering.known_bucket import WrongBucket
 from barnabas.broker.tiering.later_epochs import Fenced
@@ -219,7 +218,6 @@ class TieredReplica:
             return str(error), True
         except (
             *REMOTE_ERRORS,
-            DisputedStart,
             LastCopy,
             MissingRecords,
             OtherBucket,

@@ -11,10 +11,8 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeAlias
 
 from barnabas.broker.partitions.partition import Partition
-from barnabas.broker.partitions.unconfirmed_starts import dispute_of
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.replicas.replica_manager import ReplicaManager
-from barnabas.metadata.features import Release
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.log_dirs import LogDirsAnswer
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest
@@ -95,21 +93,7 @@ class DescribeLogDirsHandler:
             tiers=list(self._tiered(wanted)),
             failing_apis=sorted({each.api_name for each in self._injected}),
             damaged=[found for each in self._replicas if (found := each.log.found_damage)],
-            disputed_starts=list(self._disputes()),
         )
-
-    def _disputes(self) -> Iterator[str]:
-        replicas = self._replicas
-        now_ms, is_upgrading = (
-            replicas.wall_clock_ms(),
-            not replicas.metadata.image.features.has_release(Release.FOURTH),
-        )
-        for each in list(replicas):
-            try:
-                if not each.error and (reason := dispute_of(each, now_ms, is_upgrading=is_upgrading)):
-                    yield reason
-            except StorageError as error:
-                replicas.storage_failed(error)
 
     def _tiered(self, wanted: Callable[[str, int], bool]) -> Iterator[LogDirsAnswer.TieredReplica]:
         if self._tiers is not None:

@@ -11,14 +11,12 @@ from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.partitions.mirrored import write_refusal
 from barnabas.broker.partitions.partition import NO_EPOCH
-from barnabas.broker.partitions.unconfirmed_starts import accept_trim, ends_doubt
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.produce.delayed_produce import PendingProduce
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.delete_records import DeleteRecordsRequest, DeleteRecordsResponse
 from barnabas.server.requests.dispatch import Handler, Request
-from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
@@ -66,9 +64,6 @@ class _Deletion:
                     self._delete(topic, offset, answer)
                 except WireError as error:
                     answer.error_code = error.code
-                except StorageError as error:
-                    self._manager.storage_failed(error)
-                    answer.error_code = ErrorCode.KAFKA_STORAGE_ERROR
         self._one_is_written()
 
     def _delete(self, topic: str, offset: int, answer: Answer) -> None:
@@ -76,7 +71,6 @@ class _Deletion:
         if topic in INTERNAL_TOPICS:
             raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION)
         start = _new_start(partition, offset)
-        accept_trim(partition, start)
         self._begun.append((partition, start, answer))
         self._unwritten += 1
         self._manager.log_starts.move_to(partition, start, self._one_is_written)
@@ -113,8 +107,6 @@ class _Deletion:
 def _new_start(partition: Partition, offset: int) -> int:
     """The new start of the log. WireError if these records cannot be deleted."""
     partition.check(NO_EPOCH, leader_only=True)
-    if ends_doubt(partition, offset) and offset <= partition.high_watermark:
-        return offset
     if partition.mirror is not None:
         raise write_refusal(partition.topic, partition.mirror)
     config = partition.log.config

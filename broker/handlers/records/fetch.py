@@ -90,7 +90,7 @@ class FetchHandler:
         if params.from_follower:
             self._heard(params.replica_id, now)
         else:
-            params.quota, params.client_id = self._quota_of(request), request.header.client_id or ""
+            params.quota = self._quota_of(request)
         PendingFetch(manager, context, params, partial(self._reply, request, params)).start()
 
     def _check_rights(self, request: Request[FetchRequest], context: FetchContext, params: FetchParams) -> None:

@@ -7,7 +7,6 @@ from functools import partial
 from typing import Final
 
 from barnabas.broker.context import BrokerContext
-from barnabas.broker.fetch.fetch_params import MIRROR_CLIENT
 from barnabas.broker.mirroring.copying import sealing
 from barnabas.broker.mirroring.copying.limits import FetchMemory
 from barnabas.broker.mirroring.copying.link_fetcher import LinkFetcher
@@ -105,7 +104,7 @@ class Copier:
     def _fetcher_of(self, link: MirrorLinkRecord) -> LinkFetcher:
         context, fetcher = self._context, self._fetchers.get(link.name)
         if fetcher is None:
-            client_id = MIRROR_CLIENT + link.name
+            client_id = f"barnabas-mirror-{link.name}"
             connect = partial(
                 source_cluster, link, context.environment.network, context.rng, client_id, _SOURCE_TIMEOUT
             )

@@ -247,7 +247,7 @@ class Lane:
             if end >= 0 and copy in self._asking and copy.is_copying:
                 self._confirmed.add(copy)
                 if answer is not None:
-                    copy.told(answer.log_start_offset, answer.last_stable_offset, answer.offered_start)
+                    copy.told(answer.log_start_offset, answer.last_stable_offset)
                 copy.heard(end, at)
                 self._is_behind |= end > copy.end_offset
 

@@ -28,7 +28,6 @@ from barnabas.broker.mirroring.copying.lag import Lag
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
 from barnabas.broker.partitions.remote_logs import is_remote, remote_logs_or_error
-from barnabas.broker.partitions.unconfirmed_starts import accept_trim, may_take
 from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.metadata.mirror_records import MirrorPartitionRecord, MirrorState, MirrorTopicRecord, StopReason
 from barnabas.protocol.records.batch import RecordBatch, iter_batches
@@ -91,7 +90,7 @@ class PartitionCopy:
         self._send_report: Final = send_report
         self._is_closed = False
         self._has_source_end = False
-        self._source_start = self._start_to_take = 0
+        self._source_start = 0
         self._source_stable = -1
         self._is_trimming = False
         self._last_timestamp = -1
@@ -230,7 +229,7 @@ class PartitionCopy:
             self._send_report(self)
 
     def _maybe_trim(self) -> None:
-        start = min(self._start_to_take, self._role.high_watermark)
+        start = min(self._source_start, self._role.high_watermark)
         if start > self.partition.log.log_start_offset and not self._is_trimming:
             self._is_trimming = True
             self._manager.log_starts.move_to(self.partition, start, self._trimmed)
@@ -296,16 +295,9 @@ class PartitionCopy:
             except StorageError as error:
                 self._manager.storage_failed(error)
 
-    def told(self, start: int, stable: int, offered: int = -1) -> None:
-        """The source's log start and last stable offset. `offered` is that start while it is unconfirmed."""
+    def told(self, start: int, stable: int) -> None:
+        """The source's log start and last stable offset."""
         self._source_start, self._source_stable = start, stable
-        try:
-            if offered < 0:
-                accept_trim(self.partition, start)
-            if may_take(self.partition, offered, self._manager.wall_clock_ms(), "the mirror's source"):
-                self._start_to_take = start
-        except StorageError as error:
-            self._manager.storage_failed(error)
 
     def heard(self, source_end: int, at: float) -> None:
         """The source's log agreed with the copy at that time, and ended here. Its records have been offered."""

@@ -22,7 +22,6 @@ from barnabas.operations.comparison import Comparison, read_both
 from barnabas.operations.errors import OperationError
 from barnabas.operations.offset_resets import Target, places_of
 from barnabas.operations.records.slices import Entry, read_slice
-from barnabas.operations.wording import listed
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.records.batch import CorruptRecords
@@ -49,18 +48,13 @@ class ComparedReplica:
     problem: str | None = None
     note: str | None = None
 
-    @property
-    def differs(self) -> bool:
-        return self.problem is not None and not self.problem.startswith("not compared")
-
 
 class _Policy:
     """Why healthy replicas of a topic may differ."""
 
-    def __init__(self, settings: Mapping[str, str | None], clock: Callable[[], float], *, is_brief: bool) -> None:
+    def __init__(self, settings: Mapping[str, str | None], clock: Callable[[], float]) -> None:
         cleanup = settings.get("cleanup.policy") or "delete"
         self.is_compacted: Final = "compact" in cleanup
-        self.only_starts: Final = is_brief and not self.is_compacted
         self.is_tiered: Final = (settings.get("remote.storage.enable") or "").lower() == "true"
         self._max_ms, self._max_bytes = (
             int(settings.get(name) or -1) if "delete" in cleanup else -1 for name in ("retention.ms", "retention.bytes")
@@ -82,16 +76,9 @@ class _Policy:
 
 
 async def compare_replicas(
-    admin: Admin,
-    wanted: Mapping[str, Collection[int]],
-    clock: Callable[[], float] = time.time,
-    *,
-    is_brief: bool = False,
+    admin: Admin, wanted: Mapping[str, Collection[int]], clock: Callable[[], float] = time.time
 ) -> list[ComparedReplica]:
-    """Read these topics or partitions, or all. Records that a replica has given to the bucket do not count.
-
-    `is_brief`: read only where damage can leave a valid log, which is at its start unless it is compacted.
-    """
+    """Read these topics or partitions, or all. Records that a replica has given to the bucket do not count."""
     cluster, wanted = admin.cluster, wanted or {each.name: () for each in await admin.list_topics()}
     if not wanted:
         raise OperationError("there is no topic that you may see")
@@ -104,28 +91,9 @@ async def compare_replicas(
         if isinstance(found := described[place[0]], BrokerError):
             compared.append(ComparedReplica(*place, None, None, problem=f"not compared: {found}"))
         else:
-            policy = _Policy({it.name: it.value for it in found}, clock, is_brief=is_brief)
+            policy = _Policy({it.name: it.value for it in found}, clock)
             compared += await _compare_partition(cluster, place, policy)
     return compared
-
-
-async def check_before_upgrade(admin: Admin, clock: Callable[[], float] = time.time) -> list[str]:
-    """Raises OperationError if replicas from before 0.4 differ. Returns warnings about those that it cannot read."""
-    release = (await admin.describe_features()).get("barnabas.version")
-    if release is None or release.level or not await admin.list_topics():
-        return []
-    try:
-        compared = await compare_replicas(admin, {}, clock, is_brief=True)
-    except BrokerError as error:  # a topic may just have been deleted
-        raise OperationError(f"the replicas cannot be compared: {error}. Try again, or add --no-verify") from None
-    disks = (await admin.describe_log_dirs(admin.cluster.view.nodes)).values()
-    disputes = [reason for each in disks if not isinstance(each, ClientError) for reason in each.disputed_starts]
-    if different := [f"{it.topic}-{it.partition}: {it.problem}" for it in compared if it.differs] or disputes:
-        raise OperationError(
-            f"copies differ: {listed(different)}. Repair them as the upgrade notes say, or add --no-verify"
-        )
-    unread = [f"{it.topic}-{it.partition}: {it.problem}" for it in compared if it.problem]
-    return [f"run `barnabas topic verify` later, because of {listed(unread)}"] if unread else []
 
 
 async def _compare_partition(cluster: Cluster, place: Place, policy: _Policy) -> list[ComparedReplica]:
@@ -173,8 +141,6 @@ async def _compare(leader: _Replica, follower: _Replica, policy: _Policy) -> Com
             raise _Difference(f"{earlier} begins at offset {earlier.start}, and {later} at {later.start}") from None
         raise
     end, high_watermark = max(each.stable_end for each in sides), max(each.high_watermark for each in sides)
-    if policy.only_starts:
-        end = min(end, max(start, later.start))
     comparison = Comparison(end, is_compacted=policy.is_compacted, names=(str(leader), str(follower)))
     for _ in comparison.readings():
         for each in sides:

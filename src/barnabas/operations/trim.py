@@ -43,7 +43,7 @@ async def plan_trim(admin: Admin, wanted: Selection, target: Target) -> list[Tri
     places = sorted(await places_of(admin, target, wanted, {}))
     before = await offsets_of(admin, Target("earliest"), places, {})
     repeated = {place for place in places if 0 < before[place] == target.places.get(place, target.offset)}
-    # A leader whose followers wait for the repeated trim may not tell its end.
+    # A leader of 0.4 whose followers wait for the repeated trim may not tell its end.
     after = before | await offsets_of(admin, target, [place for place in places if place not in repeated], {})
     return [Trim(it, before[it], max(after[it], before[it]), is_repeated=it in repeated) for it in places]
 

@@ -46,7 +46,6 @@ class FakeLog:
 
     def __init__(self, config: LogConfig | None = None) -> None:
         self.gap = None
-        self.unconfirmed_start = self.start_dispute = None
         self.config = config or LogConfig()
         self.records: list[tuple[int, int]] = []
         self.epochs = LeaderEpochs()

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from barnabas.cli.arguments.confirmation import Yes, confirm, warn
+from barnabas.cli.arguments.confirmation import Yes, confirm
 from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
@@ -15,7 +15,6 @@ from barnabas.cli.failures import UsageError
 from barnabas.cli.terminal.output import show_json, show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.operations.features import upgrade_features
-from barnabas.operations.replica_comparison import check_before_upgrade
 
 app = noun("Show and change the cluster's features and their levels.")
 
@@ -62,7 +61,7 @@ def upgrade(
     validate_only: Annotated[
         bool, typer.Option("--dry-run", "--validate-only", help="Only check that it could be done.")
     ] = False,
-    no_verify: Annotated[bool, typer.Option("--no-verify", help="Do not compare the replicas first.")] = False,
+    no_verify: Annotated[bool, typer.Option("--no-verify", help="Has no effect; see `topic verify`.")] = False,
     yes: Yes = False,
     as_json: AsJson = False,
     *,
@@ -71,7 +70,6 @@ def upgrade(
     """Turn on what the newer release brings, once all nodes run it.
 
     This raises metadata.version, share.version, streams.version and barnabas.version. It cannot be undone.
-    After 0.3, it first compares the starts of all replicas, and the records of compacted ones.
     """
     confirm(
         access,
@@ -79,9 +77,6 @@ def upgrade(
         "This cannot be undone, and older nodes can no longer join.",
         yes=yes or validate_only,
     )
-    if not no_verify:
-        with_admin(access, lambda admin: upgrade_features(admin, validate_only=True))
-        warn(with_admin(access, check_before_upgrade))
     levels = with_admin(access, lambda admin: upgrade_features(admin, validate_only=validate_only))
     _show(levels, validate_only=validate_only, as_json=as_json)
 

@@ -23,7 +23,6 @@ PARTITION_METADATA = "partition.metadata"
 LEADER_EPOCHS = "leader-epoch-checkpoint"
 MOVING_TO = "moving-to"
 LOST_RECORDS = "lost-records"
-INHERITED = "inherited"
 NEW_LOGS = "new-logs"
 RECENT_EPOCHS = "recent-epochs"
 

@@ -13,7 +13,6 @@ written again.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
 from threading import Lock as ThreadLock
 
 from barnabas.protocol.types import ZERO_UUID
@@ -31,15 +30,12 @@ from barnabas.storage.disk.checkpoint import (
     WrongChecksum,
     format_clean_shutdown,
     format_offsets,
-    has_checksum,
     parse_clean_shutdown,
     parse_offsets,
 )
 from barnabas.storage.disk.disk import Disk, Lock, StorageError
-from barnabas.storage.disk.file_kinds import take_over
 from barnabas.storage.disk.folder_names import DELETED, mark_of, marked, partition_of
-from barnabas.storage.disk.inherited_starts import inherited_starts
-from barnabas.storage.disk.reserve import if_there_is_room
+from barnabas.storage.disk.legacy import import_directory
 
 LOCK_FILE = ".lock"
 METADATA_TOPIC = "__cluster_metadata"
@@ -68,7 +64,7 @@ class LogDirectory:
         self.clean = False
         """Whether the last process that used it shut down cleanly."""
         self.is_inherited = False
-        """Whether that process was Apache Kafka or an earlier release."""
+        """Whether that process was Apache Kafka or a release without checksums."""
         self.previous_broker_epoch = -1
         """The broker epoch of the process that closed it cleanly."""
         self.logs = 0
@@ -104,7 +100,7 @@ class LogDirectory:
                 raise WrongDirectory(f"{self.path} has a new directory id, so it is on a different disk")
             self._lock = self.disk.lock(LOCK_FILE)
             self._read_checkpoints()
-            self._take_over()
+            self.is_inherited = import_directory(self.disk, self.partition_folders(), self._written, self._note)
             self._take_clean_mark()
         except StorageError as error:
             self.fail(error)
@@ -157,24 +153,6 @@ class LogDirectory:
             return {}
         self._written[name] = dict(offsets)
         return offsets
-
-    def _take_over(self) -> None:
-        """Apache Kafka and earlier releases write no checksums."""
-        filled = (name for name, offsets in self._written.items() if offsets)
-        foreign = [name for name in filled if not has_checksum(self.disk.read_file(name) or b"")]
-        if not foreign:
-            return
-        self.is_inherited, folders = True, self.partition_folders()
-        if LOG_START_OFFSETS in foreign:
-            starts = inherited_starts(self.disk, folders, self._note, clean=self.disk.exists(CLEAN_SHUTDOWN))
-            self.log_start_offsets, self._written[LOG_START_OFFSETS] = starts, dict(starts)
-        for folder, _, _ in folders:
-            with suppress(StorageError):  # whoever opens this log meets the error again
-                take_over(self.disk, folder)
-        self.disk.sync()
-        for name in foreign:
-            with if_there_is_room():
-                self.disk.write_file(name, format_offsets(self._written[name]))
 
     def _take_clean_mark(self) -> None:
         data = self.disk.read_file(CLEAN_SHUTDOWN)

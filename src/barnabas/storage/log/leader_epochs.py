@@ -56,10 +56,6 @@ class LeaderEpochs:
         """The newest epoch, -1 if there is none."""
         return self._epochs[-1] if self._epochs else UNDEFINED_EPOCH
 
-    def first_offset(self, default: int) -> int:
-        """Where the oldest epoch begins."""
-        return self._starts[0] if self._starts else default
-
     def assign(self, epoch: int, start_offset: int) -> None:
         """Epoch `epoch` begins at `start_offset`, unless it is known already. Removes entries that contradict this."""
         epochs, starts = self._epochs, self._starts

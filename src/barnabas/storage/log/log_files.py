@@ -11,9 +11,8 @@ from functools import partial
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.config import LogConfig
-from barnabas.storage.disk.checkpoint import INHERITED, LEADER_EPOCHS, LOST_RECORDS, MOVING_TO, RECENT_EPOCHS
+from barnabas.storage.disk.checkpoint import LEADER_EPOCHS, LOST_RECORDS, MOVING_TO, RECENT_EPOCHS
 from barnabas.storage.disk.disk import Disk, StorageError
-from barnabas.storage.disk.unconfirmed_start import UNCONFIRMED_START, StartDispute, UnconfirmedStart
 from barnabas.storage.log.blocking_work import Flush
 from barnabas.storage.log.gaps import ADVICE, Gap
 from barnabas.storage.log.leader_epochs import LeaderEpochs
@@ -50,7 +49,6 @@ class LogFiles:
         "gap",
         "generation",
         "has_lost_records",
-        "is_inherited",
         "is_moving",
         "last_flush_ms",
         "local_starts",
@@ -66,10 +64,8 @@ class LogFiles:
         "recovery_point",
         "short_end",
         "snapshots",
-        "start_dispute",
         "topic",
         "topic_id",
-        "unconfirmed_start",
     )
 
     def __init__(
@@ -112,10 +108,6 @@ class LogFiles:
         self.snapshots = snapshots
         self.local_starts = local_starts
         self.ordered_start = OrderedStart(disk, directory)
-        self.unconfirmed_start: UnconfirmedStart | None = None
-        self.start_dispute: StartDispute | None = None
-        self.is_inherited = False
-        """Whether this is the first start to check what Apache Kafka or an earlier release has written."""
         self.is_moving = False
         """Whether it is being copied to another log directory, and so keeps the segments that the bucket has too."""
         self.may_have_moved = False
@@ -333,19 +325,6 @@ class LogFiles:
             self._disk.remove(f"{self.directory}/{LOST_RECORDS}")
             self._disk.fsync_directory(self.directory)
             self.has_lost_records = False
-
-    def end_inheritance(self) -> None:
-        """The results of the checks are logged, and are in the checkpoints. Raises StorageError."""
-        doubt = self.unconfirmed_start
-        if self.is_inherited and self.refusal is None and (doubt is None or doubt.is_stored or not doubt.offset):
-            self._disk.remove(f"{self.directory}/{INHERITED}")
-            self.is_inherited = False
-
-    def confirm_start(self) -> None:
-        """Raises StorageError."""
-        self._disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
-        self.unconfirmed_start, self.start_dispute, self._new_files = None, None, True
-        self.epochs.truncate_from_start(self.log_start_offset)
 
     def release_idle(self) -> int:
         """Close the files of segments that were not used since the last call. Returns their number.

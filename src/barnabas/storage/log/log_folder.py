@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
 from typing import Final
 
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import (
-    INHERITED,
     LEADER_EPOCHS,
     LOST_RECORDS,
     MOVING_TO,
@@ -20,17 +18,12 @@ from barnabas.storage.disk.checkpoint import (
 )
 from barnabas.storage.disk.disk import Disk
 from barnabas.storage.disk.file_kinds import LOG_SUFFIX, SUFFIXES
-from barnabas.storage.disk.inherited_starts import one_bit_lower
-from barnabas.storage.disk.reserve import if_there_is_room
-from barnabas.storage.disk.unconfirmed_start import ASIDE_SUFFIX, UNCONFIRMED_START, UnconfirmedStart
-from barnabas.storage.log.gaps import GapCheck, gaps_between, offsets_in
+from barnabas.storage.log.gaps import GapCheck, offsets_in
 from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs
 from barnabas.storage.log.local_starts import LOCAL_START_SUFFIX, LocalStarts
 from barnabas.storage.log.ordered_start import OrderedStart
 from barnabas.storage.log.producer_snapshots import SNAPSHOT_SUFFIX, ProducerSnapshots
 from barnabas.storage.log.segment_swap import finish_swaps
-from barnabas.storage.segments.rot import may_follow
-from barnabas.storage.segments.scan import Header
 from barnabas.storage.segments.segment import Segment
 from barnabas.storage.segments.segment_files import NEWEST, segment_name
 from barnabas.storage.segments.segment_list import EMPTYING, SegmentList
@@ -53,13 +46,9 @@ class LogFolder:
         self.ordered_start = OrderedStart(disk, directory)
         self.short_ends: list[str] = []
         self.epochs = LeaderEpochs()
-        self.has_inherited_epochs = False
         self.recent_epochs: list[tuple[int, int]] = []
         """Their file is never synced, so they may be outdated."""
         self.topic_id = ZERO_UUID
-        self.is_inherited = False
-        self.has_unconfirmed_start = self.has_segments_aside = False
-        self.unconfirmed_start: UnconfirmedStart | None = None
         self.may_have_moved = False
         self.has_lost_records = False
         self.was_emptying = False
@@ -74,50 +63,6 @@ class LogFolder:
                 self.notes.append(f"records are missing: the newest segment, from {base} on, was removed")
                 self._mark_loss()
             self.disk.remove(f"{self.directory}/{NEWEST}{base}")
-
-    def _confirmed_start(self, start: int, *, clean: bool) -> int:
-        """How far the folder confirms the checkpoint's start. Call it before recovery reads the epochs again."""
-        doubt = self.unconfirmed_start = self._doubt_of(start, clean=clean)
-        if doubt is None:
-            return start
-        first = self.segments[0].base_offset
-        # A power cut may bring back only some of the segments before the start.
-        gaps = gaps_between(self.segments[: self.segments.number_of(start) + 1])
-        bounds = 0 if first in self.local_starts.offsets else first, self.epochs.first_offset(0)
-        confirmed = min(start, max(*bounds, *(gap.end for gap in gaps)))
-        doubt.has_segments_aside = self.has_segments_aside
-        doubt.is_applied = confirmed == start and not self.has_segments_aside
-        if self.is_inherited and not doubt.is_applied and (not clean or confirmed in one_bit_lower(start)):
-            self.notes.append(
-                f"nothing on this disk confirms the inherited start {start}, which is usual after a crash."
-                f" The records from {confirmed} up to there are hidden, but not yet removed."
-                " If your last trim was to another offset, see the upgrade notes"
-            )
-        return confirmed
-
-    def _doubt_of(self, start: int, *, clean: bool) -> UnconfirmedStart | None:
-        """A folder that fits its start proves little, because an earlier release may have adapted it."""
-        if self.segments and not self.local_starts:
-            start = max(start, self.segments[0].base_offset)
-        if self.has_unconfirmed_start:
-            doubt = UnconfirmedStart.read(self.disk, self.directory, start)
-            if doubt.offset == start and self.segments:
-                return doubt
-            self.disk.remove(f"{self.directory}/{UNCONFIRMED_START}")
-        if 0 < start == self.ordered_start.offset:  # this release had noted it before a rollback
-            return None
-        may_be_low = not clean or start < self.epochs.first_offset(0)
-        if not (self.is_inherited and self.segments and (start or may_be_low)):
-            return None
-        doubt = UnconfirmedStart(start, may_be_low)
-        if start:
-            with if_there_is_room():  # otherwise the log stays inherited
-                doubt.write(self.disk, self.directory)
-        return doubt
-
-    def _set_segments_aside(self) -> None:
-        for segment in reversed(self.segments):
-            self.disk.rename(segment.log_path, segment.log_path + ASIDE_SUFFIX)
 
     def _mark_loss(self) -> None:
         self.disk.write_file(f"{self.directory}/{LOST_RECORDS}", b"")
@@ -169,10 +114,6 @@ class LogFolder:
         self.snapshots = ProducerSnapshots(self.disk, self.directory, offsets)
         if PARTITION_METADATA in sizes:
             self._read_partition_metadata()
-        self.is_inherited |= INHERITED in sizes
-        if UNCONFIRMED_START in sizes:
-            self.has_unconfirmed_start = True
-            self.has_segments_aside = any(name.endswith(ASIDE_SUFFIX) for name in sizes)
         self.may_have_moved = MOVING_TO in sizes
         self.has_lost_records = LOST_RECORDS in sizes
         self.other_newest = set(offsets_in(sizes, NEWEST)) - {max(bases, default=-1)}
@@ -204,7 +145,7 @@ class LogFolder:
         data = self.disk.read_file(f"{self.directory}/{LEADER_EPOCHS}")
         try:
             self.epochs = LeaderEpochs() if data is None else LeaderEpochs.from_file(data)
-            self.has_inherited_epochs = bool(self.epochs.entries()) and not has_checksum(data or b"")
+            self.epochs.dirty |= bool(self.epochs.entries()) and not has_checksum(data or b"")
         except CorruptCheckpoint as error:
             self.notes.append(f"{LEADER_EPOCHS}: {error}; the epochs are read from the log")
             self.epochs.dirty = True
@@ -235,38 +176,6 @@ class LogFolder:
                 if epoch > self.epochs.latest:
                     self.epochs.assign(epoch, start_offset)
         self.epochs.truncate_from_start(log_start_offset)
-
-    def _check_inherited_epochs(self, log_start_offset: int, end_offset: int) -> None:
-        """Their file has no checksum. The batches correct it, unless one of them is more likely to be wrong."""
-        first = max(log_start_offset, self.segments[0].base_offset)
-
-        def all_headers() -> Iterator[Header]:
-            for segment in self.segments:
-                yield from (header for header in segment.headers() if header.last_offset >= first)
-                segment.release()
-
-        def at_edges() -> Iterator[Header]:
-            for _, start in (*self.epochs.entries(), (0, end_offset)):
-                for offset in range(max(start - 1, first), min(start + 1, end_offset)):
-                    segment = self.segments[self.segments.number_of(offset)]
-                    if header := segment.find(offset):
-                        yield header
-                    segment.release()
-
-        def fit(epochs: LeaderEpochs, headers: Iterable[Header]) -> bool:
-            return all(each.leader_epoch in (-1, epochs.epoch_for_offset(each.last_offset)) for each in headers)
-
-        self.epochs.dirty = True  # the next flush adds the checksum
-        if fit(self.epochs, all_headers() if self.config.compact else at_edges()):
-            return
-        read = LeaderEpochs(self.epochs.entries())
-        reading = ReadEpochs(read, read.take_from(first))
-        for header in all_headers():
-            reading.add(header.leader_epoch, max(header.base_offset, first), header.last_offset)
-        is_mended = fit(read, all_headers()) and may_follow(max(read.latest, self.epochs.latest), self.epochs.latest)
-        self.notes.append(f"{LEADER_EPOCHS} does not match the batches, and {'is rebuilt' if is_mended else 'stays'}")
-        if is_mended:
-            self.epochs, read.dirty = read, True
 
     def _read_epochs_before(self, offset: int) -> None:
         found = ReadEpochs(self.epochs, [])

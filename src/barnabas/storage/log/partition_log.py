@@ -401,7 +401,7 @@ class PartitionLog(LogFiles):
         """
         removal = Removal(self._disk)
         if offset > self.log_start_offset:
-            self.log_start_offset, self.start_dispute = offset, None
+            self.log_start_offset = offset
             self.epochs.truncate_from_start(offset)
             removal = self._drop_segments(offset)
         return removal

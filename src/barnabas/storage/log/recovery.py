@@ -23,9 +23,8 @@ from barnabas.storage.disk.disk import Disk
 from barnabas.storage.disk.file_kinds import LOG_SUFFIX
 from barnabas.storage.disk.log_directory import METADATA_TOPIC
 from barnabas.storage.disk.reserve import if_there_is_room
-from barnabas.storage.disk.unconfirmed_start import ASIDE_SUFFIX
 from barnabas.storage.log.gaps import ACCEPTED_GAPS, Gap, gaps_between
-from barnabas.storage.log.index_repair import check_indexes, check_transaction_indexes, index_gaps, pin_moved_batches
+from barnabas.storage.log.index_repair import check_indexes, check_transaction_indexes
 from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs, read_epochs
 from barnabas.storage.log.log_folder import LogFolder
 from barnabas.storage.log.partition_log import PartitionLog
@@ -54,18 +53,16 @@ def open_log(
     now_ms: int = 0,
     knows_start: bool = False,
     closed_at: int | None = None,
-    is_inherited: bool = False,
 ) -> PartitionLog:
     """Open the log in folder `directory`, or create it. The repairs are in its `recovery_notes`.
 
     `clean`: the log was closed, and nothing has written to it since. The offsets come from the checkpoints.
     A log with a high watermark, even of 0, is known to have had a segment. `knows_start`: a later start
     means that segments were removed. A log that does not end where it was `closed_at` is not clean after all.
-    `is_inherited`: another release wrote last, even if the folder does not say so. Raises StorageError.
+    Raises StorageError.
     """
     noted = _Noted(recovery_point, log_start_offset, cleaned_offset, high_watermark, knows_start, closed_at)
     opening = _Opening(disk, directory, config, now_ms, (topic, partition), noted)
-    opening.is_inherited = is_inherited
     try:
         return opening.open(clean)
     except CorruptRecords as error:
@@ -93,34 +90,23 @@ class _Opening(LogFolder):
         self.recovered: ProducerStates | None = None
         """The state at the log's end. None as long as the log counts as clean."""
 
-    @property
-    def _hides_gaps(self) -> bool:
-        return self.config.compact and self.is_inherited
-
     def open(self, clean: bool) -> PartitionLog:
         self.disk.make_directory(self.directory)
         self._read_folder()
         self._read_epochs()
-        confirmed = self._confirmed_start(self.noted.start, clean=clean)
-        for number, segment in enumerate(self.segments):
-            if self._lacks_gap_index(segment):
-                pin_moved_batches(segment, self.segments.end_of(number, -1), self.notes)
-        self._find_end(clean, confirmed)
+        self._find_end(clean)
         gap = self._settle_gaps()
         self._protect_segments()
         start, end = self.noted.start, self._end_offset()
         if not self.local_starts and gap is None:
             start = max(start, self.segments[0].base_offset)
-        first = confirmed if confirmed < self.noted.start else start
         self.epochs.truncate_from_end(end)
-        if self.recovered is not None and end == first:
+        if self.recovered is not None and end == start:
             # No record shows whether the file is up to date. With an old epoch, a follower would ask where that epoch
             # ended, and truncate its log there, below what it had acknowledged.
             self.epochs.clear()
-        self._complete_epochs(first, end)
-        if self.has_inherited_epochs and self.topic != METADATA_TOPIC:
-            self._check_inherited_epochs(first, end)
-        self._drop_outdated_epochs(first)
+        self._complete_epochs(start, end)
+        self._drop_outdated_epochs(start)
         self.snapshots.remove_after(end)
         self.snapshots.remove_except(segment.base_offset for segment in self.segments)
         self._check_end(end)
@@ -171,10 +157,9 @@ class _Opening(LogFolder):
             now_ms=self.now_ms,
         )
         log.recovery_notes, log.may_have_moved, log.ordered_start = self.notes, self.may_have_moved, self.ordered_start
-        log.is_inherited, log.unconfirmed_start = self.is_inherited, self.unconfirmed_start
         return log
 
-    def _find_end(self, clean: bool, confirmed_start: int) -> None:
+    def _find_end(self, clean: bool) -> None:
         """Afterwards the log has a segment, and none that is entirely before its start."""
         noted = self.noted
         if not self.segments and noted.high_watermark >= 0 and not self.was_emptying:
@@ -188,7 +173,7 @@ class _Opening(LogFolder):
         if not self.segments or end < noted.start:
             self._start_empty(noted.start)
             self.recovered = ProducerStates(noted.start)
-        while len(self.segments) > 1 and self.segments[1].base_offset <= confirmed_start:
+        while len(self.segments) > 1 and self.segments[1].base_offset <= noted.start:
             self.segments.pop(0).remove()
         if self.was_emptying:
             self.disk.remove(f"{self.directory}/{EMPTYING}")
@@ -208,12 +193,6 @@ class _Opening(LogFolder):
         for segment in self.segments:
             with if_there_is_room():
                 segment.transaction_index.save_checksum()
-            if self._lacks_gap_index(segment):
-                index_gaps(segment)
-
-    def _lacks_gap_index(self, segment: Segment) -> bool:
-        may_have_gaps = self._hides_gaps or segment.base_offset < self.noted.cleaned
-        return may_have_gaps and segment.size > 0 and not segment.gap_index.exists
 
     def _find_gaps(self) -> list[Gap]:
         if self.topic == METADATA_TOPIC:  # a node needs only the records after its snapshot; no fetch crosses a gap
@@ -301,12 +280,8 @@ class _Opening(LogFolder):
 
     def _start_empty(self, offset: int) -> None:
         if self.segments:
-            fate = f"renamed to *{ASIDE_SUFFIX}; see the upgrade notes" if self.unconfirmed_start else "removed"
-            self.notes.append(f"the log ends before its start offset {offset}: all segments are {fate}")
+            self.notes.append(f"the log ends before its start offset {offset}: all segments are removed")
             with emptying(self.disk, self.directory):
-                if self.unconfirmed_start:
-                    self._set_segments_aside()
-                    self.unconfirmed_start.has_segments_aside = True
                 self.segments.remove_from(0)
                 self.snapshots.remove_after(-1)
                 self.disk.fsync_directory(self.directory)
@@ -384,7 +359,9 @@ class _Opening(LogFolder):
         next_base = self.segments[later].base_offset if later < len(self.segments) else None
         ends = (self.noted.recovery_point, self.noted.high_watermark) if next_base is None else (next_base,)
         noted = ends if next_base is None and self.noted.high_watermark >= 0 else ()
-        batches = CheckedBatches(segment, 0, next_base, listed, noted=noted, hides_gaps=self._hides_gaps)
+        # Appends write both the recent epochs and the gap index, so without the first the second may lack entries.
+        hides_gaps = self.config.compact and not self.recent_epochs
+        batches = CheckedBatches(segment, 0, next_base, listed, noted=noted, hides_gaps=hides_gaps)
         gaps: list[tuple[int, int, int, int]] = []
         segment.start_over()
         with suppress(CorruptRecords):

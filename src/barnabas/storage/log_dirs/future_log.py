@@ -19,8 +19,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from msgspec.structs import replace
-
 from barnabas.storage.disk.checkpoint import MOVING_TO, PARTITION_METADATA, format_partition_metadata
 from barnabas.storage.disk.disk import LogSlice
 from barnabas.storage.disk.folder_names import FUTURE, marked
@@ -82,8 +80,6 @@ class FutureLog:
             start, epochs = self._remote
             producers = log.snapshots.read(self._start)
             copy.start_after_remote(self._start, now_ms, log_start_offset=start, epochs=epochs, producers=producers)
-        if (doubt := log.unconfirmed_start) is not None:
-            replace(doubt).write(disk, self.folder)
         self._copy = copy
 
     @property

@@ -63,7 +63,6 @@ class LogLoad(msgspec.Struct):
             high_watermark=self.directory.high_watermarks.get(key, -1),
             now_ms=self.now_ms,
             knows_start=self.knows_start,
-            is_inherited=self.directory.is_inherited,
             closed_at=self.directory.recovery_points.get(key, 0 if is_new else None),
         )
         log.release()

@@ -54,15 +54,6 @@ class LogCheckpoints:
         """The log was cleaned up to `offset`, durably."""
         self._cleaned[log.topic, log.partition] = offset
 
-    def _take_cleaned_offset(self, log: PartitionLog, directory: LogDirectory) -> bool:
-        """Returns whether the log is cleaned anew. Most rounds end with a segment, and a flipped offset does not."""
-        key, start = (log.topic, log.partition), log.log_start_offset
-        if (offset := directory.cleaner_offsets.get(key)) is None:
-            return False
-        is_doubted = log.is_inherited and offset > start and all(it.base_offset != offset for it in log.segments)
-        self._cleaned[key] = start if is_doubted else offset
-        return is_doubted
-
     def decide_start(self, log: PartitionLog, offset: int) -> None:
         """The log should start at `offset`. It may do so after `prepare_start_checkpoint`, when `is_start_durable`
         returns True.

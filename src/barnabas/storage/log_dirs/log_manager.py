@@ -151,11 +151,11 @@ class LogManager(LogCheckpoints):
             self.shortened.add(key)
         self._unused.add(key)
         self._unloaded.pop(key, None)
-        is_doubted = self._take_cleaned_offset(log, load.directory)
+        if key in load.directory.cleaner_offsets:
+            self._cleaned[key] = load.directory.cleaner_offsets[key]
         starts_later = not log.config.delete and log.log_start_offset > load.directory.log_start_offsets.get(key, 0)
-        if is_doubted or starts_later or log.recovery_point < load.directory.recovery_points.get(key, 0):
+        if starts_later or log.recovery_point < load.directory.recovery_points.get(key, 0):
             self._checkpoint_directory(load.directory)
-        log.end_inheritance()
 
     def leave(self, load: LogLoad) -> None:
         """Skip this load, and leave its folder as it is."""

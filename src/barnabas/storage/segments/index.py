@@ -240,10 +240,6 @@ class OffsetIndex(FileIndex):
         super().clear()
         self.last_offset = -1
 
-    def entries(self) -> Iterator[tuple[int, int]]:
-        """(last offset, position), oldest first."""
-        return ((self.base_offset + last, at) for last, at in self.ENTRY.iter_unpack(self._bytes(0, len(self))))
-
     def positions_before(self, offset: int) -> Iterator[int]:
         """Like `lookup`, and then the positions of all earlier entries."""
         return (self.entry(slot)[1] for slot in range(self._floor(offset - self.base_offset, 0), -1, -1))

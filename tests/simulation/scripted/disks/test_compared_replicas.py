@@ -37,16 +37,14 @@ async def compact(site, value=b"b"):
 
 
 async def upgrade(site, nodes, damage=lambda: None):
-    """The first node leads again. Returns the warnings that advise a comparison."""
+    """The first node leads again."""
     for node in reversed(nodes):
         await node.stop()
         node.release = Release()
     damage()
-    with mock.patch("barnabas.broker.logs.loading.log") as log:
-        for node in nodes:
-            await lead(site, node)
-        await settled(site)
-    return [each.kwargs for each in log.warning.call_args_list if "topic verify" in each.kwargs.get("advice", "")]
+    for node in nodes:
+        await lead(site, node)
+    await settled(site)
 
 
 def move_batch(node):
@@ -61,8 +59,7 @@ def test_a_batch_has_moved_within_a_gap(damaged, kind):
         await compact(site, None if kind == "tombstone" else b"b")
         await write(site, b"v", key=b"b" if kind == "replaced" else b"c")
         await settled(site)
-        warnings = await upgrade(site, nodes, lambda: move_batch(nodes[damaged]))
-        assert [each["first"] for each in warnings] == [["t"]] * 3
+        await upgrade(site, nodes, lambda: move_batch(nodes[damaged]))
         assert await compared(site) == {
             each.id: f"the record at offset 40 of broker {(nodes[0] if damaged else each).id}"
             f" is at 42 of broker {nodes[damaged].id}"
@@ -76,7 +73,6 @@ def test_a_batch_has_moved_within_a_gap(damaged, kind):
         await settled(site)
         assert set((await compared(site)).values()) == {None}
         assert list(await values(site)) == [40, 45, 46]
-        assert await upgrade(site, nodes) == []
 
     run(script, brokers=3, **COMPACTED)
 
@@ -130,9 +126,6 @@ def test_a_leader_that_shows_deleted_records_is_named():
         for node in follower, leader:
             await lead(site, node)
         await settled(site)
-        [problem] = (await compared(site)).values()
-        assert problem == f"broker {follower.id} begins at offset 10, and broker {leader.id} at 30"
-        await trim(site, 10)
         assert await compared(site, "note") == {leader.id: f"broker {follower.id} begins earlier, at offset 10"}
         assert await compared(site) == {leader.id: f"only broker {follower.id} has offset 10"}
         assert await compared(site, days=8) == {leader.id: None}, "retention may have removed them"
@@ -185,7 +178,7 @@ def test_a_replica_has_an_open_transaction(stuck):
 
 def test_a_replica_that_cannot_be_read_does_not_pass():
     async def script(site, leader, follower):
-        assert await upgrade(site, (leader, follower)) == []
+        await upgrade(site, (leader, follower))
         await kill(site, follower)
         assert await compared(site) == {follower.id: f"not compared: broker {follower.id} is not in sync"}
 
@@ -195,7 +188,7 @@ def test_a_replica_that_cannot_be_read_does_not_pass():
 def test_an_only_replica_is_not_called_the_same():
     async def script(site, node):
         await compact(site)
-        assert len(await upgrade(site, [node], lambda: move_batch(node))) == 1
+        await upgrade(site, [node], lambda: move_batch(node))
         assert await compared(site, "note") == {None: "there is no other replica"}
 
     run(script, brokers=1, **COMPACTED)

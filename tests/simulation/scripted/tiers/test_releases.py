@@ -13,21 +13,21 @@ from tests.simulation.scripted.script import play, until
 from tests.simulation.scripted.tiers.disasters import now_ms
 from tests.simulation.world.bucket import URL, SimulatedStore
 from tests.simulation.world.releases import Release, earlier_release
-from tests.support.releases.previous_release import PREVIOUS_COMMIT, SECOND_COMMIT, NoHistory
+from tests.support.releases.previous_release import SECOND_COMMIT, THIRD_COMMIT, NoHistory
 
 _EARLIER = "barnabas.remote.storage.earlier.url"
 _CHECKS = {"log.retention.check.interval.ms": 500, "log.initial.task.delay.ms": 0}
 
 
-def run(script, *, first=PREVIOUS_COMMIT, brokers=1):
-    """The cluster begins on `first`, and gets its tiered topic under the previous release."""
+def run(script, *, first=THIRD_COMMIT, brokers=1):
+    """The cluster begins on `first`, and gets its tiered topic under 0.3."""
 
     async def main(cluster):
         site = Site(cluster)
         cluster.start()
         await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
-        if first != PREVIOUS_COMMIT:
-            await install(site, earlier_release(PREVIOUS_COMMIT))
+        if first != THIRD_COMMIT:
+            await install(site, earlier_release(THIRD_COMMIT))
         await site.create("t", remote_storage_enable="true", unclean_leader_election_enable="true")
         await script(site)
 
@@ -178,9 +178,6 @@ def test_records_that_were_deleted_during_an_outage_stay_deleted(is_offloaded):
         await trim(site, 3)
         await install(site, Release())
         site.cluster.store.moods.clear()
-        assert "--to-offset 3" in await complaint(site)
-        assert await values(site) == {}
-        await trim(site, 3)
         await upload(site, b"d")
         assert await values(site) == {3: b"d"}
 

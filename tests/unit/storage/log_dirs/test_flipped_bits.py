@@ -28,7 +28,7 @@ def start(platter):
     return logs
 
 
-def written(script="uurru+rrur|!tta+tcta|uggta+u", module=lambda name: import_module(f"barnabas.{name}"), times=None):
+def written(script="uurru+rrur|!tta+tcta|uggta+u", module=lambda name: import_module(f"barnabas.{name}")):
     """`u` is a batch that compaction keeps, `r` one that it removes, `t` one of a transaction, `c` a commit, `a` an
     abort, `g` one that a follower gets after a gap, `+` a new epoch, `|` a new segment, and `!` a compaction.
     """
@@ -37,7 +37,7 @@ def written(script="uurru+rrur|!tta+tcta|uggta+u", module=lambda name: import_mo
     logs = module("storage.log_dirs.log_manager").LogManager([SimulatedDisk(platter, "d")])
     logs.open(None, 1)
     log = logs.create(*KEY, b"t" * 16, CONFIG, 0)
-    for time, step in zip(times or range(len(script)), script, strict=True):
+    for time, step in enumerate(script):
         if step == "+":
             epoch += 1
         elif step == "|":
@@ -88,7 +88,7 @@ def answers(log, lasts):
     yield [(log.log_end_offset, [log.epochs.epoch_for_offset(at) for at in lasts])]
 
 
-def after_flips(moment, step, written=written):
+def after_flips(moment, step):
     """Yields the file, the bit, the disk, and the logs if they are still open."""
     platter, logs = written()
     if moment == "stopped":

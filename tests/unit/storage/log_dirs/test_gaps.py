@@ -7,12 +7,11 @@ from random import Random
 
 import pytest
 
-from barnabas.protocol.records.batch import CorruptRecords, parse_batch
+from barnabas.protocol.records.batch import parse_batch
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.log_dirs.loading import Unclaimed
 from barnabas.storage.log_dirs.log_manager import LogManager
 from barnabas.storage.segments.index import CorruptIndex
-from barnabas.storage.segments.transaction_index import TransactionIndex
 from tests.simulation.world.disk import SimulatedDisk
 from tests.support.nodes.one_log import CONFIG, KEY, Machine
 
@@ -89,25 +88,11 @@ def test_a_transaction_index_that_is_removed_with_its_checksum_is_rebuilt(is_upg
     assert machine.aborted() == [(0, 1), (3, 4)]
 
 
-def test_an_upgrade_replays_no_segment_without_an_abort(monkeypatch):
-    machine = Machine("r|tc|r")
-    monkeypatch.delattr(TransactionIndex, "rebuild")
-    assert machine.upgrade("aborts").log_end_offset == 4
-
-
-@pytest.mark.parametrize("removed", ["aborts", "txnindex", "02.txnindex"])
-def test_an_upgrade_trusts_no_transaction_index(removed):
-    machine = Machine("ta|tta|r")
-    machine.disk.open(machine.log.segments[1].transaction_index.path).pwritev([b"\3"], 17)
-    machine.upgrade(removed)
-    assert machine.aborted() == [(0, 1), (2, 4)]
-
-
 @pytest.mark.parametrize("portion", range(60, 80))
-def test_an_upgrade_finds_the_aborts_of_forgotten_producers(portion, monkeypatch):
+def test_an_upgrade_without_indexes_finds_the_aborts_of_forgotten_producers(portion, monkeypatch):
     monkeypatch.setattr("barnabas.storage.segments.scan.BATCHES_AT_ONCE", portion)
     machine = Machine("ta|r")
-    machine.upgrade("txnindex", "snapshot")
+    machine.upgrade("index", "snapshot")
     assert machine.aborted() == [(0, 1)]
 
 
@@ -230,7 +215,7 @@ def test_a_transaction_index_that_changes_between_two_readers_misleads_neither()
     assert machine.aborted() == before
 
 
-def test_an_upgrade_indexes_the_gaps_that_an_earlier_release_has_left():
+def test_an_upgrade_drops_the_gap_index_that_an_earlier_release_has_outdated():
     machine = Machine("rrrrrrr|r")
     machine.clean()
     segment = machine.log.segments[0]
@@ -239,9 +224,6 @@ def test_an_upgrade_indexes_the_gaps_that_an_earlier_release_has_left():
     data[7] = 1  # that release has left the same bytes under another offset
     machine.disk.write_file("cleaner-offset-checkpoint", b"0\n1\nt 0 7\n")
     assert parse_batch(machine.start().locate(0, 1, 7).read()).base_offset == 1
-    data[7] = 3
-    with pytest.raises(CorruptRecords):
-        machine.restart_without().locate(0, 1, 7).read()
 
 
 def test_a_false_mark_of_a_clean_shutdown_does_not_skip_recovery():
