@@ -96,7 +96,7 @@ def test_a_cluster_is_upgraded_node_by_node(
         if commit in (FIRST_COMMIT, SECOND_COMMIT):
             code, said = barnabas(*queue)
             assert (code, "run barnabas features upgrade" in said) == (1, True), said
-        assert barnabas("features", "upgrade")[0] == 0
+        assert barnabas("features", "upgrade", "--no-verify")[0] == 0
         eventually(lambda: barnabas(*queue)[0] == 0)
         assert barnabas("quota", "set", "producer_byte_rate=1MB", "--user", "alice")[0] == 0
         load.wait_for_acks(SOME)
