@@ -91,7 +91,7 @@ class FetchHandler:
             self._heard(params.replica_id, now)
             request.admit_same_api()  # a follower ends this fetch's wait with its next one
         else:
-            params.quota, params.client_id = self._quota_of(request), request.header.client_id or ""
+            params.quota = self._quota_of(request)
         PendingFetch(manager, context, params, partial(self._reply, request, params)).start()
 
     def _check_rights(self, request: Request[FetchRequest], context: FetchContext, params: FetchParams) -> None:

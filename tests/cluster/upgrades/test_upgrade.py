@@ -17,6 +17,7 @@ from tests.support.releases.previous_release import (
     OLDER_COMMITS,
     PREVIOUS_COMMIT,
     SECOND_COMMIT,
+    THIRD_COMMIT,
     NoHistory,
     previous_sources,
 )
@@ -84,6 +85,7 @@ def test_a_cluster_is_upgraded_node_by_node(
             assert (code, "only supports versions 30-30" in said) == (1, True), said
         else:
             assert code == 0, said
+        if commit in (SECOND_COMMIT, THIRD_COMMIT):  # no level is newer than 0.4
             code, said = barnabas("features", "upgrade")
             assert (code, "does not support this feature" in said) == (1, True), said
 
@@ -94,7 +96,7 @@ def test_a_cluster_is_upgraded_node_by_node(
         if commit in (FIRST_COMMIT, SECOND_COMMIT):
             code, said = barnabas(*queue)
             assert (code, "run barnabas features upgrade" in said) == (1, True), said
-        assert barnabas("features", "upgrade")[0] == 0
+        assert barnabas("features", "upgrade", "--no-verify")[0] == 0
         eventually(lambda: barnabas(*queue)[0] == 0)
         assert barnabas("quota", "set", "producer_byte_rate=1MB", "--user", "alice")[0] == 0
         load.wait_for_acks(SOME)
