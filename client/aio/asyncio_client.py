@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NoReturn, Self
 import trio
 
 from barnabas.client.aio.tasks import AsyncioTask
-from barnabas.client.callers.caller import Caller, acting_for, is_interrupted, this_caller
+from barnabas.client.callers.caller import Caller, acting_for, this_caller
 from barnabas.client.errors import ClientClosed, ConfigurationError, RecordsDropped
 from barnabas.client.guest.calls import Call, call
 from barnabas.client.guest.waiting import Latch, in_trio
@@ -188,7 +188,7 @@ class AsyncioClient:
             self._check_loop(block)
         try:
             return await call(
-                partial(acting_for, self._caller(), is_interrupted(), ask),
+                partial(acting_for, self._caller(), ask),
                 None if take_back is None else partial(take_back, self),
             )
         except ClientClosed as closed:

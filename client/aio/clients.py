@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import sys
 from collections.abc import Awaitable
 from functools import partial
 from typing import ClassVar, Final, Self
@@ -11,7 +10,6 @@ from typing import ClassVar, Final, Self
 from barnabas.client.admin.admin import Admin as TrioAdmin
 from barnabas.client.aio.asyncio_client import AsyncioClient, Startable
 from barnabas.client.callers.frames import Loop
-from barnabas.client.callers.paths import trail_of
 from barnabas.client.cluster import Cluster as TrioCluster
 from barnabas.client.consumer.consumer import Consumer as TrioConsumer
 from barnabas.client.consumer.hands import Hand
@@ -24,7 +22,7 @@ from barnabas.client.producer import producer
 
 _SENDING: Final = ("send", "send_soon", "send_columns", "send_columns_soon", "_send_plain")
 _READING: Final = (
-    *("__anext__", "next_batch", "read", "next_columns", "read_columns", "handle"),
+    *("__anext__", "next_batch", "read", "next_columns", "read_columns", "handle", "commit"),
     *("_take", "_next_record", "_next_list", "_columns_within", "_handle_one"),
 )
 
@@ -92,7 +90,7 @@ class Consumer(AsyncioClient, Startable, TrioConsumer[K, V], in_callers_task=_RE
         return super()._checkpoint() if in_trio() else asyncio.sleep(0)
 
     def _before_closing(self, error: BaseException | None) -> None:
-        self._stop_reading(asyncio.current_task(), trail_of(sys._getframe()), error)
+        self._stop_reading(error)
 
 
 class GroupMembership(AsyncioClient, Startable, TrioMembership):

@@ -7,14 +7,16 @@ so this follows its callbacks. If they lead nowhere, the task stands for itself.
 from __future__ import annotations
 
 import asyncio
+import gc
 import logging
+import sys
 from collections.abc import Iterator
 from functools import partial
+from types import FrameType
 from typing import Any, Final
 
 from barnabas.client.callers.caller import Caller
-from barnabas.client.callers.frames import End
-from barnabas.client.callers.paths import Trail, handles_exception, trail_of, will_raise_again
+from barnabas.client.callers.frames import CallSite, End, is_raising, of_program, stack
 from barnabas.client.columns import Columns
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord
@@ -51,7 +53,7 @@ class AsyncioTask(Caller):
         """A task that only reads, and for which nobody waits yet, may be anybody's."""
         if self._heir is None or not self._has_returned_records() or not isinstance(other, AsyncioTask):
             return False
-        only_reads = not trail_of(getattr(other.task.get_coro(), "cr_frame", None))
+        only_reads = not any(of_program(stack(getattr(other.task.get_coro(), "cr_frame", None))))
         return self._heir in (other.key, other._heir) or (other._heir is None and only_reads)
 
     def _has_failed(self, task: Task) -> bool:
@@ -64,15 +66,12 @@ class AsyncioTask(Caller):
             _log.warning("a task that read records has failed", exc_info=error)
         return True
 
-    def trail(self) -> Trail:
-        return super().trail() + _waiting_at(self._tasks[1:])
-
-    def waits_at(self) -> Trail:
-        return _waiting_at(self._tasks, only_whole=True)
+    def site(self) -> CallSite:
+        return CallSite([*of_program(stack(sys._getframe(1))), *_frames_of(self._tasks[1:])])
 
     def serves_a_failing_task(self) -> bool:
         waiting = [each for each in self.principals()[1:] if isinstance(each, asyncio.Task)]
-        return any(handles_exception(*each) and will_raise_again(*each) for each in _waiting_at(waiting))
+        return any(map(is_raising, _frames_of(waiting)))
 
     def is_in_doubt(self) -> bool:
         """If a task has returned records, nobody knows who works on them."""
@@ -91,15 +90,17 @@ class AsyncioTask(Caller):
         return found
 
 
-def _waiting_at(tasks: list[Task], *, only_whole: bool = False) -> Trail:
-    trail: Trail = ()
+def _frames_of(tasks: list[Task]) -> list[FrameType]:
+    """The program's frames in these waiting tasks, the innermost first."""
+    frames: list[FrameType] = []
     for task in reversed(tasks):
         waiting: Any = task.get_coro()
-        while (frame := getattr(waiting, "cr_frame", None)) is not None:
-            trail, waiting = trail_of(frame) + trail, waiting.cr_await
-        if only_whole and type(waiting).__name__ != "FutureIter":  # an async generator hides the frames inside it
-            return ()
-    return trail
+        while frame := getattr(waiting, "cr_frame", None) or getattr(waiting, "ag_frame", None):
+            frames[:0] = of_program([frame])
+            waiting = getattr(waiting, "cr_await", None) or getattr(waiting, "ag_await", None)
+            if type(waiting).__name__ == "async_generator_asend":  # it has no attribute for its generator
+                waiting = gc.get_referents(waiting)[0]
+    return frames
 
 
 def _callbacks(future: Any) -> list[tuple[Any, object]]:

@@ -25,7 +25,8 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NoReturn, Self, TypeVar
 import trio
 
 from barnabas import system
-from barnabas.client.callers.caller import acting_for, is_interrupted, this_thread
+from barnabas.client.callers.caller import acting_for, this_thread
+from barnabas.client.callers.frames import CallSite
 from barnabas.client.errors import ClientClosed, ConfigurationError
 from barnabas.net.real_clock import RealClock
 
@@ -188,11 +189,11 @@ class ClientThread(Generic[C]):
             if had_turn:
                 self.turn.acquire()
 
-    def call(self, ask: Callable[[C], Awaitable[T]]) -> T:
+    def call(self, ask: Callable[[C], Awaitable[T]], site: CallSite | None = None) -> T:
         """Make an async call of the client, and return the result."""
         if threading.current_thread().name == _THREAD_NAME:
             raise ConfigurationError("an async callback cannot wait for a blocking client: make it a plain function")
-        call = _Call(partial(acting_for, this_thread(), is_interrupted(), lambda: ask(self.client)))
+        call = _Call(partial(acting_for, this_thread(), lambda: ask(self.client), site))
         with self._without_turn():
             try:
                 self.soon(call.start)
@@ -209,7 +210,7 @@ class ClientThread(Generic[C]):
             raise call.error
         return call.result
 
-    def look(self, see: Callable[[C], T]) -> T:
+    def look(self, see: Callable[[C], T], site: CallSite | None = None) -> T:
         """Like `call`, for a function that is not async."""
         if threading.current_thread() is self._thread:
             return see(self.client)
@@ -217,7 +218,7 @@ class ClientThread(Generic[C]):
         async def ask(client: C) -> T:
             return see(client)
 
-        return self.call(ask)
+        return self.call(ask, site)
 
     def soon(self, do: Callable[[], object]) -> None:
         """Make this call in the thread, without waiting for it."""

@@ -12,7 +12,7 @@ from barnabas.client.arguments import nouns
 from barnabas.client.blocking.callbacks import in_threads
 from barnabas.client.blocking.loops import Batches, Reading, RecordLoop, take
 from barnabas.client.blocking.methods import looks, waits
-from barnabas.client.callers.paths import trail_of
+from barnabas.client.callers.frames import CallSite
 from barnabas.client.columns import Columns
 from barnabas.client.consumer.consumer import Consumer as AsyncConsumer
 from barnabas.client.consumer.in_columns import MAX_IN_COLUMNS
@@ -39,6 +39,7 @@ class Consumer(Reading, Generic[ReadK, ReadV]):
 
     def __init__(self, bootstrap: Bootstrap, **settings: Unpack[ConsumerSettings[ReadK, ReadV]]) -> None:
         others = in_threads(settings, "on_assigned", "on_revoked", "on_lost")
+        self._is_draining = False
         super().__init__(
             partial(AsyncConsumer, nouns.bootstrap(bootstrap, "bootstrap"), **others),
             why_not_in_child="two processes cannot share a consumer's partitions",
@@ -47,12 +48,13 @@ class Consumer(Reading, Generic[ReadK, ReadV]):
     def _start(self) -> None:
         super()._start()
         self._thread.client._watch_caller()
+        if self._is_draining:
+            self.drain()
 
     def _before_closing(self, error: BaseException | None) -> None:
-        self._last, error = None, error or self._handled()
-        trail = trail_of(sys._getframe())
+        self._last, self._is_draining, error = None, False, error or self._handled()
         with suppress(ClientClosed):
-            self._thread.look(lambda consumer: consumer._stop_reading(consumer._caller().key, trail, error))
+            self._thread.look(lambda consumer: consumer._stop_reading(error), CallSite.here())
 
     subscribe = looks(AsyncConsumer.subscribe)
     unsubscribe = looks(AsyncConsumer.unsubscribe)
@@ -65,7 +67,7 @@ class Consumer(Reading, Generic[ReadK, ReadV]):
     resume = looks(AsyncConsumer.resume)
     offsets = waits(AsyncConsumer.offsets)
     lag = waits(AsyncConsumer.lag)
-    commit = waits(AsyncConsumer.commit)
+    commit = waits(AsyncConsumer.commit, with_site=True)
     committed = waits(AsyncConsumer.committed)
     rewind = waits(AsyncConsumer.rewind)
     consumed = looks(AsyncConsumer.consumed)
@@ -106,6 +108,12 @@ class Consumer(Reading, Generic[ReadK, ReadV]):
         from barnabas.client.blocking.handled import run_in_threads  # noqa: PLC0415 - saves 20 ms at start
 
         run_in_threads(self._thread, handler, dead_letters, concurrency)
+
+    def drain(self) -> None:
+        """Take no more records, as `barnabas.client.Consumer.drain` does. A signal handler may call this."""
+        self._is_draining = True
+        if (thread := self._opened) is not None and thread.is_here:
+            thread.client.drain()
 
     def __iter__(self) -> Iterator[ConsumerRecord[ReadK, ReadV]]:
         return RecordLoop(self)

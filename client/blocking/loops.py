@@ -9,11 +9,9 @@ from typing import Any, Final, Generic, TypeVar
 
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.callers.caller import this_thread
-from barnabas.client.callers.frames import End, Loop
-from barnabas.client.callers.paths import trail_of
+from barnabas.client.callers.frames import CallSite, End, Loop, Watched
 from barnabas.client.consumer.consumer import Consumer
 from barnabas.client.consumer.hands import Hand
-from barnabas.client.consumer.loops import Watched
 from barnabas.client.deserializer import UndecodableRecord
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord
@@ -26,7 +24,6 @@ Record = ConsumerRecord[Any, Any]
 def take(thread: ClientThread[Inner], ask: Callable[[Inner], Awaitable[T]]) -> T:
     """Make a call that reads. If the caller is interrupted too late to cancel it, its records are read again."""
     taken: list[Hand] = []
-    trail = trail_of(sys._getframe(1))
     thread.client._watch_caller()
 
     async def call(consumer: Inner) -> T:
@@ -36,11 +33,10 @@ def take(thread: ClientThread[Inner], ask: Callable[[Inner], Awaitable[T]]) -> T
             return await ask(consumer)
         finally:
             if (hand := hands.get(key)) is not None and hand is not before:
-                hand.trail = trail
                 taken.append(hand)
 
     try:
-        return thread.call(call)
+        return thread.call(call, CallSite.here())
     except UndecodableRecord:
         raise
     except BaseException:
@@ -63,8 +59,6 @@ def next_record(thread: ClientThread[Inner], loop: Loop | None) -> tuple[Record,
             hand = take(thread, find)
         except StopAsyncIteration:
             raise StopIteration from None
-        if loop is None or loop.is_in_generator:
-            hand.trail = trail_of(sys._getframe(1))
         try:
             with thread.turn:
                 if (record := reading.take_record(hand)) is not None:
@@ -80,6 +74,8 @@ class RecordLoop(Watched):
     """Iterates over single records. Without `is_one_caller`, only a `for` statement is known to stay in its thread."""
 
     def __init__(self, consumer: Reading, *, is_one_caller: bool = False) -> None:
+        if not is_one_caller:
+            super().__init__()
         self._consumer: Final = consumer
         self._is_one_caller: Final = is_one_caller
         self._hand: Hand | None = None
@@ -107,10 +103,8 @@ class RecordLoop(Watched):
             except BaseException:  # a signal's handler may also raise once the record is taken
                 hand.known_end, hand.batch = End.FAILED, None
                 raise
-        if self._loop is None and not self._is_one_caller:
-            self._loop = Loop.of(sys._getframe(1))
-            if self._loop is None:
-                return self._consumer._next_for(sys._getframe(1))
+        if not self._is_one_caller and self._loop_in(sys._getframe(1)) is None:
+            return self._consumer._next_for(sys._getframe(1))
         self._thread = self._consumer._thread
         record, self._hand = next_record(self._thread, self._loop)
         return record
@@ -120,6 +114,7 @@ class Batches(Watched, Generic[T]):
     """Iterates over lists or columns. `make` returns the trio consumer's iterator."""
 
     def __init__(self, consumer: Reading, make: Callable[[Inner], Any]) -> None:
+        super().__init__()
         self._consumer: Final = consumer
         self._make: Final = make
 
@@ -128,7 +123,7 @@ class Batches(Watched, Generic[T]):
 
     def __next__(self) -> T:
         make = self._make
-        loop = self._loop = self._loop or Loop.of(sys._getframe(1))
+        loop = self._loop_in(sys._getframe(1))
         taken: T | None = take(self._consumer._thread, lambda consumer: make(consumer)._take(loop))
         if taken is None:
             raise StopIteration
@@ -138,13 +133,13 @@ class Batches(Watched, Generic[T]):
 class Reading(BlockingClient[Inner]):
     """The part of the blocking consumer that its iterators use."""
 
-    _last: tuple[FrameType, RecordLoop] | None = None
+    _last: tuple[FrameType, int, RecordLoop] | None = None
 
     def _next_for(self, frame: FrameType) -> Record:
         """For a call of `next` in this frame. The same frame means the same caller, which is dear to find."""
-        if (last := self._last) is None or last[0] is not frame:
-            last = self._last = frame, RecordLoop(self, is_one_caller=True)
-            thread = last[1]._thread = self._thread
+        if (last := self._last) is None or last[0] is not frame or last[1] != frame.f_lasti:
+            last = self._last = frame, frame.f_lasti, RecordLoop(self, is_one_caller=True)
+            thread = last[2]._thread = self._thread
             hand = thread.client._reading.hands.by_caller.get(this_thread().key)
-            last[1]._hand = hand if hand is not None and hand.loop is None else None
-        return last[1].__next__()
+            last[2]._hand = hand if hand is not None and hand.moves_to(frame) else None
+        return last[2].__next__()

@@ -7,8 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final
 
 from barnabas.client.arguments.checked import checked_arguments
-from barnabas.client.callers.caller import is_interrupted
-from barnabas.client.callers.frames import End
+from barnabas.client.callers.frames import CallSite, End
 from barnabas.client.consumer.parts import ConsumerParts
 from barnabas.client.errors import ClientClosed, ConfigurationError
 from barnabas.client.positions import K, OffsetAndMetadata, Place, V
@@ -36,9 +35,11 @@ class Committing(ConsumerParts[K, V]):
         Each offset is that of the next record to read. Raises CommitFailed if this consumer has left the group or lost
         the partition; BrokerError; TimedOut; RecordsDropped.
         """
+        await self._commit(offsets, self._caller().site())
 
-        vouches = offsets is None and not self._is_cut_short()
-        covered = self._reading.hands.vouched_for(self._caller()) if vouches else []
+    async def _commit(self, offsets: Mapping[Place, int | OffsetAndMetadata] | None, site: CallSite) -> None:
+        vouches = offsets is None and not self._is_cut_short(site)
+        covered = self._reading.hands.vouched_for(self._caller())
         for hand in covered:
             hand.batch = None
         if offsets is None:
@@ -48,18 +49,24 @@ class Committing(ConsumerParts[K, V]):
                 place: at if isinstance(at, OffsetAndMetadata) else OffsetAndMetadata(at)
                 for place, at in offsets.items()
             }
+        ends = self.consumed()
+        passed = {place for place, at in chosen.items() if place in ends and at.offset >= ends[place]}
+        covered = [hand for hand in covered if vouches or (offsets and hand.starts().keys() <= passed)]
         read = self._fetching.offsets if vouches else {}
         self._group().held_back = {place: at for place, at in read.items() if at > chosen[place].offset}
         await self._group().commit(chosen)
         for hand in covered:
-            if hand.loop is None:
+            hand.is_committed = True
+            if vouches and hand.loop is None:
                 hand.known_end = End.WELL
         self._reading.settle()
 
-    def _is_cut_short(self) -> bool:
+    def _is_cut_short(self, site: CallSite) -> bool:
         caller = self._caller()
-        is_failing = is_interrupted() or caller.is_in_signal_handler() or caller.serves_a_failing_task()
-        return is_failing or self._reading.hands.has_swallowed_error(caller)
+        if site.is_interrupted or caller.is_in_signal_handler() or caller.serves_a_failing_task():
+            return True
+        hand = self._reading.hands.by_caller.get(caller.key)
+        return hand is not None and hand.has_failed_before(site)
 
     def with_epochs(self, offsets: Mapping[Place, int]) -> dict[Place, OffsetAndMetadata]:
         """Add leader epochs to offsets up to which this consumer has read.
@@ -107,6 +114,8 @@ class Committing(ConsumerParts[K, V]):
         if self._warns_of_auto_commit:
             self._warns_of_auto_commit = False
             _log.warning("this consumer also commits the records of aborted transactions: set enable_auto_commit=False")
+        for hand in self._reading.hands.vouched_for(self._caller()):
+            hand.is_committed, hand.batch = True, None
         self._reading.settle()
 
     @property

@@ -6,7 +6,6 @@ This file has its settings, and opens and closes it. Each of its base classes ha
 
 from __future__ import annotations
 
-import logging
 import re
 import sys
 from collections.abc import Callable, Iterable
@@ -20,10 +19,9 @@ import trio
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.background import Background
 from barnabas.client.callers import signals
-from barnabas.client.callers.paths import Trail, trail_of
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.consumer.committing import Committing
-from barnabas.client.consumer.current_batch import BatchInHand
+from barnabas.client.consumer.current_batch import BatchInHand, warn_of_doubt
 from barnabas.client.consumer.fetch_task import FetchConfig, FetchTask
 from barnabas.client.consumer.fetcher import Fetching, FetchingConfig, OffsetReset
 from barnabas.client.consumer.handled import Handled
@@ -210,15 +208,12 @@ class Consumer(
         """For a service that commits offsets of its own: a rebalance need not wait for the records that it has read."""
         self._reading.hands.keep_only(())
 
-    def _stop_reading(self, closer: object, trail: Trail, error: BaseException | None) -> None:
-        """The first step of closing. `closer` is the caller's key, and `error` may also be one that it is handling."""
+    def _stop_reading(self, error: BaseException | None) -> None:
+        """The first step of closing. `error` may also be one that the caller is handling."""
         if self._reading.is_open:
             if error is None or error is self._handled_at_open:
-                if self._reading.hands.close(closer, trail) and self._commits_by_itself:
-                    logging.getLogger("barnabas.client").warning(
-                        "the last records will be read again, because the consumer cannot tell whether they are "
-                        "finished; call commit() when they are"
-                    )
+                if self._reading.hands.close(self._caller()) and self._commits_by_itself:
+                    warn_of_doubt()
             else:
                 self._commits_at_close &= not RecordsDropped.is_reported_by(error)
             self._reading.close()
@@ -252,7 +247,7 @@ class Consumer(
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None
     ) -> bool | None:
-        self._stop_reading(self._caller().key, trail_of(sys._getframe()), error or sys.exception())
+        self._stop_reading(error or sys.exception())
         try:
             if self._membership is not None:
                 patience = signals.GRACE if error is None else _AFTER_ERROR

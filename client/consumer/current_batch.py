@@ -12,7 +12,9 @@ one gets a partition's next batch without a checkpoint, until a millisecond has 
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from itertools import islice
 from math import inf
 from time import perf_counter
@@ -22,7 +24,7 @@ import msgspec
 import trio
 
 from barnabas.client.callers.caller import Caller
-from barnabas.client.callers.frames import End, Loop
+from barnabas.client.callers.frames import CallSite, End, Loop
 from barnabas.client.columns import Columns
 from barnabas.client.consumer.column_reader import ColumnReader, columns_of
 from barnabas.client.consumer.fetcher import Fetching
@@ -36,6 +38,13 @@ _LONGEST_TURN: Final = 0.001
 _LOOK_AGAIN: Final = 0.5
 """Nothing reports that a loop or a task has failed, so a rebalance looks for that after these seconds."""
 _NO_BATCH: Final[Iterator[Any]] = iter(())
+
+
+def warn_of_doubt() -> None:
+    logging.getLogger("barnabas.client").warning(
+        "the last records will be read again, because the consumer cannot tell whether they are finished; "
+        "call commit() when they are"
+    )
 
 
 class _Rest(msgspec.Struct):
@@ -69,6 +78,7 @@ class BatchInHand(Generic[K, V]):
         self.hands: Final = Hands()
         self.handed_out: Final = HandedOut()
         self.is_open = False
+        self.is_draining = False
         self.is_handling = False
         """Whether `handle` or `run` is running."""
         self.attempts: Final[dict[object, object]] = {}
@@ -103,26 +113,36 @@ class BatchInHand(Generic[K, V]):
         self._waiting = 0
         self._retrying: Hand | None = None
         self._is_looking_up = False
+        self._token: trio.lowlevel.TrioToken | None = None
 
     def open(self) -> None:
         """Return records from now on."""
-        self.is_open = True
+        self.is_open, self._token = True, trio.lowlevel.current_trio_token()
         clock = trio.lowlevel.current_clock()
         self.now = perf_counter if type(clock).__name__ == "SystemClock" else clock.current_time  # read for each record
 
     def close(self) -> None:
         """Return no more records. Those that are in a hand now stay unfinished."""
-        self.is_open = False
+        self.is_open = self.is_draining = False
         for hand in self.hands.by_caller.values():
             hand.known_end = End.FAILED
         self.changed()
 
+    def drain(self) -> None:
+        """End the iteration. This takes no lock and wakes no task directly, so a signal's handler may call it."""
+        self.is_draining, self.batch = True, _NO_BATCH
+        if self._token is not None:
+            with suppress(trio.RunFinishedError):
+                self._token.run_sync_soon(self.changed)
+
     # -- taking. These raise ClientError, and StopAsyncIteration if there will be no more records ------------------
 
-    def ask(self, caller: Caller, loop: Loop | None) -> Hand:
-        """This caller has finished its records. Returns the hand for its next ones."""
+    def ask(self, caller: Caller, loop: Loop | None, site: CallSite) -> Hand:
+        """This caller asks for more. Returns the hand for its next records."""
         self.check_open()
-        hand = self.hands.ask(caller, loop)
+        had_doubted, hand = self.hands.has_doubted, self.hands.ask(caller, loop, site)
+        if self.hands.has_doubted and not had_doubted:
+            warn_of_doubt()
         self._visits += 1
         self.take_back()
         if self._leaving:
@@ -160,7 +180,6 @@ class BatchInHand(Generic[K, V]):
             self._current = rest if rest.needs_look_up else None
         else:
             hand.offset, hand.raw = record.offset, self.deserializer.last_bytes
-            hand.first_offset = record.offset
             self.handed_out.add(place)
         return record
 
@@ -226,6 +245,8 @@ class BatchInHand(Generic[K, V]):
     def _check(self, hand: Hand) -> None:
         self.check_open()
         self._came_back()
+        if self.is_draining and self._failure is None:
+            raise StopAsyncIteration
         if self._failure_to_come is not None:
             (error, rest), self._failure_to_come = self._failure_to_come, None
             if rest is None or not isinstance(error, UndecodableRecord):
@@ -363,7 +384,8 @@ class BatchInHand(Generic[K, V]):
         fetching = self._fetching
         with trio.move_on_after(seconds):
             while self.is_open and not (self._leaving or fetching.is_full or (self.by_hand and fetching.finished)):
-                if (0 if self._current is None else self._current.left) + fetching.available >= most:
+                count = (0 if self._current is None else self._current.left) + fetching.available
+                if count >= most or self.is_draining:
                     return
                 self._fetch_more()
                 await self.wait(self.next_change())
@@ -372,7 +394,8 @@ class BatchInHand(Generic[K, V]):
         """Pause with the record in hand, while its caller counts as present. False as soon as the record must go."""
 
         def may_keep() -> bool:
-            return self.is_open and hand in self.hands.by_caller.values() and hand.place not in self.leaving
+            goes_on = self.is_open and not self.is_draining
+            return goes_on and hand in self.hands.by_caller.values() and hand.place not in self.leaving
 
         self._came_back()
         self._retrying = hand

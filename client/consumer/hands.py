@@ -1,52 +1,36 @@
 """The records that a program was given and has not finished. No commit passes them. A core.
 
-Each task or thread has one hand, with the record, the list or the columns that it got last.
+Each task or thread has one hand, with the record, the list or the columns that it got last. They belong to the iterator
+that has read them, or to the caller if there is none. Three things finish them:
 
-    its caller...                          the records are...
-    asks for more                          finished
-    closes the consumer without an error   finished, unless its loop has not ended or it has caught an exception
-    leaves its loop with `break`, returns  finished when anybody asks for more, commits, or closes without an error
-    fails, or its loop does                read again
+- their owner asks for more;
+- their caller commits them;
+- their loop, their caller or the consumer's block certainly ends without an exception.
+
+After any other end they are read again.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from typing import TYPE_CHECKING, Any, Final
+from types import FrameType
+from typing import Any, Final
 
 from barnabas.client.callers.caller import Caller
-from barnabas.client.callers.frames import GENERATORS, End, Loop
-from barnabas.client.callers.paths import Caught, Trail, caught_between, handles_exception, only_fails
+from barnabas.client.callers.frames import CallSite, End, Loop
 from barnabas.client.consumer.schedule import Schedule
 from barnabas.client.positions import Place
 
-if TYPE_CHECKING:
-    import trio
+NOWHERE: Final = CallSite()
 
 
 class Hand:
     """The records of one call, or the last of the single records from one batch."""
 
-    __slots__ = (
-        "attempt",
-        "batch",
-        "caller",
-        "first_offset",
-        "firsts",
-        "follows",
-        "has_error",
-        "known_end",
-        "loop",
-        "offset",
-        "place",
-        "raw",
-        "timeouts",
-        "trail",
-    )
-
-    def __init__(self, caller: Caller, loop: Loop | None, *, follows: bool = False) -> None:
+    def __init__(self, caller: Caller, loop: Loop | None, site: CallSite) -> None:
         self.caller: Final = caller
         self.loop = loop
+        self.site = site
         self.firsts: Final[dict[Place, int]] = {}
         """Where a list or columns begin."""
         self.place: Place | None = None
@@ -60,41 +44,58 @@ class Hand:
         """Whether the record came as an UndecodableRecord. It would only fail again."""
         self.known_end: End | None = None
         self.attempt = 0
-        self.follows: Final = follows
-        """Whether earlier records of the consumer are finished."""
-        self.first_offset = 0
-        self.trail: Trail = caller.trail() if loop is None or loop.is_in_generator else ()
-        self.timeouts: Final[Collection[trio.CancelScope]] = caller.timeouts() if self.trail else ()
+        self.is_committed = False
+        self._timeouts: Final = caller.timeouts()
 
     def starts(self) -> dict[Place, int]:
         return self.firsts if self.place is None else {self.place: self.offset}
 
+    def moves_to(self, frame: FrameType) -> bool:
+        """Take over the single read that the caller makes in this frame, if that finishes the last one."""
+        if self.loop is None and not self.site.is_repeated_by(frame):
+            if not (site := CallSite.here()).continues(self.site):
+                return False
+            self.site = site
+        return self.loop is None
+
     def end(self) -> End:
-        """NOT_YET, WELL or FAILED."""
+        """UNKNOWN if the caller has returned, and has left an iterator behind."""
         of_caller, of_loop = self.caller.end(), None if self.loop is None else self.loop.end
         if self.known_end is not None or of_loop is End.FAILED:
             return self.known_end or End.FAILED
-        if of_caller is End.WELL and self.loop is None and self.is_cut_short(()):
-            return End.FAILED
+        if of_caller is End.WELL:
+            return self.end_at(NOWHERE)
         return End.WELL if of_loop is End.WELL and of_caller is End.NOT_YET else of_caller
 
-    def is_cut_short(self, now: Trail) -> bool:
-        """Whether the work may be unfinished, although the caller has come to this point without an error."""
-        if self.loop is not None and not (self.is_in_loop and self.loop.is_in_generator):
-            return self.is_in_loop
-        if self.has_error or self.known_end is End.WELL:
-            return False
-        if self.loop is None:
-            enough = Caught.LIKELY
-        else:
-            # Mere doubt must not hold the first record back, or a loop that breaks at once would never advance.
-            is_first = not self.follows and self.offset <= self.first_offset
-            enough = Caught.SURELY if is_first and not only_fails(self.trail) else Caught.PERHAPS
-        return any(each.cancelled_caught for each in self.timeouts) or caught_between(self.trail, now) >= enough
+    def end_at(self, site: CallSite) -> End:
+        """For a caller that has come to this site without an error, and reads no more."""
+        if self._is_settled:
+            return End.WELL
+        if any(each.cancelled_caught for each in self._timeouts) or site.end_since(self.site) is not End.WELL:
+            return End.FAILED
+        return End.WELL if self.loop is None and site.continues(self.site) else End.UNKNOWN
+
+    def is_owned_by(self, loop: Loop | None, site: CallSite) -> bool:
+        """Whether this call comes from the owner, or from the body of its loop."""
+        if self._is_settled or (loop is not None and loop is self.loop):
+            return True
+        return site.continues(self.site) if self.loop is None else self.is_in_loop_at(site)
+
+    def is_in_loop_at(self, site: CallSite) -> bool:
+        """Whether this site is certainly in the body of the hand's loop."""
+        loop = self.loop
+        return loop is not None and loop.end is End.NOT_YET and loop.tells_its_end and site.continues(self.site)
+
+    def has_failed_before(self, commit: CallSite) -> bool:
+        """Whether the caller may have swallowed an exception that has ended its loop."""
+        if not self.is_owned_by(None, commit):
+            return self.end_at(commit) is End.FAILED
+        is_open_read = self.loop is None and not self._is_settled and not commit.has_exception
+        return is_open_read and commit.end_since(self.site) is End.FAILED
 
     @property
-    def is_in_loop(self) -> bool:
-        return self.loop is not None and self.loop.end is End.NOT_YET
+    def _is_settled(self) -> bool:
+        return self.has_error or self.is_committed or (self.loop is not None and self.loop.end is not End.NOT_YET)
 
 
 class Hands:
@@ -105,22 +106,22 @@ class Hands:
         """The oldest comes first."""
         self.schedule: Schedule | None = None
         """It has the records of `run`."""
+        self.has_doubted = False
+        """Whether a read has brought records back that may have been finished."""
         self._failed: list[tuple[Place, int]] = []
-        self._has_advanced = False
 
-    def ask(self, caller: Caller, loop: Loop | None) -> Hand:
+    def ask(self, caller: Caller, loop: Loop | None, site: CallSite) -> Hand:
         """This caller asks for more. Returns its new hand, which counts from `hold` on."""
-        if (last := self.by_caller.get(caller.key)) is not None:
-            is_abandoned = loop is not last.loop and last.is_in_loop and loop is not None and loop.repeats(last.loop)
-            if is_abandoned and loop is not None and loop.is_in_generator:
-                is_abandoned = only_fails(last.trail)
-            self._let_go(last, End.FAILED if is_abandoned else last.end())
-            if loop is None and last.is_in_loop:
-                loop = last.loop
-        for hand in list(self.by_caller.values()) if self.by_caller else ():
-            if hand.caller.is_followed_by(caller):
-                self._let_go(hand, hand.end())
-        return Hand(caller, loop, follows=self._has_advanced)
+        new = Hand(caller, loop, site)
+        for key, hand in list(self.by_caller.items()):
+            end = hand.end()
+            if key is caller.key or end is End.UNKNOWN or hand.caller.is_followed_by(caller):
+                is_finished = end is not End.FAILED and hand.is_owned_by(loop, site)
+                self.has_doubted |= not is_finished and end is not End.FAILED
+                self._let_go(hand, End.WELL if is_finished else End.FAILED)
+                if is_finished and loop is None and key is caller.key and hand.is_in_loop_at(site):
+                    new.loop = hand.loop
+        return new
 
     def hold(self, hand: Hand) -> None:
         self.by_caller[hand.caller.key] = hand
@@ -132,10 +133,8 @@ class Hands:
             del self.by_caller[hand.caller.key]
 
     def _let_go(self, hand: Hand, end: End) -> None:
-        if end is End.FAILED and not hand.has_error:
+        if end in (End.FAILED, End.UNKNOWN) and not hand.has_error:
             self._failed += hand.starts().items()
-        else:
-            self._has_advanced = True
         self.release(hand)
 
     def sweep(self) -> list[tuple[Place, int]]:
@@ -147,37 +146,27 @@ class Hands:
         failed, self._failed = self._failed, []
         return failed
 
-    def has_swallowed_error(self, caller: Caller) -> bool:
-        """Whether only an exception can have ended this caller's loop of reads, and it has left the `except`."""
-        hand = self.by_caller.get(caller.key)
-        if hand is None or hand.loop is not None or hand.has_error or hand.known_end is End.WELL:
-            return False
-        if not (now := caller.waits_at()) or not hand.trail or now[-1][0] is not hand.trail[-1][0]:
-            return False
-        if any(code.co_flags & GENERATORS for code, _ in hand.trail):  # it may only be suspended
-            return False
-        return caught_between(hand.trail, now) is Caught.SURELY and not any(handles_exception(*each) for each in now)
-
     def vouched_for(self, caller: Caller) -> list[Hand]:
         """The hands that this caller's commit covers."""
         keys = caller.principals()
         return [
             hand
             for key, hand in self.by_caller.items()
-            if (end := hand.end()) is End.WELL
+            if (end := hand.end()) in (End.WELL, End.UNKNOWN)
             or (end is End.NOT_YET and (key in keys or hand.caller.is_followed_by(caller)))
         ]
 
-    def close(self, key: object, trail: Trail) -> bool:
-        """The caller with this key closes the consumer without an error. True if a bare read may have failed."""
+    def close(self, caller: Caller) -> bool:
+        """This caller closes the consumer without an error. True if mere doubt leaves records unfinished."""
         has_doubts = False
-        for hand in list(self.by_caller.values()):
-            is_done = (end := hand.end()) is End.WELL or (end is End.NOT_YET and hand.caller.key is key)
-            now = trail if hand.caller.key is key else ()
-            if is_done and (hand.is_cut_short(now) or hand.caller.is_in_doubt()):
-                has_doubts |= hand.loop is None
-            elif is_done:
+        for key, hand in list(self.by_caller.items()):
+            if (end := hand.end()) is End.FAILED or (end is End.NOT_YET and key is not caller.key):
+                continue
+            site = caller.site() if key is caller.key else NOWHERE
+            if hand.end_at(site) is End.WELL and not hand.caller.is_in_doubt():
                 self.release(hand)
+            else:
+                has_doubts = True
         return has_doubts
 
     def starts(self, but: Collection[Hand] = ()) -> Iterator[tuple[Place, int]]:

@@ -29,7 +29,7 @@ class Iteration(ConsumerParts[K, V]):
     """Under trio it is cheaper still to ask whether the last reader's coroutine is running."""
 
     def __aiter__(self) -> RecordLoop[K, V]:
-        return RecordLoop(self, Loop.of(sys._getframe(1)))
+        return RecordLoop(self)
 
     if not TYPE_CHECKING:
 
@@ -39,12 +39,12 @@ class Iteration(ConsumerParts[K, V]):
     async def __anext__(self) -> ConsumerRecord[K, V]:
         """The next record. Within a batch, this is a checkpoint only every 20 ms."""
         reading = self._reading
-        now = reading.now
+        now, frame = reading.now, sys._getframe(1)
         hand, coroutine = self._last_read
         if coroutine is None or not coroutine.cr_running:
             task = self._task
             hand = reading.hands.by_caller.get(task()) if reading.is_open else None
-        if hand is not None and hand.batch is reading.batch and hand.loop is None and now() < reading.yield_at:
+        if hand is not None and hand.batch is reading.batch and now() < reading.yield_at and hand.moves_to(frame):
             try:
                 for record in reading.batch:
                     hand.offset = record.offset
@@ -55,6 +55,12 @@ class Iteration(ConsumerParts[K, V]):
         hand = self._ask(None)
         self._last_read = hand, getattr(hand.caller.key, "coro", None)
         return await self._next_record(hand)
+
+    def drain(self) -> None:
+        """Take no more records. Each loop ends when its body has finished, and `handle` and `run` return after their
+        handlers. This call does not wait. Any thread or signal handler may make it, also before the consumer is open.
+        """
+        self._reading.drain()
 
     def batches(
         self, max_records: int | None = None, max_wait: float | None = None

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Awaitable, Callable
 from typing import Final, Generic, TypeVar
 
-from barnabas.client.callers.frames import Loop
+from barnabas.client.callers.frames import Loop, Watched
 from barnabas.client.consumer.hands import Hand
 from barnabas.client.consumer.parts import ConsumerParts
 from barnabas.client.positions import ConsumerRecord, K, V
@@ -14,27 +14,17 @@ from barnabas.client.positions import ConsumerRecord, K, V
 T = TypeVar("T")
 
 
-class Watched:
-    """An iterator that tells its `for` statement's `Loop` when it is dropped."""
-
-    _loop: Loop | None = None
-
-    def __del__(self) -> None:
-        if self._loop is not None:
-            self._loop.dropped_in(sys._getframe().f_back)
-
-
 class RecordLoop(Watched, Generic[K, V]):
     """Iterates over single records."""
 
-    def __init__(self, consumer: ConsumerParts[K, V], loop: Loop | None) -> None:
+    def __init__(self, consumer: ConsumerParts[K, V]) -> None:
+        super().__init__()
         self._consumer: Final = consumer
         self._reading: Final = consumer._reading
-        self._loop = loop
         self._hand: Hand | None = None
 
     def __aiter__(self) -> RecordLoop[K, V]:
-        return RecordLoop(self._consumer, Loop.of(sys._getframe(1)))
+        return RecordLoop(self._consumer)
 
     async def __anext__(self) -> ConsumerRecord[K, V]:
         reading, hand = self._reading, self._hand
@@ -47,7 +37,7 @@ class RecordLoop(Watched, Generic[K, V]):
             except BaseException as error:
                 reading.interrupted(hand, error)
                 raise
-        hand = self._consumer._ask(self._loop)
+        hand = self._consumer._ask(self._loop_in(sys._getframe(1)))
         self._hand = None if self._loop is None else hand  # otherwise any task may make the next call
         return await self._consumer._next_record(hand)
 
@@ -55,15 +45,15 @@ class RecordLoop(Watched, Generic[K, V]):
 class Batches(Watched, Generic[T]):
     """Iterates over lists or columns. It is not a generator, so you can leave it at any time."""
 
-    def __init__(self, take: Callable[[Loop | None], Awaitable[T | None]], loop: Loop | None = None) -> None:
+    def __init__(self, take: Callable[[Loop | None], Awaitable[T | None]]) -> None:
         """`take` returns None at the end of the iteration."""
+        super().__init__()
         self._take: Final = take
-        self._loop = loop
 
     def __aiter__(self) -> Batches[T]:
-        return Batches(self._take, Loop.of(sys._getframe(1)))
+        return Batches(self._take)
 
     async def __anext__(self) -> T:
-        if (taken := await self._take(self._loop)) is None:
+        if (taken := await self._take(self._loop_in(sys._getframe(1)))) is None:
             raise StopAsyncIteration
         return taken

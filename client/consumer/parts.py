@@ -59,7 +59,8 @@ class ConsumerParts(Generic[K, V]):
 
     def _ask(self, loop: Loop | None) -> Hand:
         self._watch_caller()
-        return self._reading.ask(self._caller(), loop)
+        caller = self._caller()
+        return self._reading.ask(caller, loop, caller.site())
 
     async def _take(self, hand: Hand, take: Callable[[Hand], T | None], seconds: float = inf) -> T | None:
         """Wait until `take` finds something, but no longer than this. It may raise StopAsyncIteration."""

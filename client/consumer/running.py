@@ -12,6 +12,7 @@ import trio
 from barnabas.client.arguments.rules import check_has_ended
 from barnabas.client.callbacks import result_of
 from barnabas.client.consumer.handling import Failures, as_written, only_handler
+from barnabas.client.consumer.hands import NOWHERE
 from barnabas.client.consumer.parts import YIELD_AFTER, ConsumerParts
 from barnabas.client.consumer.schedule import Job, Schedule
 from barnabas.client.dead_letters.policy import Attempts
@@ -80,7 +81,7 @@ class Running:
         starts = 1
         while True:
             reading.check_open()
-            is_at_end = False
+            is_at_end = schedule.is_draining = reading.is_draining
             try:
                 while failure is None and schedule.has_room and self._read():
                     pass
@@ -102,7 +103,7 @@ class Running:
                 return
 
     def _read(self) -> bool:
-        hand = self._reading.ask(self._caller, None)
+        hand = self._reading.ask(self._caller, None, NOWHERE)
         work: Record | UndecodableRecord | None
         try:
             if (work := self._reading.next_record(hand)) is None:
@@ -145,8 +146,10 @@ class Running:
                 if (pause := await failures.failed(attempts, original, error)) is None:
                     return True
                 with trio.move_on_after(pause):
-                    while job.is_wanted:
+                    while job.is_wanted and not self._reading.is_draining:
                         await self._reading.next_change().wait()
+                if self._reading.is_draining:
+                    self._schedule.halt([job.place], job.offset)  # no commit could cover the later ones
             else:
                 check_has_ended(result, "handler")
                 return True

@@ -7,6 +7,7 @@ These rules hold:
 - A record holds back its partition's commit from `add` until `finish`.
 - The unfinished records are limited in number and in bytes. A finished one takes no memory.
 - A running record keeps its key busy even if its partition is lost, because the partition may come back.
+- A drain still runs the records before one that has begun. Otherwise no commit could cover that one.
 """
 
 from __future__ import annotations
@@ -52,7 +53,10 @@ class Schedule:
         self._ready: Final[list[tuple[int, Job]]] = []
         self._lanes: Final[dict[object, deque[Job]]] = {}
         """The jobs behind each that is ready or running."""
+        self._furthest: Final[dict[Place, int]] = {}
+        """The highest number of a job that has begun."""
         self._count = self._size = 0
+        self.is_draining = False
 
     @property
     def has_room(self) -> bool:
@@ -77,7 +81,9 @@ class Schedule:
         """A job to run now. Call `finish` or `give_up` at its end."""
         while self._ready and len(self._running) < self._concurrency:
             _, job = heappop(self._ready)
-            if job.is_wanted:
+            furthest = self._furthest.get(job.place, 0)
+            if job.is_wanted and not (self.is_draining and job.number > furthest):
+                self._furthest[job.place] = max(furthest, job.number)
                 self._running[job.number] = job
                 return job
             self._free_lane(job)
@@ -92,10 +98,10 @@ class Schedule:
         del self._running[job.number]
         self._free_lane(job)
 
-    def halt(self, places: Collection[Place]) -> None:
-        """These partitions are about to go: start no more of their records."""
+    def halt(self, places: Collection[Place], start: int = 0) -> None:
+        """Start no more records of these partitions, from this offset on."""
         for job in self._unfinished.values():
-            job.is_wanted &= job.place not in places
+            job.is_wanted &= job.place not in places or job.offset < start
 
     def forget(self, place: Place, start: int = 0) -> None:
         """The records from this offset on will be read again, here or by another member."""

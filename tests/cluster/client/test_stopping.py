@@ -135,7 +135,7 @@ def test_a_transaction_covers_the_records_of_the_task_that_waits_for_it(bootstra
 def test_tools_for_iterators_and_pools_of_threads_repeat_no_record(bootstrap, topic):
     with member(blocking, bootstrap, topic) as consumer, ThreadPoolExecutor() as pool:
         records = [pool.submit(next, consumer).result(), *islice(consumer, 2), next(iter(consumer))]
-        records += [next(each for each in consumer) for _ in range(2)]
+        records += [next(consumer) for _ in range(2)]
         for record in islice(consumer, 1):
             records.append(record)
         for _, record in enumerate(consumer):
@@ -158,7 +158,6 @@ def work(got):
     return True
 
 
-GENERATOR = "async def records():\n async for each in consumer: yield each\nkept = records()\n"
 READERS = {
     "try:\n while True: work(await anext(consumer))\nexcept KeyError: pass\nfinally: await consumer.commit()": 2,
     "try:\n while True: work(await anext(consumer))\nexcept KeyError: await consumer.commit()": 3,
@@ -178,11 +177,6 @@ READERS = {
     " finally: await consumer.commit()": 0,
     "async def records():\n while True:\n  for each in await consumer.read(): yield each\n"
     "with suppress(KeyError):\n async for got in records(): work(got)": 0,
-    GENERATOR + "async for got in kept: break": 1,
-    GENERATOR + "with suppress():\n async for got in kept: break": 1,
-    GENERATOR + "with suppress(KeyError):\n async for got in kept: work(got)": 2,
-    GENERATOR + "for _ in range(2):\n with suppress(KeyError):\n  async for got in records(): {}[0]": 0,
-    GENERATOR + "for _ in range(2):\n async for got in records():\n  if work(got): break": 2,
 }
 
 

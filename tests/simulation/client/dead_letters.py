@@ -3,6 +3,7 @@
 `run_dead_letter_seed` raises AssertionError where a promise is broken:
 - no commit covers a record that is neither handled nor in the dead-letter topic, however the handling ends;
 - a dead letter has its record's bytes, and its record was undecodable or has failed all its attempts;
+- a drain ends the handling, cuts off no handler, and repeats records only from one that has failed;
 - when brokers are kind again, every record is handled or in that topic.
 """
 
@@ -41,6 +42,8 @@ class Conversation:
         self.protocol = self.rng.choice(("classic", "consumer") if has_both else ("classic",))
         self.handled = set()
         self.failures = Counter()
+        self.ended = {}
+        """Whether each record's handler has succeeded, since the last assignment. None while it runs."""
 
     async def run(self):
         async with trio.open_nursery() as nursery:
@@ -83,7 +86,7 @@ class Conversation:
             self.brokers.elect(place, self.rng.randrange(1, BROKERS + 1))
 
     async def _lives(self):
-        """Each ends without an error: its `handle` is cancelled, or its block ends while `handle` still runs."""
+        """Each ends without an error: `handle` is cancelled or drained, or the block ends while it still runs."""
         while True:
             async with self._cluster() as cluster, trio.open_nursery() as nursery:
                 consumer = Consumer(
@@ -95,32 +98,55 @@ class Conversation:
                     auto_commit_interval=0.3,
                     session_timeout=10.0,
                     value_deserializer=int,
+                    on_assigned=self._begin_anew,
                 )
                 async with consumer:
                     seconds = self.rng.uniform(2, 12)
-                    if self.rng.random() < 0.5:
+                    if (ending := self.rng.randrange(3)) == 0:
                         with trio.move_on_after(seconds):
                             await self._handle_all(consumer)
+                    elif ending == 1:
+                        await self._drain_after(seconds, consumer)
                     else:
                         nursery.start_soon(self._handle_all, consumer)
                         await trio.sleep(seconds)
                 nursery.cancel_scope.cancel()
 
+    def _begin_anew(self, *_):
+        """A handler that still runs keeps the old dict: its record comes again in any case."""
+        self.ended = {}
+
+    async def _drain_after(self, seconds, consumer):
+        self._begin_anew()
+        with trio.fail_after(HEALING_SECONDS):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(self._handle_all, consumer)
+                await trio.sleep(seconds)
+                consumer.drain()
+        if None in self.ended.values():
+            self.brokers.violated("a drain has cut off a handler")
+        for (_, partition), start in consumer.consumed().items():
+            again = [at for it, at in self.ended if it == partition and at >= start]
+            if again and self.ended.get((partition, start)) is not False:
+                self.brokers.violated(f"a drain repeats {again}, although {start} has not failed")
+
     async def _handle_all(self, consumer):
         while True:
             try:
-                await self._consume(consumer, DeadLetters(DEAD, attempts=ATTEMPTS, backoff=0.2))
+                return await self._consume(consumer, DeadLetters(DEAD, attempts=ATTEMPTS, backoff=0.2))
             except TimedOut:
-                continue
+                self._begin_anew()
             except ClientClosed:
-                return
+                return None
 
     async def _consume(self, consumer, policy):
         await consumer.handle(self._handle, policy)
 
     async def _handle(self, record):
+        which, ended = (record.partition, record.offset), self.ended
+        ended[which] = None
         await trio.sleep(self.rng.random() * 0.3)
-        which = (record.partition, record.offset)
+        ended[which] = self.failures[which] >= record.value
         if self.failures[which] < record.value:
             self.failures[which] += 1
             raise RuntimeError("not yet")

@@ -20,16 +20,21 @@ def _one_more(schedule, concurrency, original=Schedule.__init__):
     original(schedule, concurrency + 1)
 
 
+def _none_in_a_drain(schedule, original=Schedule.start):
+    return None if schedule.is_draining else original(schedule)
+
+
 BUGS = {
-    "waiting records hold no commit back": (Schedule, "starts", _only_running, "is committed up to"),
-    "records of one key run together": (Job, "lane", property(lambda job: job.number), "key order"),
-    "one handler too many runs": (Schedule, "__init__", _one_more, "concurrency"),
+    "a drain leaves gaps before finished records": (Schedule, "start", _none_in_a_drain, "a drain repeats", 8),
+    "waiting records hold no commit back": (Schedule, "starts", _only_running, "is committed up to", 1),
+    "records of one key run together": (Job, "lane", property(lambda job: job.number), "key order", 1),
+    "one handler too many runs": (Schedule, "__init__", _one_more, "concurrency", 1),
 }
 
 
 @pytest.mark.mutant
 @pytest.mark.parametrize("bug", BUGS)
 def test_a_bug_breaks_its_check(bug, monkeypatch):
-    *patch, check = BUGS[bug]
+    *patch, check, seed = BUGS[bug]
     monkeypatch.setattr(*patch)
-    assert_found(check, run_handlers_seed, first=1)
+    assert_found(check, run_handlers_seed, first=seed)

@@ -2,13 +2,13 @@
 
 import signal
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import aclosing, suppress
 
 import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from barnabas.client import ConfigurationError, Consumer, Producer, RecordsDropped, TimedOut
+from barnabas.client import ConfigurationError, Consumer, DeadLetters, Producer, RecordsDropped, TimedOut
 from barnabas.client.cluster import Cluster
 from barnabas.protocol.records.builder import build_batch
 from tests.support.client.fake_brokers import FakeCluster
@@ -242,3 +242,37 @@ async def test_no_commit_passes_a_failure_whose_receipt_is_still_unchecked(broke
         with pytest.raises(TimedOut):
             await receipt.wait()
     assert await committed(cluster) == [6]
+
+
+async def test_a_read_says_once_that_an_abandoned_generator_repeats_its_record(cluster, caplog, autojump_clock):
+    async with member(cluster) as consumer:
+        for _ in range(3):
+            async with aclosing(each async for each in consumer) as records:
+                assert (await anext(records)).offset == 0
+        assert caplog.text.count("call commit()") == 1
+
+
+@pytest.mark.parametrize("way", ["handle", "run"])
+async def test_a_drain_ends_the_pause_of_a_failed_record(brokers, cluster, way, autojump_clock):
+    def handler(record):
+        seen.append(record.offset)
+        if record.offset == 2:
+            raise KeyError
+
+    seen, dead = [], brokers.create("dead")[0]
+    async with Consumer(cluster, group="g") as consumer, trio.open_nursery() as tasks:
+        await consumer.assign({PLACE: 0})
+        tasks.start_soon(getattr(consumer, way), handler, DeadLetters("dead", backoff=60))
+        await trio.sleep(10)
+        consumer.drain()
+    assert trio.current_time() < 20
+    assert (seen, dead.end, await committed(cluster)) == ([0, 1, 2], 0, [2])
+
+
+async def test_a_drain_ends_the_wait_for_a_longer_list(cluster, autojump_clock):
+    async with member(cluster) as consumer, trio.open_nursery() as tasks:
+        tasks.start_soon(consumer.next_batch, 100, 200)
+        await trio.sleep(10)
+        consumer.drain()
+    assert trio.current_time() < 20
+    assert await committed(cluster) == [0]

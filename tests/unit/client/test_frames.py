@@ -10,8 +10,7 @@ from textwrap import indent
 import pytest
 
 from barnabas.client.callers.caller import this_thread
-from barnabas.client.callers.frames import End, Loop, end_of_function
-from barnabas.client.consumer.loops import Watched
+from barnabas.client.callers.frames import End, Watched, end_of_function
 
 BODIES = {
     "break": End.WELL,
@@ -30,29 +29,28 @@ LOOPS = {
     for body, end in BODIES.items()
 } | {
     "for _ in islice(source(), 2): pass": End.WELL,
-    "for _ in zip('ab', map(str, source())): pass": End.WELL,
-    "for _ in map(lambda _: 1 / 0, source()): pass": End.FAILED,
+    "for _ in zip('ab', enumerate(source())): pass": End.WELL,
+    "for _ in map(lambda _: 1 / 0, source()): pass": End.NOT_YET,
 }
 
 
 class Source(Watched):
     def __init__(self, loops):
+        super().__init__()
         self.loops = loops
 
     def __iter__(self):
         return self
 
     def __next__(self):
-        self._loop = self._loop or Loop.of(sys._getframe(1))
-        self.loops.append(self._loop)
+        self.loops.append(self._loop_in(sys._getframe(1)))
         return self.loops
 
     def __aiter__(self):
-        self._loop = Loop.of(sys._getframe(1))
         return self
 
     async def __anext__(self):
-        return next(self)
+        self.loops.append(self._loop_in(sys._getframe(1)))
 
 
 async def failing():
@@ -79,7 +77,7 @@ def test_a_failure_differs_from_every_other_end(text, tracer):
         finally:
             sys.settrace(before)
         assert loops[-1].end is LOOPS[text]
-        assert (end_of_function(frame) is End.FAILED) == (LOOPS[text] is End.FAILED)
+        assert (end_of_function(frame) is End.FAILED) == (LOOPS[text] in (End.FAILED, End.NOT_YET))
 
 
 def test_a_thread_still_runs_if_its_generator_yields_while_its_stack_is_read(monkeypatch):
