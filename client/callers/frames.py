@@ -84,10 +84,10 @@ def is_raising(frame: FrameType) -> bool:
 
 
 def is_interrupted() -> bool:
-    """Whether this code runs in the `finally` or `except` of Ctrl-C, of a cancellation, or of an uncaught error."""
+    """Whether this code runs in the `finally` or `except` of Ctrl-C, an exit, a cancellation or an uncaught error."""
     if isinstance(error := sys.exception(), Exception) and error.__traceback__ is not None:
         return is_raising(error.__traceback__.tb_frame)
-    return not isinstance(error, (NoneType, Exception, SystemExit, GeneratorExit))
+    return not isinstance(error, (NoneType, Exception))
 
 
 class Loop:
@@ -110,7 +110,7 @@ class Watched:
         frames = list(islice(of_program(stack(sys._getframe(1))), 3))
         self._made_at: Final = tuple((each.f_code, each.f_lineno) for each in frames)
         is_direct = not isinstance(self, Iterator) or (frames and _instruction(frames[0]) == "GET_ITER")
-        self._feeds_function = False if is_direct else None
+        self._feeds_function: bool | None = False if is_direct else None
 
     def _loop_in(self, frame: FrameType) -> Loop | None:
         """This frame asks for an item. None if that is a single read, as with `next` or `list(islice(...))`."""

@@ -158,6 +158,10 @@ FAILURES = {
     "for _ in mapped(fail_once, consumer.batches(1)): pass": BLOCKING,
     "for _ in map(fail_once, islice(consumer, 3)): pass": BLOCKING,
     "for _ in filter(fail_once, zip('abc', consumer)): pass": BLOCKING,
+    "def records():\n for got in consumer:\n  try: yield got\n  finally: consumer.commit()\n"
+    "for got in records(): fail_once(got)": BLOCKING,
+    "with suppress(SystemExit):\n async for got in consumer:\n  try:\n   if see(got): raise SystemExit\n"
+    "  finally: await consumer.commit()": KINDS,
     "list(map(fail_once, consumer))": BLOCKING,
     "kept = enumerate(consumer)\nfor got in kept: fail_once(got)": BLOCKING,
     "see(await anext(consumer))\nasync for got in Counted(consumer): fail_once(got)": KINDS,
@@ -169,6 +173,7 @@ FAILURES = {
 @pytest.mark.parametrize(("kind", "text"), cases(FAILURES))
 def test_a_failure_in_any_other_place_brings_the_record_back(run, kind, text):
     text = f"try:\n{indent(text, ' ')}\nexcept KeyError: pass"
+    text += "\nassert all(at.offset <= 2 for at in (await consumer.committed([('t', 0)])).values())"
     assert run(kind, text) == (ALL[:3], 2)
     assert run(kind, text + "\nasync for got in consumer: see(got)") == (TWICE, 6)
 
