@@ -7,7 +7,6 @@ import os
 from collections.abc import Generator
 
 import pytest
-import structlog
 from hypothesis import HealthCheck, settings
 
 from barnabas.runtime.settings.provided_values import forget_provided
@@ -32,9 +31,6 @@ settings.register_profile(
     suppress_health_check=[HealthCheck.too_slow],
 )
 settings.load_profile("any machine")
-
-# Otherwise rich draws each error that a node logs, with all variables: that takes longer than most tests.
-structlog.dev.ConsoleRenderer.get_active().exception_formatter = structlog.dev.plain_traceback
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -129,6 +129,15 @@ def _disks(seen: Examination) -> Iterator[Finding]:
                 "stop this broker, and remove the partition's folder if another replica is complete. Its log says what "
                 "to do otherwise",
             )
+        for reason in disks.disputed_starts:
+            yield Finding(
+                Severity.ERROR,
+                "disputed-start",
+                f"broker {broker}",
+                reason,
+                "depending on who leads, readers miss records or get deleted ones",
+                "keep the copy with the earlier start until you know which is right",
+            )
         yield from _almost_full(broker, disks)
     yield from _set_aside(seen)
 
