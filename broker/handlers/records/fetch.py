@@ -89,9 +89,9 @@ class FetchHandler:
             self._check_rights(request, context, params)
         if params.from_follower:
             self._heard(params.replica_id, now)
-            request.admit_same_api()  # a follower ends this fetch's wait with its next one
         else:
             params.quota = self._quota_of(request)
+        request.admit_same_api()  # the session's next request ends this one's wait
         PendingFetch(manager, context, params, partial(self._reply, request, params)).start()
 
     def _check_rights(self, request: Request[FetchRequest], context: FetchContext, params: FetchParams) -> None:
