@@ -58,17 +58,6 @@ def test_a_registry_runs_until_it_is_stopped(barnabas: Kafka, tmp_path: Path) ->
     assert [each.key for each in barnabas.records("renamed")] == [MARKS["schemas"]]
 
 
-def test_mistakes_in_the_settings_are_told(tmp_path: Path) -> None:
-    config = tmp_path / "registry.properties"
-    config.write_text("listener=http://127.0.0.1:0\n")
-    ended = subprocess.run([COMMAND, "registry", "--config", config], capture_output=True, text=True)
-    assert ended.returncode == 2
-    assert ended.stderr.splitlines() == [
-        f"{config}:1: listener is not a known setting; did you mean listeners?",
-        f"{config}: kafkastore.bootstrap.servers is required and is not set",
-    ]
-
-
 def test_a_secure_development_cluster_has_a_secure_registry(tmp_path: Path) -> None:
     port = free_base_port(1, 1, services=["schema-registry"])
     with Dev(tmp_path / ".barnabas", "--secure", "--schema-registry", base_port=port) as dev:

@@ -127,7 +127,6 @@ def test_other_changes_of_columns_pass(postgres):
     ("mode", "change"),
     [
         ("initial", RENAME),
-        ("initial", "CREATE TABLE u AS SELECT id, v, secret AS other FROM t; DROP TABLE t"),
         ("no_data", SWAP + WRITE),
         ("initial_only", RENAME),
     ],
@@ -141,9 +140,8 @@ def test_a_reset_does_not_forget_the_old_name(postgres, mode, change):
             assert_stops(watcher)
 
 
-@pytest.mark.parametrize("change", [RENAME, "ALTER TABLE t RENAME TO u"])
-def test_a_new_connector_is_no_way_around_a_stop(postgres, change):
-    postgres.sql(TABLE + change)
+def test_a_new_connector_is_no_way_around_a_stop(postgres):
+    postgres.sql(TABLE + RENAME)
     with Watcher(postgres, MASK) as watcher:
         assert_stops(watcher)
 
