@@ -189,7 +189,7 @@ def unix_sockets_named(name: str) -> list[str]:
 FORK_NEEDS_EXEC: Final = IS_MACOS
 """Apple's libraries may crash in a forked child, for example when it looks up a host or a proxy."""
 STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, *((signal.SIGHUP,) if IS_UNIX else ()))
-LONGEST_WAIT: Final = None if IS_UNIX else 0.1
+LONGEST_WAIT: Final = 0.1
 """The timeout for a wait that Ctrl-C must end. See `wait_for`."""
 _LOWER_LIMITS: Final = (1 << 20, 1 << 16, 10_240)
 """Some systems call the hard limit of open files infinite and refuse to set it. macOS takes the last one."""
@@ -206,12 +206,12 @@ def unblock_signals(numbers: Iterable[int]) -> None:
 
 
 def wait_for(wait: Callable[..., bool]) -> None:
-    """Call a lock's `acquire` or an event's `wait`. On Windows, Python may notice Ctrl-C only between two waits."""
-    if IS_UNIX:
-        wait()
-    else:
-        while not wait(timeout=LONGEST_WAIT):
-            pass
+    """Call a lock's `acquire` or an event's `wait`, and let signal handlers run meanwhile.
+
+    A signal does not end a wait on Windows, nor if it arrives just before the wait or in another thread.
+    """
+    while not wait(timeout=LONGEST_WAIT):
+        pass
 
 
 def after_fork(in_child: Callable[[], object]) -> None:

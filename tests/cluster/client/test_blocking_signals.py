@@ -108,7 +108,7 @@ def test_a_producer_that_is_interrupted_in_send_goes_on(bootstrap, name):
 
 
 def test_a_client_that_is_interrupted_while_it_opens_ends(bootstrap, on_signal, monkeypatch):
-    main, was_interrupted, threads = threading.get_ident(), threading.Event(), []
+    was_interrupted, threads = threading.Event(), []
     make = clients.AsyncAdmin
 
     def interrupt():
@@ -117,7 +117,7 @@ def test_a_client_that_is_interrupted_while_it_opens_ends(bootstrap, on_signal, 
 
     def make_slowly(address):
         threads.append(threading.current_thread())
-        signal.pthread_kill(main, signal.SIGUSR1)
+        signal.raise_signal(signal.SIGUSR1)  # in this thread, so it does not end the main thread's wait
         was_interrupted.wait()
         return make(address)
 
