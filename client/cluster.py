@@ -325,7 +325,7 @@ class Cluster(TrioClient):
     def _ready(self, key: tuple[Address, str]) -> ClientConnection | None:
         """The connection if it is open and need not be retired yet."""
         known = self._connections.get(key)
-        if known is None or known.closed or trio.current_time() >= known.fresh_until:
+        if known is None or known.closed or known.is_retired or trio.current_time() >= known.fresh_until:
             return None
         return known
 

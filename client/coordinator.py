@@ -16,6 +16,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError
 from barnabas.client.metadata import Node
 from barnabas.client.network.connection import ClientConnection, ConnectionLost
+from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest, FindCoordinatorResponse
@@ -26,6 +27,7 @@ COORDINATOR_MOVED: Final = frozenset(
     {ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.REQUEST_TIMED_OUT}
 )
 """After these errors, look for the coordinator again."""
+_REBALANCING: Final = frozenset({ApiKey.JOIN_GROUP, ApiKey.SYNC_GROUP})
 _WAIT: Final = frozenset({ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.CONCURRENT_TRANSACTIONS})
 """After these errors, ask it again: it is loading, or the previous transaction is still ending."""
 
@@ -79,6 +81,9 @@ class Coordinator:
         node = self._known() or await self.find()
         try:
             connection = await self._cluster.to(node, purpose=self._purpose)
+            while connection.waits_for(_REBALANCING) and not connection.waits_for({ApiKey.OFFSET_COMMIT}):
+                connection.retire()  # nothing on it starts before the other members have joined; commits keep order
+                connection = await self._cluster.to(node, purpose=self._purpose)
             return await self._cluster.request(connection, message, answer, version, request_timeout=patience)
         except ConnectionLost:
             if self._node is node:

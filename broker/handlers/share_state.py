@@ -26,6 +26,7 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 def handle(local: Local, request: Request[Any]) -> None:
+    request.admit_same_api()  # the coordinator decides at once, and all groups of a broker share the connection
     body = request.body
     is_whole = body.API_KEY is ApiKey.INITIALIZE_SHARE_GROUP_STATE or all(topic.partitions for topic in body.topics)
     calls = wire.calls_in(body) if body.group_id and is_whole else []

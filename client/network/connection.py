@@ -155,7 +155,7 @@ class ClientConnection:
         if traffic is not None:
             traffic.opened += 1
         self._clock: Final = trio.lowlevel.current_clock().current_time
-        self._retired = False
+        self.is_retired = False
         self._answered = False
         self.request_timeout = request_timeout
         self._core = ConnectionCore(client_id)
@@ -260,7 +260,7 @@ class ClientConnection:
 
     def retire(self) -> None:
         """Close the connection when everything is sent and answered. Another connection takes over."""
-        self._retired = True
+        self.is_retired = True
         self._close_if_retired()
 
     def close(self, why: str = "closed by us") -> None:
@@ -359,7 +359,7 @@ class ClientConnection:
                     traffic.answered(request.api_key, _LENGTH_BYTES + len(frame), self._clock() - reply.sent_at)
                 reply.finish(response)
                 del frame, response, reply  # a large answer must not stay in memory while the next one arrives
-                if self._retired:
+                if self.is_retired:
                     self._close_if_retired()
                 received += 1
                 continue
@@ -423,7 +423,7 @@ class ClientConnection:
         finally:
             self._writing = False
             self._tell_sent()
-        if self._retired:
+        if self.is_retired:
             self._close_if_retired()
 
     def _tell_sent(self) -> None:

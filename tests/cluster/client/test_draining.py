@@ -6,8 +6,9 @@ import subprocess
 import sys
 
 import pytest
+import trio
 
-from barnabas.client import blocking
+from barnabas.client import Admin, Consumer, blocking
 from barnabas.testing import embedded
 from tests.support.client import kinds
 from tests.support.client.suite import PATIENCE, unique
@@ -97,3 +98,20 @@ def test_a_drain_may_come_before_the_block(bootstrap, kind):
             assert (await consumer.read(1, PATIENCE), await consumer.next_columns()) == ([], None)
 
     kinds.run(kind, main)
+
+
+async def test_a_consumer_leaves_although_its_join_still_waits_for_another_member(bootstrap):
+    group = unique("g")
+    async with Admin(bootstrap) as admin:
+
+        async def members():
+            return len((await admin.describe_groups([group]))[group].members)
+
+        slow = {"heartbeat_interval": 500, "session_timeout": 1500, "max_poll_interval": 1500}
+        async with Consumer(bootstrap, group=group, topics="t", auto_offset_reset="earliest", **slow) as first:
+            await anext(first)
+            async with Consumer(bootstrap, group=group, topics="t"):
+                with trio.fail_after(PATIENCE):
+                    while await members() < 2:
+                        await trio.lowlevel.checkpoint()
+            assert await members() == 1

@@ -255,6 +255,8 @@ class FakeCluster:
             self.requests.append((broker, body, request.version))
             if broker in self.hanging:
                 return
+            if body.API_KEY is ApiKey.FETCH:
+                request.admit_same_api()
             answer = handle(broker, body)
             answer = await answer if isawaitable(answer) else answer
             self.twist(answer, request.version)

@@ -147,7 +147,7 @@ async def test_idle_partitions_are_named_once(brokers: FakeCluster, autojump_clo
         assert fetches(brokers)[0] == (0, 50)
         assert all(epoch == at and named <= 1 for at, (epoch, named) in enumerate(fetches(brokers)) if at)
         assert len(brokers.fetch_sessions or {}) == 1
-    await trio.sleep(1)  # like Apache Kafka, this broker first ends the wait of the last fetch
+    await trio.testing.wait_all_tasks_blocked()
     assert brokers.fetch_sessions == {}
 
 
