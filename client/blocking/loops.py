@@ -113,6 +113,8 @@ class RecordLoop(Watched):
 class Batches(Watched, Generic[T]):
     """Iterates over lists or columns. `make` returns the trio consumer's iterator."""
 
+    _has_lists = True
+
     def __init__(self, consumer: Reading, make: Callable[[Inner], Any]) -> None:
         super().__init__()
         self._consumer: Final = consumer

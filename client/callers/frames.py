@@ -105,6 +105,8 @@ class Watched:
     """An iterator. Python drops it when its loop ends, and the instruction that does so for a `break` cannot raise."""
 
     _loop: Loop | None = None
+    _has_lists = False
+    """A wrapper may take those apart, so its `break` does not finish one."""
 
     def __init__(self) -> None:
         frames = list(islice(of_program(stack(sys._getframe(1))), 3))
@@ -129,7 +131,7 @@ class Watched:
         if (loop := self._loop) is None:
             return
         loop.tells_its_end, frame = False, sys._getframe().f_back
-        if frame is None or frame.f_code is not self._head[0]:
+        if frame is None or frame.f_code is not self._head[0] or (self._has_lists and self._feeds_function):
             return
         if frame.f_lasti == self._head[1]:  # `islice` has had enough, or the function of a `map` has raised
             loop.end = End.NOT_YET if self._feeds_function else End.WELL

@@ -50,13 +50,15 @@ class Committing(ConsumerParts[K, V]):
                 for place, at in offsets.items()
             }
         ends = self.consumed()
-        passed = {place for place, at in chosen.items() if place in ends and at.offset >= ends[place]}
-        covered = [hand for hand in covered if vouches or (offsets and hand.starts().keys() <= passed)]
+        named = {place: min(at.offset, ends[place]) for place, at in chosen.items() if offsets and place in ends}
+        passed = {place for place, at in named.items() if at == ends[place]}
         read = self._fetching.offsets if vouches else {}
         self._group().held_back = {place: at for place, at in read.items() if at > chosen[place].offset}
         await self._group().commit(chosen)
         for hand in covered:
-            hand.is_committed = True
+            for place in hand.firsts.keys() & named:
+                hand.firsts[place] = max(hand.firsts[place], named[place])
+            hand.is_committed |= vouches or (bool(passed) and hand.starts().keys() <= passed)
             if vouches and hand.loop is None:
                 hand.known_end = End.WELL
         self._reading.settle()

@@ -43,7 +43,7 @@ _NO_BATCH: Final[Iterator[Any]] = iter(())
 def warn_of_doubt() -> None:
     logging.getLogger("barnabas.client").warning(
         "the last records will be read again, because the consumer cannot tell whether they are finished; "
-        "call commit() when they are"
+        "call commit(record) for the last finished one, or keep reading from the same iterator"
     )
 
 

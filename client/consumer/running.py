@@ -146,10 +146,11 @@ class Running:
                 if (pause := await failures.failed(attempts, original, error)) is None:
                     return True
                 with trio.move_on_after(pause):
-                    while job.is_wanted and not self._reading.is_draining:
-                        await self._reading.next_change().wait()
-                if self._reading.is_draining:
-                    self._schedule.halt([job.place], job.offset)  # no commit could cover the later ones
+                    while job.is_wanted:
+                        if self._reading.is_draining and not self._schedule.is_overtaken(job):
+                            job.is_wanted, self._schedule.is_draining = False, True
+                        else:
+                            await self._reading.next_change().wait()
             else:
                 check_has_ended(result, "handler")
                 return True

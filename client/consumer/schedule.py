@@ -81,9 +81,8 @@ class Schedule:
         """A job to run now. Call `finish` or `give_up` at its end."""
         while self._ready and len(self._running) < self._concurrency:
             _, job = heappop(self._ready)
-            furthest = self._furthest.get(job.place, 0)
-            if job.is_wanted and not (self.is_draining and job.number > furthest):
-                self._furthest[job.place] = max(furthest, job.number)
+            if job.is_wanted and (not self.is_draining or self.is_overtaken(job)):
+                self._furthest[job.place] = max(self._furthest.get(job.place, 0), job.number)
                 self._running[job.number] = job
                 return job
             self._free_lane(job)
@@ -98,10 +97,14 @@ class Schedule:
         del self._running[job.number]
         self._free_lane(job)
 
-    def halt(self, places: Collection[Place], start: int = 0) -> None:
-        """Start no more records of these partitions, from this offset on."""
+    def is_overtaken(self, job: Job) -> bool:
+        """Whether a later record of its partition has begun."""
+        return job.number < self._furthest.get(job.place, 0)
+
+    def halt(self, places: Collection[Place]) -> None:
+        """These partitions are about to go: start no more of their records."""
         for job in self._unfinished.values():
-            job.is_wanted &= job.place not in places or job.offset < start
+            job.is_wanted &= job.place not in places
 
     def forget(self, place: Place, start: int = 0) -> None:
         """The records from this offset on will be read again, here or by another member."""

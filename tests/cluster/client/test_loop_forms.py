@@ -7,7 +7,7 @@ import asyncio
 import operator
 import re
 from contextlib import suppress
-from itertools import islice
+from itertools import chain, islice
 from textwrap import indent
 
 import anyio
@@ -115,7 +115,7 @@ def run():
 
         seen, text = [], PROGRAM.format(indent(text, "    "))
         names = {"bootstrap": bootstrap, "group": unique("g"), "see": see, "fail_once": fail_once, "track": track}
-        names |= {"islice": islice, "suppress": suppress, "asyncio": asyncio, "anyio": anyio}
+        names |= {"chain": chain, "islice": islice, "suppress": suppress, "asyncio": asyncio, "anyio": anyio}
         names |= {"clients": client if kind == "trio" else aio, "Scope": anyio.CancelScope, "cancel": cancel}
         if kind == "blocking":
             text = re.sub(r"async |await |(?<![a-z])a(?=next|iter)", "", text)
@@ -176,6 +176,17 @@ def test_a_failure_in_any_other_place_brings_the_record_back(run, kind, text):
     text += "\nassert all(at.offset <= 2 for at in (await consumer.committed([('t', 0)])).values())"
     assert run(kind, text) == (ALL[:3], 2)
     assert run(kind, text + "\nasync for got in consumer: see(got)") == (TWICE, 6)
+
+
+def test_a_break_does_not_finish_a_list_that_a_wrapper_has_taken_apart(run):
+    text = STOPS.replace("SOURCE", "chain.from_iterable(consumer.batches(2, 99))") + "break"
+    assert run("blocking", text) == (ALL[:3], 2)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_list_comes_again_only_from_its_committed_offset(run, kind):
+    text = STOPS.replace("SOURCE", "(it async for each in consumer.batches(6, 99) for it in each)")
+    assert run(kind, text + "await consumer.commit(got); break") == (ALL[:3], 3)
 
 
 TWO_RECORDS = {

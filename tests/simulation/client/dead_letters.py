@@ -3,7 +3,7 @@
 `run_dead_letter_seed` raises AssertionError where a promise is broken:
 - no commit covers a record that is neither handled nor in the dead-letter topic, however the handling ends;
 - a dead letter has its record's bytes, and its record was undecodable or has failed all its attempts;
-- a drain ends the handling, cuts off no handler, and repeats records only from one that has failed;
+- a drain ends the handling, cuts off no handler, and repeats no finished record;
 - when brokers are kind again, every record is handled or in that topic.
 """
 
@@ -126,9 +126,9 @@ class Conversation:
         if None in self.ended.values():
             self.brokers.violated("a drain has cut off a handler")
         for (_, partition), start in consumer.consumed().items():
-            again = [at for it, at in self.ended if it == partition and at >= start]
-            if again and self.ended.get((partition, start)) is not False:
-                self.brokers.violated(f"a drain repeats {again}, although {start} has not failed")
+            again = [at for (it, at), is_done in self.ended.items() if is_done and it == partition and at >= start]
+            if again:
+                self.brokers.violated(f"a drain repeats {again}")
 
     async def _handle_all(self, consumer):
         while True:

@@ -227,7 +227,7 @@ async def test_a_close_says_when_doubt_holds_the_last_read_back(cluster, caplog,
             while not await consumer.read():
                 pass
     assert await committed(cluster) == [0]
-    assert "call commit()" in caplog.text
+    assert "call commit(record)" in caplog.text
 
 
 async def test_no_commit_passes_a_failure_whose_receipt_is_still_unchecked(brokers, cluster, autojump_clock):
@@ -249,7 +249,7 @@ async def test_a_read_says_once_that_an_abandoned_generator_repeats_its_record(c
         for _ in range(3):
             async with aclosing(each async for each in consumer) as records:
                 assert (await anext(records)).offset == 0
-        assert caplog.text.count("call commit()") == 1
+        assert caplog.text.count("call commit(record)") == 1
 
 
 @pytest.mark.parametrize("way", ["handle", "run"])
