@@ -5,7 +5,9 @@ BIN := $(VENV)/bin
 LOCK := constraints.txt
 SOURCES := src broker client controller protocol tests bench deploy docgen examples setup.py
 BUILT_FROM := pyproject.toml setup.py $(wildcard protocol/*.c protocol/records/*.[ch]) constraints.txt
-INSTALL = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint $(LOCK)
+PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint $(LOCK)
+# uv is several times as fast, but ignores the settings of pip. .ci/run chooses it with WITH_UV=1.
+INSTALL = $(PIP)$(if $(WITH_UV), uv && $(BIN)/uv pip install --quiet --python $(BIN)/python --constraint $(LOCK))
 RESOLVE = $(BIN)/uv pip compile --quiet --all-extras --no-annotate --custom-compile-command 'make lock' pyproject.toml
 # pip does not compile an editable install.
 COMPILE = $(BIN)/python -m compileall -q src/barnabas $(wildcard src/barnabas/*/)

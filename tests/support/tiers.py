@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import zlib
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from pathlib import Path
@@ -34,6 +34,8 @@ END_TO_END: Final = {
     "fixtures": "cluster/testing/test_fixture_calls.py",
 }
 """The quick tier has these beside the unit tests: each part on real sockets and files."""
+COSTLY_TURNS: Final = 11
+"""A prime, so that a costly test meets each of its variants in time."""
 _TESTS: Final = Path(__file__).parents[1]
 _FOLDERS: Final = {"unit": "quick", "interop": "interop", "hosts": "hosts", "image": "image"}
 """All other folders are long."""
@@ -73,6 +75,16 @@ def out_of_turn(items: list[pytest.Item]) -> Iterator[pytest.Item]:
         yield from (item for item in variants if item is not chosen)
 
 
+def resting(items: list[pytest.Item]) -> Iterator[pytest.Item]:
+    """The cases of `costly` tests whose turn it is not. A file's tests begin together, because they share fixtures."""
+    counts: Counter[str] = Counter()
+    for item in items:
+        if item.get_closest_marker("costly") and not item.get_closest_marker("proof"):
+            counts[test := item.nodeid.partition("[")[0]] += 1
+            if (turn() + zlib.crc32(test.partition("::")[0].encode()) + counts[test]) % COSTLY_TURNS:
+                yield item
+
+
 def _place(known: list[object], value: object) -> int:
     if value not in known:
         known.append(value)
@@ -99,6 +111,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: takes too much CPU for `make test`; `.ci/run` and `make proofs` run it")
     config.addinivalue_line("markers", "proof: takes too long for `.ci/run`; only `make proofs` runs it")
+    config.addinivalue_line("markers", f"costly: each case runs in one turn of {COSTLY_TURNS}, and in `make proofs`")
     config.addinivalue_line("markers", "turns(*names): each turn runs one value of these parameters")
 
 
@@ -114,6 +127,8 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if wanted := config.getoption("tier"):
         for item in out_of_turn(items):
+            item.add_marker("proof")
+        for item in resting(items):
             item.add_marker("proof")
         config.hook.pytest_deselected(items=[item for item in items if tier_of(item) != wanted])
         items[:] = [item for item in items if tier_of(item) == wanted]

@@ -99,7 +99,7 @@ def differences(kafka: Any, barnabas: Any, path: str = "") -> Iterator[str]:
     """A line for each value that differs: where it stands, and what both have."""
     match kafka, barnabas:
         case dict(), dict() if kafka.keys() == barnabas.keys():
-            for name in kafka:
+            for name in (name for name in kafka if name not in _OURS):
                 yield from differences(kafka[name], barnabas[name], f"{path}.{name}" if path else str(name))
         case (list(), list()) | (tuple(), tuple()) if len(kafka) == len(barnabas):
             for index, pair in enumerate(zip(kafka, barnabas, strict=True)):

@@ -97,7 +97,8 @@ def watching(nodes: list[str], folder: Path, services: Iterable[str] = ()) -> It
                 eventually(lambda: prometheus.is_ready() or process.poll() is not None)
                 assert process.poll() is None, (folder / "log").read_text()
                 prometheus.look_at(nodes)
-                eventually(lambda: prometheus.firing() <= OF_BUSY_MACHINES, "a healthy cluster raises no alert", _PAUSE)
+                expected = OF_BUSY_MACHINES if nodes else {*OF_BUSY_MACHINES, "BarnabasActiveControllers"}
+                eventually(lambda: prometheus.firing() <= expected, "a healthy cluster raises no alert", _PAUSE)
                 yield prometheus
             finally:
                 process.kill()

@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -81,6 +82,16 @@ def test_each_commit_runs_every_check_and_all_variants_get_their_turn(tmp_path):
     everything = sorted([*runs[0], *collected("--tier", "proof", TURN="0")])
     assert len(everything) == 12
     assert sorted(test for run in runs for test in run) == everything
+
+
+def test_each_case_of_a_costly_test_has_one_turn(monkeypatch):
+    names = [f"test_it.py::test_it[{case}]" for case in range(3)]
+    items = [SimpleNamespace(nodeid=name, get_closest_marker={"costly": True}.get) for name in names]
+    runs = []
+    for turn in range(tiers.COSTLY_TURNS):
+        monkeypatch.setattr(tiers, "turn", lambda turn=turn: turn)
+        runs.append([item.nodeid for item in items if item not in tiers.resting(items)])
+    assert sorted(filter(None, runs)) == [[name] for name in names]
 
 
 def test_each_part_has_its_end_to_end_test():
