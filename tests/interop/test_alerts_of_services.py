@@ -18,6 +18,7 @@ pytestmark = [
 ]
 
 
+@pytest.mark.costly
 def test_faults_of_services(tmp_path):
     with cluster() as running, ExitStack() as stack:
 

@@ -23,6 +23,7 @@ from tests.support.kube.operating import operating
 pytestmark = pytest.mark.skipif(shutil.which("prometheus") is None, reason="prometheus is not installed")
 
 
+@pytest.mark.costly
 async def test_faults_of_the_operator(tmp_path):
     api, metrics = MemoryApi(), Metrics()
     pages = HttpServer(TcpNetwork(), "127.0.0.1:0", show(probe_pages(metrics, tuple)), setting="--http")

@@ -11,6 +11,7 @@ from tests.support.kafka.apache_kafka import ApacheKafka
 CHECKS = checks()
 
 
+@pytest.mark.costly
 @pytest.mark.turns("kind")
 @pytest.mark.parametrize("name", CHECKS)
 @pytest.mark.parametrize("kind", ["trio", "asyncio", "blocking"])

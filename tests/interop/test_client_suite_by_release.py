@@ -37,6 +37,7 @@ def running() -> Iterator[Kafka]:
         yield started
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("release", sample(RELEASES, every=10, rest=pytest.mark.proof))
 async def test_client(running: Kafka, release: str) -> None:
     running.pretend(release)

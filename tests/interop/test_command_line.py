@@ -14,6 +14,7 @@ from tests.support.kafka.apache_kafka import ApacheKafka
 CHECKS = checks()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", CHECKS)
 def test_commands(own_kafka: ApacheKafka, capfdbinary: pytest.CaptureFixture[bytes], tmp_path: Path, name: str) -> None:
     [broker] = own_kafka.layout.of("broker")

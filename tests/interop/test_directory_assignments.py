@@ -124,6 +124,7 @@ def converse(controller_address: str, bootstrap: str) -> dict[str, Any]:
         }
 
 
+@pytest.mark.costly
 def test_both_answer_alike() -> None:
     if (missing := apache_kafka.missing()) is not None:
         pytest.skip(missing)

@@ -230,12 +230,14 @@ def check_goes_on(server: Left, writer: Left, partitions: Path) -> None:
         server.side.server.kill()
 
 
+@pytest.mark.costly
 @pytest.mark.turns("state")
 @pytest.mark.parametrize("state", ["stopped", "killed"])
 def test_barnabas_compacts_what_kafka_has_compacted(kafka: Left, barnabas: Left, state: str) -> None:
     check_goes_on(barnabas, kafka, getattr(kafka, state))
 
 
+@pytest.mark.costly
 @pytest.mark.turns("state")
 @pytest.mark.parametrize("state", ["stopped", "killed"])
 def test_kafka_compacts_what_barnabas_has_compacted(kafka: Left, barnabas: Left, state: str) -> None:

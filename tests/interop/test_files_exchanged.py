@@ -188,12 +188,14 @@ def check_serves(server: Left, writer: Left, *, clean: bool) -> None:
         server.side.server.kill()
 
 
+@pytest.mark.costly
 @pytest.mark.turns("clean")
 @pytest.mark.parametrize("clean", [False, True], ids=["killed", "stopped"])
 def test_barnabas_serves_what_kafka_wrote(kafka: Left, barnabas: Left, clean: bool) -> None:
     check_serves(barnabas, kafka, clean=clean)
 
 
+@pytest.mark.costly
 @pytest.mark.turns("clean")
 @pytest.mark.parametrize("clean", [False, True], ids=["killed", "stopped"])
 def test_kafka_serves_what_barnabas_wrote(kafka: Left, barnabas: Left, clean: bool) -> None:

@@ -138,6 +138,7 @@ def batches(dumped: str) -> list[dict[str, str]]:
     return [dict(re.findall(r"(\w+): (\S+)", line)) for line in re.findall(r"^baseOffset: .*$", dumped, re.MULTILINE)]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("state", STATES)
 def test_logs(tools: Tools, written: Written, state: str) -> None:
     records: dict[tuple[str, str], int] = defaultdict(int)

@@ -91,6 +91,7 @@ def check(kind, repository, folder, compiler):
     return validation, version
 
 
+@pytest.mark.costly
 @pytest.mark.turns("kind")
 @pytest.mark.parametrize("kind", ["wheel", "sdist", "git"])
 def test_it_runs_a_cluster_with_the_compiled_module(kind, repository, tmp_path):
@@ -99,6 +100,7 @@ def test_it_runs_a_cluster_with_the_compiled_module(kind, repository, tmp_path):
     assert "(with the compiled module)" in version
 
 
+@pytest.mark.costly
 def test_it_runs_a_cluster_without_links_or_a_compiler(repository, tmp_path):
     validation, version = check("zip", repository, tmp_path, "/no/compiler")
     assert validation == "batch"
@@ -123,6 +125,7 @@ def packages_of(lines, python):
             yield from packages_of(PROJECT["optional-dependencies"][extra], python)
 
 
+@pytest.mark.costly
 @pytest.mark.turns("python")
 @pytest.mark.parametrize("python", ["3.14", "3.15"])
 def test_every_package_that_the_extra_all_names_has_a_wheel(python, tmp_path):

@@ -64,6 +64,7 @@ def guarded(tools: Tools) -> Iterator[Cluster]:
         yield running
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "line",
     [
@@ -84,6 +85,7 @@ def test_the_same_lines_about_users(tools: Tools, guarded: Cluster, line: str) -
     assert sorted(mine) == sorted(theirs)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "line",
     [

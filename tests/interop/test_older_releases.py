@@ -27,6 +27,7 @@ def bootstrap(request: pytest.FixtureRequest) -> Iterator[str]:
         yield running
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("example", EXAMPLES, ids=range(len(EXAMPLES)))
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_examples_work(bootstrap: str, kind: str, example: str) -> None:

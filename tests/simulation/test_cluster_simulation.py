@@ -19,6 +19,7 @@ def test_promises_hold_under_faults(seed: int) -> None:
     assert outcome.counts["acknowledged records"] > 0
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("seed", seeds(2, proof=[1, 3]))
 def test_share_groups_keep_their_promises_under_faults(seed):
     outcome = run_seed(seed, Scenario.drawn(seed, seconds=SECONDS, extras=()).with_queues(seed, always=True))
@@ -26,6 +27,7 @@ def test_share_groups_keep_their_promises_under_faults(seed):
     assert outcome.counts["queues: later deliveries"] > 0
 
 
+@pytest.mark.costly
 def test_tiered_topics_keep_their_promises_under_faults():
     outcome = run_seed(1, Scenario.drawn(1, seconds=SECONDS, extras=()).with_tiers(1, always=True))
     assert outcome.failure is None

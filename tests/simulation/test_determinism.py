@@ -42,6 +42,7 @@ def digests_elsewhere(order: tuple[int, ...], hash_seed: str) -> list[str]:
     return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=True).stdout.split()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("seed", seeds(19, proof=[4]))
 def test_groups_settle_and_read_everything_beside_transactions(seed: int) -> None:
     outcome = busy_run(seed)
@@ -50,6 +51,7 @@ def test_groups_settle_and_read_everything_beside_transactions(seed: int) -> Non
     assert outcome.counts["transactions: committed"]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("order", [(19,), pytest.param((4, 19), marks=pytest.mark.proof)], ids=str)
 def test_a_seed_gives_the_same_run_under_every_hash_seed_and_after_other_runs(order: tuple[int, ...]) -> None:
     here = [busy_run(seed).digest for seed in order]
@@ -57,6 +59,7 @@ def test_a_seed_gives_the_same_run_under_every_hash_seed_and_after_other_runs(or
     assert elsewhere[::-1] == here
 
 
+@pytest.mark.costly
 def test_another_seed_gives_another_run() -> None:
     scenario = Scenario.drawn(1, seconds=0.5, extras=())
     assert run_seed(2, scenario).digest != run_seed(1, scenario).digest

@@ -8,6 +8,7 @@ from tests.simulation.mutants.mutant import Mutant
 from tests.simulation.mutants.table import MUTANTS
 
 
+@pytest.mark.costly
 @pytest.mark.mutant
 @pytest.mark.parametrize(
     "bug", [pytest.param(each, marks=[] if each.in_ci else [pytest.mark.proof]) for each in MUTANTS], ids=str

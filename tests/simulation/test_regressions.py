@@ -7,6 +7,7 @@ import pytest
 from tests.simulation.regressions import REGRESSIONS, Regression
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("regression", REGRESSIONS, ids=str)
 def test_what_was_found_is_mended(regression: Regression) -> None:
     outcome = regression.run()

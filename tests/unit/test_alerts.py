@@ -186,6 +186,7 @@ def test_prometheus_understands_the_dashboards(tmp_path: Path) -> None:
     assert (done.returncode, len(rules) > 40) == (0, True), done.stdout + done.stderr
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.skipif(shutil.which("promtool") is None, reason="promtool is not installed")
 def test_each_alert_can_be_raised_and_a_healthy_cluster_raises_none(tmp_path: Path) -> None:

@@ -29,6 +29,7 @@ def objects(request: pytest.FixtureRequest) -> list[dict[str, Any]]:
     return render(*VARIANTS[request.param])
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_kubernetes_knows_every_field(objects: list[dict[str, Any]]) -> None:
     for each in objects:

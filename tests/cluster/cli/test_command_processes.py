@@ -33,6 +33,7 @@ def barnabas(barnabas_cluster: Cluster, capfdbinary: pytest.CaptureFixture[bytes
     return CommandLine(barnabas_cluster.bootstrap, barnabas_cluster.brokers[0].directory, run)
 
 
+@pytest.mark.costly
 def test_following_shows_records_as_they_come_and_ends_with_ctrl_c(barnabas: CommandLine) -> None:
     barnabas("topic", "create", "followed", "--partitions", "1")
     barnabas("produce", "followed", stdin=b"old\n")
@@ -117,6 +118,7 @@ def test_q_leaves_top(barnabas_cluster: Cluster) -> None:
         assert terminal.end() == 0
 
 
+@pytest.mark.costly
 def test_long_reads_show_how_far_they_are(barnabas: CommandLine, tmp_path: Path) -> None:
     barnabas("topic", "create", "long", "--partitions", "2")
     (tmp_path / "lines").write_bytes(b"x\n" * 20_000)

@@ -16,6 +16,7 @@ pytestmark = pytest.mark.cluster
 CHECKS = checks()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", CHECKS)
 def test_commands(
     barnabas_cluster: Cluster, capfdbinary: pytest.CaptureFixture[bytes], tmp_path: Path, name: str

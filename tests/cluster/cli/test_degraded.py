@@ -194,6 +194,7 @@ def operator(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
         yield operator
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("state", STATES)
 def test_every_command(operator: Operator, state: str) -> None:
     wrong: list[str] = []
@@ -235,6 +236,7 @@ def test_no_throttle_stays_on_a_broker_that_was_down(operator: Operator) -> None
         eventually(lambda: not operator.throttles("1", "2", "3"))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("state", "repair"),
     [

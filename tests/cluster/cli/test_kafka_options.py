@@ -162,6 +162,7 @@ def test_the_script_has_every_option_that_is_not_refused() -> None:
     assert {program: options for program, options in left.items() if options} == REFUSED
 
 
+@pytest.mark.costly
 def test_the_script(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     for name, text in FILES.items():

@@ -43,6 +43,7 @@ def said(bootstrap: str, line: str, stdin: str = "") -> list[str]:
     return sorted(done.stdout.splitlines())
 
 
+@pytest.mark.costly
 @pytest.mark.turns("partitions")
 @pytest.mark.long
 @pytest.mark.parametrize("partitions", [None, 2, 3, 5])

@@ -135,6 +135,7 @@ async def read(bootstrap: str, topic: str, partitions: int = 3) -> dict[int, lis
     return records
 
 
+@pytest.mark.costly
 @pytest.mark.turns("acks")
 @pytest.mark.parametrize("compression", ["none", "gzip", "snappy", "lz4", "zstd"])
 @pytest.mark.parametrize("acks", ["all", 1, 0])

@@ -16,6 +16,7 @@ pytestmark = pytest.mark.cluster
 PROTOCOLS: list[GroupProtocol] = ["classic", "consumer"]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 async def test_others_read_on_while_one_is_away(three_by_three: Cluster, protocol: GroupProtocol) -> None:
     topic, group = await new_topic(three_by_three.bootstrap, records=40), unique("g")

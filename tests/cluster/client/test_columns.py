@@ -21,6 +21,7 @@ def bootstrap():
         yield running
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", column_suite.CHECKS)
 @pytest.mark.parametrize("kind", kinds.KINDS)
 def test_columns(bootstrap, kind, name):

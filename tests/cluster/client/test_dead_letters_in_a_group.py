@@ -11,6 +11,7 @@ pytestmark = pytest.mark.cluster
 FOREVER = 100_000
 
 
+@pytest.mark.costly
 async def test_a_back_off_gives_way_to_a_rebalance(three_by_three):
     bootstrap = three_by_three.bootstrap
     topic, dead = await new_topic(bootstrap, partitions=2, records=2), await new_topic(bootstrap, partitions=1)

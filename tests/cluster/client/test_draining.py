@@ -70,6 +70,7 @@ def bootstrap():
         yield address
 
 
+@pytest.mark.turns("kind")
 @pytest.mark.parametrize("kind", PROGRAMS)
 @pytest.mark.parametrize("way", WAYS)
 def test_sigterm_cuts_off_no_handler_and_repeats_no_record(bootstrap, kind, way):

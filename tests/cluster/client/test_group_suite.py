@@ -23,6 +23,7 @@ def bootstrap():
         yield running
 
 
+@pytest.mark.costly
 @pytest.mark.turns("kind")
 @pytest.mark.parametrize("name", CHECKS)
 @pytest.mark.parametrize("kind", kinds.KINDS)

@@ -55,6 +55,7 @@ def queue_of(running, records, **options):
     return trio.run(lambda: new_queue(running.bootstrap, records, **options))
 
 
+@pytest.mark.costly
 @pytest.mark.turns("kind")
 @pytest.mark.parametrize("name", CHECKS)
 @pytest.mark.parametrize("kind", kinds.KINDS)
@@ -62,6 +63,7 @@ def test_share_consumer(one, kind, name):
     kinds.run(kind, CHECKS[name], one.bootstrap)
 
 
+@pytest.mark.costly
 @pytest.mark.turns("kind")
 @pytest.mark.parametrize("example", [POOL, *EXAMPLES], ids=range(len(EXAMPLES) + 1))
 @pytest.mark.parametrize("kind", kinds.KINDS)
@@ -196,6 +198,7 @@ async def test_a_closed_consumer_says_so():
         await ShareConsumer("127.0.0.1:1", group="g", topics="t").read()
 
 
+@pytest.mark.costly
 def test_no_record_is_lost_while_leaders_move(three):
     named = queue_of(three, 600, partitions=3)
     seen = []
@@ -335,6 +338,7 @@ def test_the_doctor_finds_dead_letter_topics_that_cannot_be_written(one):
     ]
 
 
+@pytest.mark.costly
 def test_the_command_says_that_a_share_group_needs_its_own_option(one):
     named = queue_of(one, 1)
     [topic], group = named["topics"], named["group"]

@@ -17,6 +17,7 @@ def bootstrap():
         yield address
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("seed", range(IN_CI))
 def test_a_program_loses_nothing(bootstrap, kind, seed):

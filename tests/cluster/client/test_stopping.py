@@ -180,6 +180,7 @@ READERS = {
 }
 
 
+@pytest.mark.costly
 @pytest.mark.filterwarnings("ignore:Async generator:ResourceWarning")
 @pytest.mark.parametrize("kind", kinds.KINDS)
 @pytest.mark.parametrize("text", READERS)

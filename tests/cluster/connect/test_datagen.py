@@ -3,6 +3,8 @@
 import json
 import re
 
+import pytest
+
 from tests.support.connect.workers import STRINGS, Rest, worker_in_thread
 from tests.support.kafka.apache_kafka import ROOT
 from tests.support.waiting import SECONDS
@@ -10,6 +12,7 @@ from tests.support.waiting import SECONDS
 BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", (ROOT / "docs/connect/datagen.md").read_text(), re.DOTALL))
 
 
+@pytest.mark.costly
 def test_the_samples_join_in_sql(barnabas):
     with Rest(barnabas.connect_url) as worker, Rest(barnabas.sql_url) as sql:
         for name in ("users", "pageviews"):

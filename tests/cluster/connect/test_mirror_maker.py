@@ -58,6 +58,7 @@ def own_configs(admin, topic):
     return {each.name: each.value for each in admin.describe_configs(TOPIC, [topic])[topic] if each.source == "topic"}
 
 
+@pytest.mark.costly
 def test_the_command_names_a_connectors_mistake_before_it_connects(tmp_path):
     brokers = dict.fromkeys(("a.bootstrap.servers", "b.bootstrap.servers"), "127.0.0.1:1")
     file = write_file(tmp_path / "mm2.properties", {"clusters": "a,b", "a->b.enabled": "true", **brokers})
@@ -82,6 +83,7 @@ def test_a_connector_copies_the_topics_of_services_only_from_another_cluster(sit
         assert "own._schemas" not in topics(admin)
 
 
+@pytest.mark.costly
 def test_two_active_sites_follow_each_other(sites, tmp_path):
     a, b = sites
     a.create_topic("orders", **{"retention.ms": 99_999_999, "min.insync.replicas": 1, "segment.ms": 77_777_777})
@@ -139,6 +141,7 @@ def test_two_active_sites_follow_each_other(sites, tmp_path):
         assert {name for name in topics(source) if "orders" in name} == {"orders", "new-orders", "b.orders"}
 
 
+@pytest.mark.costly
 def test_exactly_once_copies_only_committed_records_across_a_kill(sites, tmp_path):
     a, b = sites
     a.create_topic("orders")
@@ -169,6 +172,7 @@ def test_exactly_once_copies_only_committed_records_across_a_kill(sites, tmp_pat
         assert [name for name in topics(source) if not name.startswith("__")] == ["orders"]
 
 
+@pytest.mark.costly
 def test_a_topic_that_is_made_again_between_two_runs_is_copied_from_its_start(sites, tmp_path):
     a, b = sites
     no_prefix = dict.fromkeys(("replication.policy.separator", "source.cluster.alias", "target.cluster.alias"), "")
@@ -190,6 +194,7 @@ def test_a_topic_that_is_made_again_between_two_runs_is_copied_from_its_start(si
             source.delete_topics(["orders"])
 
 
+@pytest.mark.costly
 def test_a_deleted_copy_is_filled_again_and_its_groups_skip_nothing(sites, tmp_path):
     a, b = sites
     more = {"a->b.enabled": "true", "emit.heartbeats.enabled": "false", "sync.group.offsets.enabled": "true"}

@@ -107,6 +107,7 @@ def site(tmp_path_factory):
             )
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("config", "lacking"),
     [
@@ -219,6 +220,7 @@ def test_a_task_fails_once_its_owner_loses_a_right(site):
     site.ben.wait_for("shop-lent", "RUNNING", "RUNNING")
 
 
+@pytest.mark.costly
 def test_an_idle_routed_source_does_not_recover_without_its_right(site):
     def failures():
         return float(re.search(r"task_failures_total{.*} (.*)", anna.get("/metrics").text)[1])
@@ -265,6 +267,7 @@ def test_the_topics_of_services_are_closed_even_to_an_administrator(site):
     assert SEEN["backup"] == {"_schemas"}
 
 
+@pytest.mark.costly
 def test_the_console_lends_a_kafka_user_no_rights_of_a_worker_with_a_users_file(site, tmp_path):
     kafka, users = site.kafka, tmp_path / "users"
     users.write_text("anna: right\n")
@@ -348,6 +351,7 @@ def renamed(site):
     return [*topics.values(), "odd.schemas"]
 
 
+@pytest.mark.costly
 def test_renamed_topics_are_closed_to_connectors(site, renamed):
     site.boss.configure("odd-all", SINK | {"topics.regex": "odd.*"})
     configs = {f"from-{topic}": SINK | {"topics": topic} for topic in renamed} | {"to-odd": routed_to(renamed[0])}

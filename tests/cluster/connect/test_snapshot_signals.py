@@ -34,6 +34,7 @@ def test_the_command_needs_no_set_up_and_tells_what_happened(bootstrap, postgres
         assert "resume it first" in command(rest, postgres, "public.t", code=1)
 
 
+@pytest.mark.costly
 def test_a_signal_in_any_partition_of_the_topic_counts_once(bootstrap, postgres):
     postgres.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
     topic, client = f"{postgres.name}-signal", {"bootstrap.servers": bootstrap}

@@ -96,6 +96,7 @@ def test_a_standalone_worker_goes_on_from_its_file_of_offsets(barnabas, tmp_path
     assert barnabas.values("lines") == [b"1", b"2"]
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_a_secure_dev_has_a_worker_with_tls_and_a_login(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -115,6 +116,7 @@ def test_a_secure_dev_has_a_worker_with_tls_and_a_login(tmp_path, monkeypatch):
         assert dev.stop()[0] == 0
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_every_line_arrives_once_while_workers_are_killed_and_frozen(barnabas, tmp_path):
     settings = distributed_settings(barnabas.bootstrap, "killed") | {

@@ -65,6 +65,7 @@ def test_secrets_are_never_shown(secure_kafka):
             assert "hunter2" not in page.html
 
 
+@pytest.mark.costly
 def test_a_user_with_few_permissions(secure_kafka):
     access, user = secure_kafka.access, unique("guest")
     with Scenes(access.bootstrap, **access.barnabas) as scenes:

@@ -59,6 +59,7 @@ def test_lists_are_paged_and_sorted_and_show_lag(kafka, scenes, topic):
     scenes.admin.delete_groups(f"{prefix}-{number:02}" for number in range(52))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", ["", "..", "a/b.c", "-dash", " blank ", MARKUP])
 def test_a_group_of_any_name_is_shown_reset_and_deleted(console, scenes, topic, name):
     scenes.commit(name, topic, 4, 7)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from barnabas.client.admin import Acl
 from tests.support.cli.command_harness import run_here
 from tests.support.client.suite import unique
@@ -41,6 +43,7 @@ def test_a_user_who_may_not_read_sees_a_bound_and_no_age(secure_kafka):
         assert console.get("/topics").rows()[0][-1] == "at most 1"
 
 
+@pytest.mark.costly
 def test_a_lag_that_was_not_counted_is_an_upper_limit_everywhere(kafka):
     def told(*words):
         return run_here(*words, "--bootstrap", kafka.bootstrap).stdout

@@ -85,6 +85,7 @@ def crawl(browser, topic):
     yield "copy", browser.preview("record-produce", None, topic=topic, copy="0-0").html
 
 
+@pytest.mark.costly
 def test_no_page_has_the_value(shy, console, topics):
     for topic in topics:
         assert any(has_secret(text) for _, text in crawl(console, topic))

@@ -118,6 +118,7 @@ def test_preferred_leaders_are_elected(console, scenes):
     eventually(lambda: scenes.admin.describe_topics(["led"])["led"].partitions[0].leader == two)
 
 
+@pytest.mark.costly
 def test_a_broker_is_cordoned_filled_drained_stopped_and_unregistered(running, console, scenes):
     one, two = scenes.broker_ids()
     topic = scenes.topic("skewed", on=[one] * 6)

@@ -104,6 +104,7 @@ def test_an_edited_copy_keeps_the_types_of_its_unions(console, kafka):
     assert kafka.records(topic)[1].value == head + b"\2\x08\2\4ab"
 
 
+@pytest.mark.costly
 def test_any_message_of_a_protobuf_schema_is_written_and_edited(console, kafka):
     topic = new_topic(kafka.bootstrap)
     text = """syntax = "proto3"; package s; message Address { string city = 1; }
@@ -135,6 +136,7 @@ def test_a_topics_schema_is_the_default_and_a_record_without_it_gets_a_warning(c
     console.agree(preview, status=400)
 
 
+@pytest.mark.costly
 def test_a_schema_refuses_a_value_and_cannot_hang_the_console(console, kafka, monkeypatch):
     topic = new_topic(kafka.bootstrap)
     register(kafka.schema_registry, f"{topic}-value", {"type": "string", "pattern": "^(a+)+$"}, "JSON")

@@ -51,6 +51,7 @@ def quick(monkeypatch):
     monkeypatch.setattr(brokers, "PATIENCE", 2.0)
 
 
+@pytest.mark.costly
 def test_a_paused_broker_then_a_dead_one_and_then_a_dead_cluster_leave_the_pages_usable(quick):
     with testing.cluster(brokers=2, settings={"broker.session.timeout.ms": 600_000}) as cluster:
         with blocking.Admin(cluster.bootstrap) as admin, blocking.Producer(cluster.bootstrap) as producer:

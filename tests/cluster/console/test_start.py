@@ -64,6 +64,7 @@ def test_a_missing_extra_is_one_line(monkeypatch):
     )
 
 
+@pytest.mark.costly
 def test_the_command_shows_each_profile_as_a_cluster(kafka, tmp_path):
     (tmp_path / "barnabas").mkdir()
     profiles = (
@@ -94,6 +95,7 @@ def test_the_fixture_has_a_console(kafka):
         assert "no authorizer" in browser.get("/access").text
 
 
+@pytest.mark.costly
 def test_a_secure_dev_has_a_console_with_tls_and_logins(tmp_path):
     port = free_base_port(1, 1, services=["schema-registry", "console"])
     with Dev(tmp_path / "dev", "--secure", "--console", "--schema-registry", base_port=port) as dev:

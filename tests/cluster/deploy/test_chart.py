@@ -48,6 +48,7 @@ def is_ready(page: str) -> bool:
         return False
 
 
+@pytest.mark.costly
 def test_its_pods_become_a_cluster(tmp_path: Path) -> None:
     objects = render()
     port = free_base_port(1, 1)

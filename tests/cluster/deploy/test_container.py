@@ -24,6 +24,7 @@ def start_script(*lines: str) -> str:
     return "\n".join(["#!/bin/bash", *lines, ""])
 
 
+@pytest.mark.costly
 def test_a_node_without_settings(tmp_path: Path) -> None:
     """On a read-only root file system. It gets its signals as process 1, and stops in order."""
     with Container(tmp_path, ["/etc/kafka/docker/run"], read_only=True) as container:
@@ -102,6 +103,7 @@ LIBRARIES = {
 """What the Kafka containers of Testcontainers set, run in the container, and wait for."""
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("library", LIBRARIES)
 def test_testcontainers(library: str, tmp_path: Path) -> None:
     """The library copies a script into the running container, which waits for it."""

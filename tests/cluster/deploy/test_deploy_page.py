@@ -65,6 +65,7 @@ def a_producer_at_work(bootstrap: str) -> Iterator[list[int]]:
     assert not errors, errors
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "roles", sample([["broker,controller"], ["controller", "broker"]], every=2, rest=pytest.mark.proof), ids="-".join
 )

@@ -39,6 +39,7 @@ def ending() -> Iterator[ExitStack]:
         yield stack
 
 
+@pytest.mark.costly
 def test_the_compose_file(tmp_path: Path, ending: ExitStack) -> None:
     file = yaml.safe_load((FILES / "compose.yml").read_text())
     plain = [name for name, each in file["services"].items() if "profiles" not in each]
@@ -73,6 +74,7 @@ def test_the_compose_file(tmp_path: Path, ending: ExitStack) -> None:
         site.stop(name)
 
 
+@pytest.mark.costly
 def test_the_chart(tmp_path: Path, ending: ExitStack) -> None:
     objects = render("brokers.replicas=1", *WITH_SERVICES)
     deployments = of_kind(objects, "Deployment")
@@ -112,6 +114,7 @@ def test_the_chart(tmp_path: Path, ending: ExitStack) -> None:
         site.stop(name)
 
 
+@pytest.mark.costly
 def test_the_charts_registry_keeps_no_schema_on_too_few_brokers(tmp_path: Path, ending: ExitStack) -> None:
     """In a new release, it may start when only the first of three brokers is there."""
     files = of_kind(render(*WITH_SERVICES), "ConfigMap")["kafka-barnabas-registry"]["data"]
@@ -136,6 +139,7 @@ def start_unit(site: Site, name: str, variables: dict[str, str], folders: dict[s
     site.start(name, command, variables, mounts, unit.get("WorkingDirectory", "/"))
 
 
+@pytest.mark.costly
 def test_the_units(tmp_path: Path, ending: ExitStack, monkeypatch: pytest.MonkeyPatch) -> None:
     site = Site(tmp_path, ending, 9092)
     run = site.folder()

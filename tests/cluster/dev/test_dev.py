@@ -71,6 +71,7 @@ def test_the_default_shape(tmp_path: Path) -> None:
         assert dev.errors.all() == []
 
 
+@pytest.mark.costly
 def test_started_again_it_has_all_data(tmp_path: Path) -> None:
     with Dev(tmp_path, controllers=3, brokers=3) as dev:
         dev.wait_ready()

@@ -49,6 +49,7 @@ def wait_until_seen(times: int) -> None:
     eventually(lambda: f'"TIMES":{times}' in run_here(*query).stdout.replace(" ", ""))
 
 
+@pytest.mark.costly
 def test_a_line_passes_all_parts_of_a_secure_platform(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "work").mkdir()
     monkeypatch.chdir(tmp_path / "work")
@@ -97,6 +98,7 @@ def test_a_line_passes_all_parts_of_a_secure_platform(tmp_path: Path, monkeypatc
         eventually(lambda: "denied" in run_here("connector", "status", "other").stdout)
 
 
+@pytest.mark.costly
 def test_a_taken_port_of_a_service_leaves_no_cluster(tmp_path: Path) -> None:
     port = free_base_port(1, 1, services=list(SERVICES))
     with socket.create_server(("127.0.0.1", port + 197)), Dev(tmp_path, "--all", base_port=port) as dev:

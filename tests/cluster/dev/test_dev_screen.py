@@ -17,6 +17,7 @@ from tests.support.workloads.producer import create_topic
 pytestmark = pytest.mark.cluster
 
 
+@pytest.mark.costly
 def test_the_state_of_each_node_is_on_the_screen(tmp_path: Path) -> None:
     layout = Layout(tmp_path, controllers=1, brokers=2, base_port=free_base_port(2, 1))
     shape = ["--controllers", "1", "--brokers", "2", "--base-port", str(layout.base_port)]

@@ -85,6 +85,7 @@ def test_no_fault_is_forgotten():
     assert {fault.split()[0] for fault in FAULTS} == set(UNDO)
 
 
+@pytest.mark.costly
 def test_a_sample(tmp_path):
     with watched(tmp_path, "--schema-registry") as (dev, browser):
         for fault in ("fail JoinGroup --times 0 --silent", "kill registry"):

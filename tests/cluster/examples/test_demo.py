@@ -20,6 +20,7 @@ LOG = """\
 """
 
 
+@pytest.mark.costly
 def test_the_demo_finds_an_attack_in_an_old_log_and_leaves_nothing_running(tmp_path):
     folder, log = tmp_path / "the demo", tmp_path / "auth.log"
     log.write_text(LOG)
@@ -39,6 +40,7 @@ def test_the_demo_finds_an_attack_in_an_old_log_and_leaves_nothing_running(tmp_p
     assert not is_running(folder / "cluster")
 
 
+@pytest.mark.costly
 def test_a_demo_that_began_as_a_background_job_obeys_a_typed_word_and_ctrl_c(tmp_path, request):
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     request.addfinalizer(lambda: signal.signal(signal.SIGINT, before))

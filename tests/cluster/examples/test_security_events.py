@@ -74,6 +74,7 @@ class Story:
         self.pipeline.barnabas("dev", "start", name, "--dir", "cluster")
 
 
+@pytest.mark.costly
 def test_each_attack_gives_one_alert_and_each_event_is_archived_once_whatever_is_killed(tmp_path):
     with running(tmp_path) as pipeline, pipeline.client(timeout=SECONDS) as admin:
         story = Story(pipeline, admin)

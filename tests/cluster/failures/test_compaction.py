@@ -139,6 +139,7 @@ def metric(node: ClusterNode, name: str) -> float:
     return sum(float(line.rpartition(" ")[2]) for line in lines)
 
 
+@pytest.mark.costly
 def test_the_latest_values_are_read_while_brokers_compact_and_die(running: Cluster) -> None:
     bootstrap, codecs = running.bootstrap, ("none", "zstd")
     topics = [f"compacted-{codec}" for codec in codecs]

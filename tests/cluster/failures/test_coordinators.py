@@ -25,6 +25,7 @@ PARTITIONS = 4
 SOME = 200
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("brokers", [0, 1, 2])
 def test_a_group_needs_nothing_prepared(brokers: int) -> None:
     """0: in the test's own process."""
@@ -113,6 +114,7 @@ def test_the_coordinators_broker_is_killed(three_by_three: Cluster) -> None:
     node.start()
 
 
+@pytest.mark.costly
 def test_the_coordinators_broker_is_killed_while_members_come_and_go(three_by_three: Cluster) -> None:
     bootstrap, topic = three_by_three.bootstrap, "killed-rebalance"
     with at_work(three_by_three, topic) as groups:
@@ -129,6 +131,7 @@ def test_the_coordinators_broker_is_killed_while_members_come_and_go(three_by_th
         all_read_on(groups)
 
 
+@pytest.mark.costly
 def test_a_coordinator_that_stands_still_is_replaced_and_does_no_harm(three_by_three: Cluster) -> None:
     with at_work(three_by_three, "paused-coordinator", **{"socket.timeout.ms": 10_000}) as groups:
         coordinator = three_by_three.node(coordinator_of(three_by_three.bootstrap, groups[0].name))
@@ -138,6 +141,7 @@ def test_a_coordinator_that_stands_still_is_replaced_and_does_no_harm(three_by_t
         all_read_on(groups)
 
 
+@pytest.mark.costly
 def test_a_rolling_restart_of_all_nodes_hands_the_groups_over(three_by_three: Cluster) -> None:
     topic = "restarted"
     with at_work(three_by_three, topic) as groups:

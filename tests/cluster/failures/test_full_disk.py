@@ -82,6 +82,7 @@ class Load:
         self._producer.flush(60)
 
 
+@pytest.mark.costly
 def test_a_disk_that_fills_up_under_load(small_disk: Path) -> None:
     with cluster(brokers=1, directory=small_disk) as running:
         create_topic(running.bootstrap, "t", replication=1, config={"segment.bytes": "1048576"})

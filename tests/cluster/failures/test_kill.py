@@ -124,6 +124,7 @@ def test_the_leader_and_the_active_controller_at_once(three_by_three: Cluster) -
     finish(three_by_three, topic, load, "kill -9 of the leader and the active controller")
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_a_paused_leader_is_replaced_and_does_no_harm_when_it_goes_on(three_by_three: Cluster) -> None:
     topic = "pause-leader"
@@ -138,6 +139,7 @@ def test_a_paused_leader_is_replaced_and_does_no_harm_when_it_goes_on(three_by_t
     finish(three_by_three, topic, load, "pause of the leader")
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_all_six() -> None:
     topic = "kill-all"

@@ -24,6 +24,7 @@ def config_of(controller: ClusterNode) -> Path:
     return Path(controller.directory).parent / "controller.properties"
 
 
+@pytest.mark.costly
 def test_topics_of_the_backup_take_records_and_others_are_set_aside(
     tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes]
 ) -> None:

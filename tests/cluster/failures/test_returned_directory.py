@@ -51,6 +51,7 @@ def with_second_directory(running: Cluster, node_id: int, place: Path) -> Iterat
             it.kill()
 
 
+@pytest.mark.costly
 def test_a_log_directory_comes_back_under_load(tmp_path: Path) -> None:
     """The directory goes by its name. So this works for every user, and looks to the broker like a disk that was
     unmounted.

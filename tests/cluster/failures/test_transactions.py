@@ -162,6 +162,7 @@ def test_processing_is_exactly_once_whatever_is_killed(three: Cluster, client: s
     assert not processor.progress.broken
 
 
+@pytest.mark.costly
 @pytest.mark.turns("client")
 @pytest.mark.parametrize("client", CLIENTS)
 def test_of_two_instances_one_fences_the_other_in_the_midst_of_its_work(three: Cluster, client: str) -> None:

@@ -24,6 +24,7 @@ def running(monkeypatch):
         yield started
 
 
+@pytest.mark.costly
 async def test_a_connector_follows_its_resource(running, monkeypatch, tmp_path):
     (lines := tmp_path / "lines").write_text("a\n")
     spec = {"class": "FileStreamSource", "tasksMax": 1, "config": {"file": str(lines), "topic": "lines"}}
@@ -47,6 +48,7 @@ async def test_a_connector_follows_its_resource(running, monkeypatch, tmp_path):
         assert await client.connectors() == {}
 
 
+@pytest.mark.costly
 async def test_the_operator_and_kafkas_users_reach_new_workers_by_tls(monkeypatch, tmp_path):
     monkeypatch.setattr(workers, "FOLDER", str(tmp_path))
     with kafka(secure=True) as running:

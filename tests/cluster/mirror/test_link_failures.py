@@ -9,6 +9,7 @@ from tests.support.waiting import eventually
 pytestmark = pytest.mark.cluster
 
 
+@pytest.mark.costly
 def test_each_broker_dies_in_turn_and_then_the_source():
     with kafka(brokers=3) as running:
         new = Site(running)

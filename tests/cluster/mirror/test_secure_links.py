@@ -32,6 +32,7 @@ def acls(of, user):
         return set(admin.describe_acls(AclFilter(principal=user)))
 
 
+@pytest.mark.costly
 def test_a_reader_is_enough_and_its_password_stays_secret(tmp_path):
     with kafka(secure=True, topics=["orders"]) as source, kafka(secure=True, directory=tmp_path / "new") as target:
         old, new = site(source, tmp_path / "old"), site(target, tmp_path / "own")

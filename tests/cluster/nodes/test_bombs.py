@@ -29,6 +29,7 @@ def megabytes(node, field):
     return int(re.search(rf"{field}:\s*(\d+)", Path(f"/proc/{node.pid}/status").read_text())[1]) / 1024
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("codec", "count", "size", "code"),
     [

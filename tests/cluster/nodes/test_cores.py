@@ -82,6 +82,7 @@ def active_brokers(port):
         return len(wire.ask(MetadataRequest(topics=[]), 9, MetadataResponse).brokers)
 
 
+@pytest.mark.costly
 def test_two_hosts_of_two_cores(tmp_path):
     base = free_base_port(4, 1)
     one, two = Host(tmp_path, base, 1), Host(tmp_path, base, 2)

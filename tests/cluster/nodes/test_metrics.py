@@ -187,6 +187,7 @@ def test_bytes_and_requests_are_counted(running: Cluster) -> None:
     eventually(lambda: value(controller, "barnabas_event_loop_delay_seconds_count") > 0)
 
 
+@pytest.mark.costly
 def test_a_group_that_is_behind_shows(running: Cluster) -> None:
     def shown():
         pages = "".join(get(node, "/metrics")[1] for node in running.brokers)
@@ -196,6 +197,7 @@ def test_a_group_that_is_behind_shows(running: Cluster) -> None:
         eventually(lambda: lags.items() <= shown().items())
 
 
+@pytest.mark.costly
 def test_a_share_group_shows_with_its_records_in_flight_also_in_top(running: Cluster) -> None:
     topic = "queued"
     create_topic(running.bootstrap, topic, replication=3)

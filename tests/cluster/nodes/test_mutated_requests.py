@@ -113,6 +113,7 @@ def state(admin: Admin) -> list[object]:
     return [admin.call(each) for each in asked]
 
 
+@pytest.mark.costly
 @pytest.mark.turns("protocol")
 @pytest.mark.parametrize("protocol", ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"])
 def test_a_node_goes_on(tmp_path: Path, protocol: str) -> None:

@@ -39,6 +39,7 @@ def commands_of(access, directory, *options):
     return Commands(directory, "--bootstrap", access.bootstrap, "--command-config", str(file), *options)
 
 
+@pytest.mark.costly
 def test_the_life_of_a_file(access, tmp_path, monkeypatch):
     login = {each.name: each.value for each in parse_properties(access.properties)[0]}
     settings = distributed_settings(access.bootstrap, "workers") | {"barnabas.connect.allowed.paths": str(tmp_path)}

@@ -67,6 +67,7 @@ def successor(old: ClusterNode, new_id: int, cluster_id: str, folder: Path) -> I
             new.kill()
 
 
+@pytest.mark.costly
 def test_a_broker_takes_the_place_of_another_under_load(tmp_path: Path) -> None:
     with cluster(brokers=4) as running:
         barnabas = Commands(running)

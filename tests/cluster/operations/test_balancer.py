@@ -44,6 +44,7 @@ def have_their_share(admin: Admin, *brokers: int) -> bool:
     return not moving and counts.keys() == {*brokers} and max(counts.values()) - min(counts.values()) <= 2
 
 
+@pytest.mark.costly
 def test_brokers_that_join_and_one_that_is_gone(tmp_path: Path) -> None:
     layout = Layout(tmp_path, controllers=1, brokers=4, base_port=free_base_port(4, 1))
     layout.write_properties()

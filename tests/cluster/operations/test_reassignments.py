@@ -51,6 +51,7 @@ def folders(running: Cluster, topic: str) -> set[int]:
     return {node.id for node in running.brokers if list(node.directory.glob(f"**/{topic}-0*"))}
 
 
+@pytest.mark.costly
 def test_all_replicas_move_while_the_leader_a_new_one_and_the_controller_die(three_by_three: Cluster) -> None:
     topic = "moves"
     running = three_by_three
@@ -96,6 +97,7 @@ def test_a_broker_that_was_down_deletes_the_log_that_it_is_to_have_no_more(three
         eventually(lambda: folders(running, topic) == set(target))
 
 
+@pytest.mark.costly
 def test_many_partitions_move_while_all_kinds_of_nodes_die(three_by_three: Cluster) -> None:
     """Nothing is lost, doubled or out of order, whoever is killed."""
     topic, running = "many", three_by_three

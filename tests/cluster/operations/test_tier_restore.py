@@ -174,6 +174,7 @@ def test_deleting_an_unfinished_topic_removes_its_copies(running, source, target
     eventually(lambda: not glob.glob(copies, root_dir=directory))  # Path.glob raises if a folder goes meanwhile
 
 
+@pytest.mark.costly
 def test_brokers_may_crash_or_miss_the_restore(source, tmp_path):
     with cluster(brokers=3, controllers=1, tiered=True, directory=tmp_path, settings=QUICK) as three:
         target = FaultyBucket(FolderBucket(str(tmp_path / "remote-storage")))
@@ -196,6 +197,7 @@ def test_brokers_may_crash_or_miss_the_restore(source, tmp_path):
         assert done.out.splitlines() == [f"value {offset}" for offset in range(6)]
 
 
+@pytest.mark.costly
 def test_a_drain_moves_tiered_topics_and_waits_for_no_unfinished_restore(source, tmp_path):
     with cluster(brokers=2, controllers=1, tiered=True, directory=tmp_path, settings=QUICK) as two:
         at, target = two.bootstrap, FaultyBucket(FolderBucket(str(tmp_path / "remote-storage")))

@@ -80,6 +80,7 @@ def dead(node: ClusterNode) -> Iterator[None]:
         node.start()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("assignor", ["range", "cooperative-sticky"])
 def test_two_members_of_librdkafka_share_the_partitions(three_by_three: Cluster, assignor: str) -> None:
     topic = group = f"shared-{assignor}"

@@ -42,6 +42,7 @@ def metrics_of(running: Cluster, client_id: str) -> set[str]:
     return {sample.name for sample in pushed(running) if sample.labels["client_id"] == client_id}
 
 
+@pytest.mark.costly
 def test_the_metrics_of_librdkafka(running: Cluster) -> None:
     """The client's name is text, whatever it contains."""
     create_topic(running.bootstrap, "t", replication=1)

@@ -110,6 +110,7 @@ def with_our_own(bootstrap: str) -> bytes | None:
         return next(iter(consumer)).value
 
 
+@pytest.mark.costly
 @pytest.mark.cluster
 @pytest.mark.parametrize("client", [with_librdkafka, with_kafka_python, with_aiokafka, with_our_own])
 async def test_every_client_may_be_there_before_the_controllers(

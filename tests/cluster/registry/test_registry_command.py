@@ -58,6 +58,7 @@ def test_a_registry_runs_until_it_is_stopped(barnabas: Kafka, tmp_path: Path) ->
     assert [each.key for each in barnabas.records("renamed")] == [MARKS["schemas"]]
 
 
+@pytest.mark.costly
 def test_a_secure_development_cluster_has_a_secure_registry(tmp_path: Path) -> None:
     port = free_base_port(1, 1, services=["schema-registry"])
     with Dev(tmp_path / ".barnabas", "--secure", "--schema-registry", base_port=port) as dev:

@@ -69,6 +69,7 @@ def three_nodes(directory: Path, bootstrap: str) -> Iterator[list[Node]]:
         yield nodes
 
 
+@pytest.mark.costly
 def test_killed_nodes_lose_no_schema_and_give_out_no_id_twice(barnabas: Kafka, tmp_path: Path) -> None:
     registered: dict[str, int] = {}
     end = time.monotonic() + SOAK

@@ -122,6 +122,7 @@ def test_a_program_logs_in_with_a_delegation_token() -> None:
             ended.call(lambda admin: admin.list_topics())
 
 
+@pytest.mark.costly
 def test_a_directory_keeps_its_user(tmp_path: Path) -> None:
     passwords, port = set(), free_base_port(2, 1)
     for start in range(2):

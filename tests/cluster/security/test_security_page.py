@@ -32,6 +32,7 @@ def run(line: str, directory: Path, stdin: str = "") -> str:
     return ended.stdout
 
 
+@pytest.mark.costly
 def test_the_page_makes_a_secure_cluster(tmp_path: Path) -> None:
     ports = [free_base_port(3, 1) + offset for offset in OFFSETS]
     make, copy, node, check = SCRIPTS[:4]

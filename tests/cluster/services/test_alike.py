@@ -47,6 +47,7 @@ def said(folder, role):
     return (folder / f"{role}.log").read_text().splitlines()
 
 
+@pytest.mark.costly
 @each_service
 def test_each_mistake_has_a_line_with_its_place(role, tmp_path, silent):
     variable = f"BARNABAS_{role.upper()}_HTTP_MAX_CONNECTIONS"
@@ -85,6 +86,7 @@ def test_a_wrong_password(role, tmp_path, client):
     assert "guess" not in "".join(lines)
 
 
+@pytest.mark.costly
 @pytest.mark.turns("role")
 @each_but_the_console
 def test_without_brokers_it_is_live_and_not_ready(role, tmp_path, silent):
@@ -113,6 +115,7 @@ def loopback():
     return "[::1]"
 
 
+@pytest.mark.costly
 @each_service
 def test_from_start_to_stop(role, tmp_path, client):
     authority, trust, channel = trustme.CA(), ssl.create_default_context(), uuid.uuid4().hex

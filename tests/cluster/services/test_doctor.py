@@ -56,6 +56,7 @@ def errors(report):
     return {each["check"]: each for each in report["findings"] if each["severity"] == "error"}
 
 
+@pytest.mark.costly
 def test_each_service_has_a_line(bootstrap, urls, monkeypatch):
     for role, url in urls.items():
         monkeypatch.setenv(f"BARNABAS_{role.upper()}_URL", url.replace("//", "//ann:secret@"))

@@ -57,6 +57,7 @@ def open_urls(tmp_path_factory):
         yield urls
 
 
+@pytest.mark.costly
 @each_service
 def test_a_foreign_host_is_refused(http, open_urls, role):
     url = open_urls[role] + READS[role]
@@ -142,6 +143,7 @@ def site(tmp_path_factory):
             yield Site(kafka, admin, urls, folder, issuer)
 
 
+@pytest.mark.costly
 @each_service
 def test_wrong_passwords_are_limited(http, site, role):
     name, _ = site.user()
@@ -188,6 +190,7 @@ def test_every_route_declares_a_permission(role):
     assert served == {f"{role}: {re.sub('{.*?}', '{}', each)}" for each in declared[role]}
 
 
+@pytest.mark.costly
 @each_service
 def test_every_route_needs_a_login(http, site, role):
 
@@ -200,6 +203,7 @@ def test_every_route_needs_a_login(http, site, role):
             assert answer.status_code == 401 or answer.headers.get("location", "").startswith("/local/login"), route
 
 
+@pytest.mark.costly
 def test_a_removed_user_or_right_ends_sessions_and_streams(http, site):
     site.kafka.create_topics(["live"])
     declaration = "CREATE STREAM live (n INT) WITH (kafka_topic='live', value_format='JSON');"
@@ -236,6 +240,7 @@ def record(name, kind="int", subject=None):
     return {"schema": schema, "references": [{"name": kind, "subject": subject, "version": 1}] if subject else []}
 
 
+@pytest.mark.costly
 def test_subjects_follow_their_topics(http, site):
     def ask(user, method, path, body=None):
         return http.request(method, site.urls["registry"] + path, json=body, auth=user)
@@ -344,6 +349,7 @@ def test_the_console_shows_a_readable_name_and_the_principal(site):
             assert re.sub("<.*?>", "", header).strip() == shown
 
 
+@pytest.mark.costly
 def test_connect_warns_if_every_user_is_an_administrator(tmp_path):
     with testing.kafka(secure=True, settings={"authorizer.class.name": ""}) as kafka:
         own = kafka.access.service_settings() | {"bootstrap.servers": kafka.bootstrap, "authentication.method": "AUTO"}

@@ -239,6 +239,7 @@ def comparable(service, answers):
     return {request: each for request, each in answers.items() if not re.search(f"{CLASHES}|clusterStatus", request)}
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("service", SERVICES)
 def test_the_twins_answer_alike(site, service):
     after = answers_of(site, service, ("anna", "right"))
@@ -258,6 +259,7 @@ def test_metrics_have_names_only_for_a_login_with_the_right(site, service, serie
     assert site.rest[service].get("/metrics", auth=("carl", "wrong")).status_code == 401
 
 
+@pytest.mark.costly
 @pytest.mark.turns("service")
 @pytest.mark.parametrize("service", SERVICES)
 def test_a_user_who_may_know_the_names_sees_no_contents(site, service):

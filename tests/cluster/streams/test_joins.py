@@ -25,6 +25,7 @@ class Report(Processor):
             self.forward(key, count)
 
 
+@pytest.mark.costly
 @pytest.mark.barnabas(
     topics={"orders": 2, "products": 3, "payments": 2, "labels": 1, "paid": 1, "reports": 1},
     settings={"log.retention.ms": -1},

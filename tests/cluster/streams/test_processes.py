@@ -37,10 +37,12 @@ def members(kafka):
         return len(getattr(admin.describe_groups(["shop"])["shop"], "members", ()))
 
 
+@pytest.mark.costly
 def test_sums_are_exact_although_processes_are_killed(barnabas, tmp_path):
     check_sums_under_kills(barnabas.bootstrap, tmp_path)
 
 
+@pytest.mark.costly
 @pytest.mark.barnabas(topics={"in": 2, "out": 1})
 def test_a_failing_step_stops_all_processes_and_shows_the_users_line(barnabas, tmp_path):
     with Producer(barnabas.bootstrap) as producer:
@@ -62,6 +64,7 @@ def test_the_processes_leave_their_group_when_their_supervisor_is_killed(barnaba
     assert (len(children), members(barnabas), "Traceback" in errors) == (2, 0, False)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(("target", "text"), [("shoop:app", "no module shoop"), ("shop:ap", "no App named ap")])
 def test_a_wrong_name_is_a_usage_error(barnabas, tmp_path, target, text):
     with start(barnabas, tmp_path, target) as command:
@@ -69,6 +72,7 @@ def test_a_wrong_name_is_a_usage_error(barnabas, tmp_path, target, text):
     assert command.returncode == 2
 
 
+@pytest.mark.costly
 @pytest.mark.barnabas(topics={"in": 2, "out": 1})
 def test_a_wrong_setting_is_a_usage_error_in_several_processes_too(barnabas, tmp_path):
     program = PROGRAM.replace('App("shop")', 'App("shop", query_secret="a secret without a listener")')
@@ -90,6 +94,7 @@ def test_a_stop_that_exceeds_close_timeout_is_a_failure(barnabas, tmp_path):
     assert (command.returncode, "longer than close_timeout" in errors, "Traceback" in errors) == (1, True, False)
 
 
+@pytest.mark.costly
 @pytest.mark.turns("option")
 @pytest.mark.barnabas(topics={"in": 2, "out": 1})
 @pytest.mark.parametrize("option", ["--processes=2", "--loop=asyncio"])

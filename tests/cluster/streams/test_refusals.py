@@ -23,6 +23,7 @@ CASES = {
 }
 
 
+@pytest.mark.costly
 @pytest.mark.barnabas(topics={"in": 1, "out": 1, "timely": 1, "compacted": 1})
 @pytest.mark.parametrize(("steps", "advice"), CASES.values(), ids=CASES)
 def test_the_error_names_the_record_and_the_way_out(barnabas, steps, advice):

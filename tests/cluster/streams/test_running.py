@@ -104,6 +104,7 @@ def test_a_join_and_a_windowed_sum_give_final_results(barnabas, new_app):
     assert (status.instances, sorted(status.deployment.description.stores)) == ({}, ["spent", "users"])
 
 
+@pytest.mark.costly
 @pytest.mark.barnabas(topics={"in": 1, "out": 1})
 @pytest.mark.parametrize("guarantee", ["exactly_once", "at_least_once"])
 def test_a_restart_reads_no_changelog_but_a_lost_or_damaged_folder_does(barnabas, new_app, tmp_path, guarantee):

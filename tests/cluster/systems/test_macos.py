@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.support.systems import run_like
 
 CLUSTER = """
@@ -22,6 +24,7 @@ with cluster(directory="c", settings={"log.flush.interval.messages": 1}) as runn
 """
 
 
+@pytest.mark.costly
 def test_a_cluster_runs_and_its_syncs_reach_the_drive(tmp_path):
     done = run_like("macos", tmp_path, "-c", CLUSTER, SYNCS=str(tmp_path / "syncs"))
     assert done.stdout == "500000\nINVALID_TOPIC_EXCEPTION\n", done.stderr

@@ -110,6 +110,7 @@ def test_what_needs_unix_says_so_in_one_line(tmp_path):
     assert [line.endswith(ADVICE) for line in done.stderr.splitlines()] == [True] * len(lines)
 
 
+@pytest.mark.costly
 def test_only_tests_that_want_a_cluster_notice_the_plugin(tmp_path):
     (tmp_path / "test_own.py").write_text("def test_plain(): pass\ndef test_kafka(barnabas): pass\n")
     arguments = ("-m", "pytest", "-p", "barnabas.testing.pytest_plugin")

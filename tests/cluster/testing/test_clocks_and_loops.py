@@ -25,6 +25,7 @@ FREEZERS = pytest.mark.parametrize(
 LOOPS = pytest.mark.parametrize("loop", ["asyncio", "trio"])
 
 
+@pytest.mark.costly
 @FREEZERS
 @pytest.mark.parametrize("at", [PAST, FUTURE], ids=["past", "future"])
 @pytest.mark.barnabas(topics={"orders": {"retention_ms": -1}})  # retention follows the frozen clock
@@ -45,6 +46,7 @@ def test_records_with_frozen_and_real_times_arrive(barnabas, freeze, at):
         assert time.time() == at.timestamp()
 
 
+@pytest.mark.costly
 @FREEZERS
 @pytest.mark.parametrize("at", [PAST, FUTURE], ids=["past", "future"])
 def test_a_secure_cluster_starts_and_stops_under_a_frozen_clock(freeze, at):
@@ -112,6 +114,7 @@ def test_waits_in_a_loop_end(barnabas, loop):
     anyio.run(main, backend=loop)
 
 
+@pytest.mark.costly
 @FREEZERS
 def test_several_brokers_under_a_frozen_clock(freeze):
     any_time = {"log.retention.ms": -1, "log.message.timestamp.after.max.ms": 2**62}

@@ -118,6 +118,7 @@ class TestMarkers:
                 admin.list_config_resources()
 
 
+@pytest.mark.costly
 @pytest.mark.turns("away")
 @pytest.mark.long
 @pytest.mark.barnabas(

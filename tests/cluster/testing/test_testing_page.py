@@ -52,17 +52,20 @@ def said_of_recipes(tmp_path_factory: pytest.TempPathFactory) -> str:
     return run(project, sys.executable, "-m", "pytest", "-rA", "-p", "no:cacheprovider")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(("name", "passed"), PYTEST_RECIPES.items())
 def test_a_recipe_for_pytest(said_of_recipes: str, name: str, passed: int) -> None:
     assert said_of_recipes.count(f"PASSED {name}::") == passed
 
 
+@pytest.mark.costly
 def test_the_recipe_for_django(tmp_path: Path) -> None:
     (tmp_path / "conftest.py").write_text(DJANGO)
     (tmp_path / "tests.py").write_text(RECIPES["tests.py"])
     assert "1 passed" in run(tmp_path, sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "tests.py")
 
 
+@pytest.mark.costly
 def test_the_recipe_for_github_runs_two_workers(tmp_path: Path) -> None:
     steps = yaml.safe_load(RECIPES[".github/workflows/tests.yml"])["jobs"]["tests"]["steps"]
     command = shlex.split(steps[-1]["run"])

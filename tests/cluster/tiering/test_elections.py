@@ -151,6 +151,7 @@ async def test_a_sole_replica_without_its_segments_goes_on_after_the_bucket(tmp_
         assert await tiered.read(4, 5) == ["X"]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("deleted", [0, 2, 4])
 @pytest.mark.parametrize("is_rollback", [False, True])
 async def test_the_bucket_follows_only_a_start_that_was_ordered(tmp_path, deleted, is_rollback):

@@ -148,6 +148,7 @@ async def test_uploads_go_on_when_only_deletions_fail(tmp_path):
         assert tiered.head.doomed
 
 
+@pytest.mark.costly
 async def test_old_segments_go_into_pages_and_expire_from_there(tmp_path):
     async with tiered_cluster(tmp_path) as tiered:
         await tiered.create()

@@ -52,6 +52,7 @@ def restart(cluster: MixedCluster, node: Node, release: Release, load: Load) -> 
     create_topic(cluster.bootstrap, f"by-{cluster.active_controller().id}-{load.history.count}", replication=2)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "commit", [PREVIOUS_COMMIT, *(pytest.param(each, marks=pytest.mark.proof) for each in OLDER_COMMITS)]
 )

@@ -19,6 +19,7 @@ SOME = 300
 STALL_MS = 3000
 
 
+@pytest.mark.costly
 @pytest.mark.turns("protocol")
 @pytest.mark.parametrize(
     ("client", "protocol"),
@@ -52,6 +53,7 @@ def test_members_join_and_leave_under_load(client: Client, barnabas: Cluster, pr
         assert [rebalance.needlessly_revoked for rebalance in rebalances] == [set()] * len(rebalances)
 
 
+@pytest.mark.costly
 @pytest.mark.turns("protocol")
 @pytest.mark.parametrize(
     ("client", "protocol"),

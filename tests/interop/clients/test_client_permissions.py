@@ -59,6 +59,7 @@ def opened(name: str, access: ClientAccess, topic: str, directory: Path) -> Iter
             yield InProgram(client, topic)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", ["librdkafka", "aiokafka", *PROGRAMS])
 def test_permissions_taken_away_and_given_back(name: str, access: ClientAccess, tmp_path: Path) -> None:
     topic = f"of-{name}"

@@ -144,6 +144,7 @@ def killed_broker(barnabas: Cluster, broker: int) -> Iterator[None]:
     barnabas.node(broker).start()
 
 
+@pytest.mark.costly
 @pytest.mark.turns("client")
 def test_processing_is_exactly_once_whatever_is_killed(client: Client, barnabas: Cluster) -> None:
     job = new_job(client, barnabas, "killed")
@@ -184,6 +185,7 @@ def test_processing_is_exactly_once_whatever_is_killed(client: Client, barnabas:
     assert not processed.fenced
 
 
+@pytest.mark.costly
 @pytest.mark.turns("client")
 def test_a_second_instance_fences_the_first_in_the_midst_of_its_work(client: Client, barnabas: Cluster) -> None:
     job = new_job(client, barnabas, "fenced")

@@ -130,6 +130,7 @@ def application(barnabas: Cluster, tmp_path: Path) -> Iterator[Application]:
         yield started
 
 
+@pytest.mark.costly
 def test_counts_are_exact_with_both_protocols_whatever_is_killed(
     application: Application, barnabas: Cluster, tools: Tools
 ) -> None:

@@ -36,6 +36,7 @@ class KeepsTheLast(Assignor):
         self.user_data_heard.append(assignment.user_data)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("client", "protocol"),
     [

@@ -51,6 +51,7 @@ def valid_avro(text: str) -> avro.AvroSchema | None:
     return None if found.traits.flaw or found.traits.strict_flaw else found
 
 
+@pytest.mark.costly
 def test_avro_is_judged_as_java_judges_it(tmp_path: Path) -> None:
     """What is valid, which text is stored, and what is compatible."""
     rng, pairs = random.Random(1), []

@@ -42,6 +42,7 @@ def printed(command):
     return sorted(done.stdout.splitlines())
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("worker", "mode", "acquire_mode", "special"),
     [

@@ -134,6 +134,7 @@ def guarded() -> Iterator[list[Guarded]]:
         yield found
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("key", [*ASKED, *FORWARDED], ids=lambda key: key.name)
 def test_refusals_are_the_same(key: ApiKey, guarded: list[Guarded]) -> None:
     node = "controller" if key in FORWARDED else "broker"

@@ -36,6 +36,7 @@ def ours(bootstrap):
         yield rest.url
 
 
+@pytest.mark.costly
 @pytest.mark.turns("name")
 @pytest.mark.parametrize("name", CASES)
 def test_debezium_gives_the_recorded_events(javas, bootstrap, postgres, name, request):
@@ -45,11 +46,13 @@ def test_debezium_gives_the_recorded_events(javas, bootstrap, postgres, name, re
     assert_same(events, recorded(name))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", ["plain_types", "operations", "transactions"])
 def test_our_worker_writes_the_same(ours, bootstrap, postgres, name):
     assert_same(events_of(CASES[name], ours, bootstrap, postgres), recorded(name))
 
 
+@pytest.mark.costly
 def test_each_goes_on_from_the_offset_of_the_other(javas, ours, bootstrap, postgres):
     """Debezium stops after its snapshot, and later after a change whose commit it has not stored."""
     postgres.sql(ORDERS)

@@ -167,6 +167,7 @@ def converse(url, directory):
     return ask.answers
 
 
+@pytest.mark.costly
 def test_the_same_calls_get_the_same_answers(cluster, javas, tmp_path):
     cluster.create_topic("input")
     with Producer(cluster.bootstrap) as producer:
@@ -179,6 +180,7 @@ def test_the_same_calls_get_the_same_answers(cluster, javas, tmp_path):
     assert not differences, "\n".join(differences)
 
 
+@pytest.mark.costly
 def test_ours_is_refused_beside_java_and_takes_over_once_java_has_stopped(cluster, javas):
     def add(*lines):
         with (directory / "old.txt").open("a") as file:

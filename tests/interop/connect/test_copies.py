@@ -31,6 +31,7 @@ def servers():
         yield running
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(("source", "converter", "sinks", "features"), SAMPLE)
 def test_the_copy_equals_the_source(servers, source, converter, sinks, features):
     types = CAPTURED if source == "capture" else POLLED

@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from barnabas.client.blocking import Admin, Producer
 from barnabas.testing import kafka
 from tests.support.client.suite import unique
@@ -14,6 +16,7 @@ from tests.support.kafka.apache_kafka import BRIEF_JVM, START_SECONDS
 from tests.support.waiting import eventually
 
 
+@pytest.mark.costly
 def test_java_translates_a_groups_offsets_by_our_checkpoints(kafka_of_one, tmp_path):
     alias, group = unique("site").replace(".", "-"), unique("g")
     copy = f"{alias}.orders"

@@ -105,6 +105,7 @@ def test_a_mirror_follows_its_source_through_a_real_rest_catalog(seaweedfs, tmp_
         assert len(lake.catalog.load_table(iceberg_sinks.TABLE).snapshots()) < 10
 
 
+@pytest.mark.costly
 def test_each_record_arrives_once_although_the_worker_is_killed(seaweedfs, tmp_path):
     location = seaweedfs.new_location()
     with testing.embedded() as bootstrap, lake_in(seaweedfs, tmp_path / "lake") as lake:

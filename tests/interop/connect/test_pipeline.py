@@ -73,6 +73,7 @@ def history(target):
     return sorted(target.sql("SELECT id, __op FROM history")) if exists else []
 
 
+@pytest.mark.costly
 def test_every_change_arrives_once(postgres, postgres_server, seaweedfs, tmp_path):
     location, numbers = seaweedfs.new_location(), itertools.count(1, ROWS_A_ROUND)
     postgres.sql("CREATE TABLE items (id INT PRIMARY KEY, price NUMERIC(9, 2), changed TIMESTAMPTZ DEFAULT now())")

@@ -41,6 +41,7 @@ def documents(server, index):
     return {hit["_id"]: hit["_source"] for hit in hits}
 
 
+@pytest.mark.costly
 def test_records_that_come_again_never_undo_later_ones(server):
     records = keyed("Users", ("a", {"n": 1}), ({"id": 7}, {"n": 2}), ("a", {"n": 3}), (7, None), ("never", None))
     with sink(server, {"behavior.on.null.values": "delete", "connection.compression": True}) as driver:

@@ -129,6 +129,7 @@ OTHER_FORMS = {
 }
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("is_declared", "schemas", "settings"),
     [(False, True, {}), (True, False, {}), (True, True, OTHER_FORMS), (True, True, {"time.precision.mode": "connect"})],

@@ -66,6 +66,7 @@ def source(db, config, **options):
     return SourceDriver(SqlSource, login | mode | config, **options)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("kind", ["postgres", "DATETIME", "TIMESTAMP"])
 @pytest.mark.parametrize(
     ("server", "said", "stamped", "around"),
@@ -157,6 +158,7 @@ def warnings_of(db, config, text, **options):
     return [each for each in logs if text in each["event"]]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("config", [{}, BY_NUMBER, BY_NUMBER | {"mode": "timestamp+incrementing"}])
 @pytest.mark.parametrize("late", ["-5, '2001-01-01 00:00:07'", "900002, '2025-01-01 00:00:02'"])
 @pytest.mark.parametrize("restarts", [False, True])

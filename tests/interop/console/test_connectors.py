@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from barnabas import testing
 from barnabas.client.blocking import Producer
 from barnabas.connect.runtime.settings import ALLOWED_PATHS
@@ -40,6 +42,7 @@ def paste_and_transform(tab, file):
     tab.check("connector-sink")
 
 
+@pytest.mark.costly
 def test_a_pasted_sink_gets_a_converter_and_a_transform(chromium, tmp_path):
     with testing.kafka(topics=["lines"]) as kafka:
         with Producer(kafka.bootstrap) as producer:

@@ -74,6 +74,7 @@ def test_a_super_user_reaches_every_page_and_each_is_accessible(chromium, marked
     assert [kind for kind in kinds() if kind not in statuses and not kind.startswith(NO_LINK_LEADS_THERE)] == []
 
 
+@pytest.mark.costly
 def test_a_user_with_few_permissions_sees_nothing_else_and_each_page_fits_a_phone(chromium, marked):
     with Tab(chromium, marked[0], viewport=PHONE) as tab:
         tab.log_in(FEW, "few")
@@ -89,6 +90,7 @@ def test_a_user_with_few_permissions_sees_nothing_else_and_each_page_fits_a_phon
     assert statuses["/topics/{topic:name}/records"] == statuses["/groups/{group:name}"] == 200
 
 
+@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_passwords_and_quotas_are_set_and_removed(site, tab):
     page = tab.page

@@ -1,5 +1,7 @@
 """The flow of the demo, on a laptop's screen."""
 
+import pytest
+
 from tests.support.console.chromium import Tab
 from tests.support.security_events import demo
 from tests.support.waiting import eventually
@@ -10,6 +12,7 @@ OVERFLOWING = """[...document.querySelectorAll('.flow-box text')]
     .map((text) => text.textContent)"""
 
 
+@pytest.mark.costly
 def test_the_whole_pipeline_fits_1366_pixels(chromium, tmp_path):
     screen = {"width": 1366, "height": 768}
     with (

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.support.console.chromium import Tab
 from tests.support.console.running import running_console
 from tests.support.console.sample_area import sample_area
 
 
+@pytest.mark.costly
 def test_an_action_by_keyboard_a_live_job_and_the_theme(chromium):
     done = []
     with running_console("127.0.0.1:1", areas=[sample_area(done)]) as url, Tab(chromium, url) as tab:

@@ -13,6 +13,7 @@ from tests.support.console.running import running_console
 pytestmark = pytest.mark.usefixtures(patient.__name__)
 
 
+@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_a_sample_is_written_and_shown_masked(site, chromium):
     topic = new_topic(site.bootstrap, name="paid")

@@ -30,6 +30,7 @@ def order(number):
     return {"key": f"order-{number}", "value": json.dumps(value), "timestamp": (STARTED - 200 + number) * 1000}
 
 
+@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_browse_download_and_send_again(site, tab):
     page, topic = tab.page, new_topic(site.bootstrap, name="orders")
@@ -69,6 +70,7 @@ def test_browse_download_and_send_again(site, tab):
     assert page.inner_text("#rows .key") == MARKUP
 
 
+@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_a_search_shows_its_progress_and_can_be_stopped(site, tab, monkeypatch):
     monkeypatch.setattr(browse, "STEP_SECONDS", 0)
@@ -90,6 +92,7 @@ def test_a_search_shows_its_progress_and_can_be_stopped(site, tab, monkeypatch):
     assert len(download.value.path().read_text().splitlines()) == 20
 
 
+@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_a_search_is_typed_narrowed_by_a_click_and_keeps_its_columns(site, tab):
     page, topic = tab.page, new_topic(site.bootstrap, name="orders")
@@ -109,6 +112,7 @@ def test_a_search_is_typed_narrowed_by_a_click_and_keeps_its_columns(site, tab):
     assert page.locator("th.cell").all_inner_texts() == ["id", "customer->city"]
 
 
+@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_a_tail_can_be_paused_and_keeps_a_bounded_number_of_rows(site, tab, monkeypatch):
     monkeypatch.setattr(tail, "PAUSE_SECONDS", 0.05)
@@ -129,6 +133,7 @@ def test_a_tail_can_be_paused_and_keeps_a_bounded_number_of_rows(site, tab, monk
     assert offsets(tab) == list(range(301, 101, -1))
 
 
+@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_dead_letters_are_replayed(site, tab):
     source, topic = new_topic(site.bootstrap, name="orders"), new_topic(site.bootstrap, name="failed")
@@ -147,6 +152,7 @@ def test_dead_letters_are_replayed(site, tab):
     assert tab.page.locator("#rows .line").all_inner_texts() == [MARKUP]
 
 
+@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_the_life_of_a_subject(site, tab):
     page, subject = tab.page, f"orders/{MARKUP}-value"

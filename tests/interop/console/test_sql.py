@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from barnabas import testing
 from tests.support.console.browser import MARKUP
 from tests.support.console.chromium import Tab
@@ -17,6 +19,7 @@ CREATE STREAM orders (product STRING, qty INT, price DECIMAL(6, 2))
 CREATE TABLE revenue AS SELECT product, SUM(qty * price) AS total FROM orders GROUP BY product;"""
 
 
+@pytest.mark.costly
 def test_declare_watch_and_stop(chromium):
     with (
         testing.embedded() as bootstrap,

@@ -34,6 +34,7 @@ def follow(tab, name, within="main"):
         tab.page.locator(within).get_by_role("link", name=name, exact=True).first.click()
 
 
+@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_from_the_list_through_a_topic_to_the_flow(tab, orders):
     tab.go(f"/topics?q={TOPIC}")
@@ -76,6 +77,7 @@ def test_the_overview_fills_itself(tab, orders):
     tab.check("overview")
 
 
+@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_a_topic_from_its_creation_to_its_deletion(tab, site):
     name = "seen.brief"

@@ -120,6 +120,7 @@ def running(account):
                 process.send_signal(signal.SIGCONT)
 
 
+@pytest.mark.costly
 def test_a_standby_takes_over_and_frees_a_namespace_that_has_lost_its_roles(plane, account):
     plane.apply(topic("a", "doomed", deletionPolicy="Delete"))
     with running(account) as (first, port):

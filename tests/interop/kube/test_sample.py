@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.support.kube.shop import STORAGE, Shop, manifests, resource
 
 
+@pytest.mark.costly
 def test_a_secure_cluster_starts_and_gets_a_new_ca_without_a_restart(shop: Shop) -> None:
     shop.plane.apply(manifests(replicas=1, storage=STORAGE)[0], resource("KafkaTopic", "a", partitions=2, replicas=1))
     shop.settle()

@@ -153,6 +153,7 @@ def move(old: str, kill_source: Callable[[], None], patch: pytest.MonkeyPatch) -
         assert guide.left == {}
 
 
+@pytest.mark.costly
 def test_a_shop_moves_from_the_latest_kafka(kafka_of_one, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     move(kafka_of_one.bootstrap, lambda: None, monkeypatch)

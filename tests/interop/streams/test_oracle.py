@@ -29,6 +29,7 @@ def java(tmp_path_factory):
         yield running
 
 
+@pytest.mark.costly
 @pytest.mark.turns("first")
 @pytest.mark.parametrize("first", sample(range(FIRST, FIRST + CASES, AT_A_TIME), every=50, rest=pytest.mark.proof))
 def test_random_topologies_give_the_output_of_kafka_streams(java, first):

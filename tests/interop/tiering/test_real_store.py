@@ -80,6 +80,7 @@ def leader_report(running, topic):
     return next((each for each in replicas_of(running.bootstrap, topic) if each.is_leader), None)
 
 
+@pytest.mark.costly
 def test_the_store_and_a_leader_are_killed_during_uploads_and_reads(seaweedfs):
     location = seaweedfs.new_location()
     with brokers_on(location, brokers=3) as running:
@@ -151,6 +152,7 @@ def test_two_clusters_with_one_prefix_and_one_id(seaweedfs, tmp_path):
         assert problems(location) == []
 
 
+@pytest.mark.costly
 @pytest.mark.turns("buckets")
 @pytest.mark.parametrize("buckets", ["one bucket", "two buckets"])
 def test_a_restore_as_other_clients_see_it(seaweedfs, tmp_path, buckets):

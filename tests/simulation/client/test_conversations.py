@@ -14,6 +14,7 @@ def test_clients_keep_their_promises(seed):
     run_client_seed(seed)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("seed", seeds(1, proof=[4]))
 def test_no_record_is_skipped_if_a_log_is_cut_within_a_batch(seed):
     run_cut_logs_seed(seed)
@@ -24,6 +25,7 @@ def test_no_record_is_committed_before_its_dead_letter(seed):
     run_dead_letter_seed(seed)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("seed", seeds(1, proof=[2]))
 def test_clients_keep_their_promises_with_columns(seed):
     run_columns_seed(seed)

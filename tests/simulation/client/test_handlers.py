@@ -32,6 +32,7 @@ BUGS = {
 }
 
 
+@pytest.mark.costly
 @pytest.mark.mutant
 @pytest.mark.parametrize("bug", BUGS)
 def test_a_bug_breaks_its_check(bug, monkeypatch):

@@ -7,6 +7,7 @@ import pytest
 from tests.simulation.client.silent_brokers import FAULTS, leave
 
 
+@pytest.mark.costly
 @pytest.mark.turns("topic")
 @pytest.mark.parametrize("topic", ["t", "__consumer_offsets", "__transaction_state"])
 @pytest.mark.parametrize("fault", FAULTS)
@@ -14,6 +15,7 @@ def test_one_broker(fault: str, topic: str) -> None:
     leave(1, fault, topic)
 
 
+@pytest.mark.costly
 @pytest.mark.turns("fault")
 @pytest.mark.parametrize("fault", FAULTS)
 def test_the_brokers_of_a_host(fault: str) -> None:

@@ -32,6 +32,7 @@ def test_only_the_faults_are_others() -> None:
     assert Scenario.drawn(7, faults=False).with_only(CHOSEN).plan is None
 
 
+@pytest.mark.costly
 def test_nothing_else_goes_wrong() -> None:
     scenario = Scenario.drawn(7, seconds=5.0, extras=()).with_only(CHOSEN)
     assert scenario.plan is not None

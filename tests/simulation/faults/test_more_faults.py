@@ -6,6 +6,8 @@ from collections import Counter
 from dataclasses import replace
 from random import Random
 
+import pytest
+
 from tests.simulation.faults.connections import nonsense
 from tests.simulation.faults.schedule import Plan, first_kinds, more_kinds
 from tests.simulation.run import run_seed
@@ -28,6 +30,7 @@ DONE = (
 )
 
 
+@pytest.mark.costly
 def test_they_do_something_and_nothing_breaks() -> None:
     """In a few runs, for no run has time for all."""
     counts: Counter[str] = Counter()

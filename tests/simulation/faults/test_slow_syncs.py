@@ -25,6 +25,7 @@ def slow(seed: int) -> Scenario:
     return replace(drawn, load=load, plan=replace(drawn.plan, pause=6.0, length=8.0))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("seed", seeds(1, proof=[2]))
 def test_slow_syncs_change_no_leader(seed: int) -> None:
     outcome = run_seed(seed, slow(seed))

@@ -213,6 +213,7 @@ def test_unclean_elections_are_had_by_one_seed_in_six_and_change_nothing_else_th
             assert forced == scenario
 
 
+@pytest.mark.costly
 def test_what_is_lost_in_runs_is_explained() -> None:
     outcomes = []
     for seed in (5, 11):

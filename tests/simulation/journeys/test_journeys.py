@@ -28,22 +28,26 @@ def run(seed, plan):
         pytest.skip(f"the release before cannot be had from its commit: {error}")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(("seed", "steps"), LOSSES.values(), ids=LOSSES)
 def test_it_no_longer_happens_that(seed, steps):
     assert steps in ", ".join(drawn(seed).steps), "the seed draws another plan now"
     run(seed, drawn(seed))
 
 
+@pytest.mark.costly
 def test_groups_move_back_before_an_upgrade_is_finalised():
     run(1, Plan(("upgrade", "empty disk"), ("queue",), brokers=2, release=THIRD_COMMIT))
 
 
+@pytest.mark.costly
 @pytest.mark.turns("commit")
 @pytest.mark.parametrize("commit", [PREVIOUS_COMMIT, *OLDER_COMMITS])
 def test_a_cluster_is_upgraded_node_by_node(commit):
     run(2, replace(drawn(2, "upgrades"), release=commit))
 
 
+@pytest.mark.costly
 def test_a_seed_is_always_the_same_run():
     one, other = Trace(), Trace()
     run_journey(12, drawn(12), one)

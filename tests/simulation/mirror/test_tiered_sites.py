@@ -74,6 +74,7 @@ def test_a_cut_in_the_bucket_keeps_all_before_it_without_the_other_site(brokers)
     play(1, script, brokers=brokers, settings=SETTINGS)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("brokers", [1, 3])
 @pytest.mark.parametrize("is_cut_remote", [False, True])
 def test_a_transaction_across_a_cut_ends_as_at_the_new_site(brokers, is_cut_remote):
@@ -175,6 +176,7 @@ def one_failed_download():
     return mock.patch.object(Continuation, "_download", fail_once)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("has_marker", "trouble"), [(False, nullcontext), (True, nullcontext), (True, one_failed_download)]
 )

@@ -8,19 +8,23 @@ from tests.simulation.replays.drawing import drawn
 from tests.simulation.replays.run import run_case
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("seed", [22, 27, 42, 60, 147, 156])
 def test_the_final_result_is_that_of_a_batch_query(seed):
     run_case(drawn(seed))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("seed", [35, 87])
 def test_so_it_is_with_one_partition_and_no_faults(seed):
     run_case(drawn(seed, plain=True))
 
 
+@pytest.mark.costly
 def test_so_it_is_if_a_joins_slower_stream_is_written_during_a_survey():
     run_case(replace(drawn(119), head_start=0))
 
 
+@pytest.mark.costly
 def test_so_it_is_if_a_short_route_stalls_while_a_long_one_goes_on():
     run_case(drawn(600491))

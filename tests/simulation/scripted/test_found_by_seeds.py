@@ -200,6 +200,7 @@ def test_a_follower_that_has_the_name_of_the_leader_is_not_taken_for_it() -> Non
     play(script, settings={"replica.lag.time.max.ms": 1000})
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("luck", range(12))
 def test_a_log_that_was_never_synced_keeps_its_new_start_through_a_loss_of_power(luck: int) -> None:
     """Seed 12260003: the checkpoint had the start, but the folder lost its topic's id. The log began at 0 again."""

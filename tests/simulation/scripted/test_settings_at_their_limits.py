@@ -143,6 +143,7 @@ def _files_of_nodes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("part", sample(range(4), every=4, rest=pytest.mark.proof))
 def test_nodes_run_with_what_they_accept(part: int) -> None:
     found = {}

@@ -104,6 +104,7 @@ async def fill(client):
         await producer.send_columns(TOPIC, [None] * 9, keys=[MARKS["schemas"]] * 9)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("run", "lose", "sign"),
     [

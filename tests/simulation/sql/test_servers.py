@@ -1,5 +1,7 @@
 """One seed of the simulation of SQL servers. `make simulate KIND=sql` runs more."""
 
+import pytest
+
 from tests.simulation.sql.story import (
     a_server_misses_a_drop,
     a_standby_answers_for_a_dead_owner,
@@ -8,6 +10,7 @@ from tests.simulation.sql.story import (
 )
 
 
+@pytest.mark.costly
 def test_servers_agree_and_their_results_are_exact():
     run_servers(1)
 

@@ -34,6 +34,7 @@ def in_windows(windows, rows):
     return rows.group_by_key().window(windows).count().to_stream()
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("steps", "last"),
     [

@@ -12,6 +12,7 @@ SCENARIOS = {
 }
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_committed_results_equal_those_of_an_undisturbed_run(name):
     run_seed(1, SCENARIOS[name])

@@ -98,6 +98,7 @@ def live_once(path: Path, config: LogConfig, **configs: str) -> None:
         assert live(path, **configs) or config.max_message_bytes < SMALLEST_BATCH or config.schema_rules
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("name", topic_configs())
 def test_what_a_topic_accepts_works_on_a_log(name: str, tmp_path: Path) -> None:
@@ -160,6 +161,7 @@ def accepted_by_requests(name: str, text: str) -> bool:
     return not errors
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("name", sorted({name for config in topic_configs().values() for name, _ in config.synonyms}))
 def test_topics_can_follow_whatever_a_broker_accepts(name: str, tmp_path: Path) -> None:

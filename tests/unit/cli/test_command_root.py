@@ -147,6 +147,7 @@ def test_what_needs_no_cluster_does_without_a_client(line: str) -> None:
     assert done.stderr.strip() == "[]"
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_help_does_without_what_only_draws() -> None:
     script = (

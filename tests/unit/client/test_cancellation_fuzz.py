@@ -130,6 +130,7 @@ async def test_sending(seed: int, nursery: trio.Nursery, autojump_clock: MockClo
         assert numbers == sorted(numbers)
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_transactions(seed: int, nursery: trio.Nursery, autojump_clock: MockClock) -> None:
@@ -163,6 +164,7 @@ async def test_transactions(seed: int, nursery: trio.Nursery, autojump_clock: Mo
         assert visible in ([values] if number in committed else [set(), values]), number
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 @pytest.mark.parametrize("seed", SEEDS)

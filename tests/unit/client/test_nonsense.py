@@ -154,6 +154,7 @@ USES: dict[str, Callable[[Cluster], Awaitable[None]]] = {
 }
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("use", USES)
 @pytest.mark.parametrize("seed", SEEDS)

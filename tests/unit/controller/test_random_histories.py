@@ -138,6 +138,7 @@ class History:
             self.cluster.alter_isr(name, partition.index, *isr)
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("loses_disks", [False, True])
 @pytest.mark.parametrize("seed", range(25))

@@ -132,6 +132,7 @@ def test_the_order_of_the_arguments_does_not_matter(
     assert balance(listed, loads) == plan
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @given(clusters(), st.integers(1, 3))
 def test_small_plans_come_to_an_end(cluster: tuple[list[BrokerLoad], list[Partition]], limit: int) -> None:

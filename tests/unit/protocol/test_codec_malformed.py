@@ -45,6 +45,7 @@ def malformed(cls: type[Message], version: int, data: bytes) -> MalformedMessage
     return error
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_every_cut_of_every_message_is_malformed(cases: Cases, make_message: Make) -> None:
     for cls, version in cases:

@@ -23,6 +23,7 @@ def produce(*partitions):
     return ProduceRequest(topic_data=[ProduceRequest.TopicProduceData(name="t", partition_data=list(partitions))])
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_both_agree_on_every_message_at_every_version():
     for seed in range(len(CASES)):
@@ -104,12 +105,14 @@ def test_no_call_keeps_memory_or_a_reference():
     assert abs(later_references - references) < 10
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_the_sanitizers_find_nothing():
     done = fuzz(codec_fuzz.__file__, SOURCE, 1, 100)
     assert done.stdout.endswith("100 seeds from 1 on passed\n"), done.stderr + done.stdout[-20:]
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.mutant
 @pytest.mark.parametrize(

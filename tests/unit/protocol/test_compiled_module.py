@@ -34,6 +34,7 @@ def test_both_write_the_same_and_read_it_back(records, base):
         assert module.decode(data, 0, len(records), 7, base) == (len(data), expected)
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @given(rows, numbers, st.data())
 def test_both_find_the_same_in_valid_and_damaged_records(records, base, draws):
@@ -149,12 +150,14 @@ def test_a_variable_chooses_the_twin(value, module):
     assert said.decode().strip() == f"barnabas.protocol.records.{module}"
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_the_sanitizers_find_nothing():
     done = fuzz(record_fuzz.__file__, SOURCE, 1, 500)
     assert done.stdout.endswith("500 seeds from 1 on passed\n"), done.stderr + done.stdout[-20:]
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("right", "wrong", "report"),

@@ -64,6 +64,7 @@ def test_no_call_keeps_memory():
     assert blocks_after(400) - before < 150
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_the_sanitizers_find_nothing():
     done = fuzz(key_table_fuzz.__file__, SOURCE, 1, 200)

@@ -71,6 +71,7 @@ def test_pytest_finds_it_by_itself() -> None:
     assert entry.value == "barnabas.testing.pytest_plugin"
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_its_fixtures(tmp_path: Path) -> None:
     (tmp_path / "test_user.py").write_text(TESTS, encoding="utf-8")
@@ -79,6 +80,7 @@ def test_its_fixtures(tmp_path: Path) -> None:
     assert "3 passed" in done.stdout
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("conftest", "command"),

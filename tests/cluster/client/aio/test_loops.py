@@ -248,6 +248,7 @@ except KeyboardInterrupt:
 """
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("how", ["run", "run_until_complete"])
 def test_ctrl_c_in_the_middle_of_trio_closes_the_consumer(bootstrap, how):
     topic = unique("t")

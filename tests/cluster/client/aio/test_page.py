@@ -53,6 +53,7 @@ def service(bootstrap, folder, loop):
                 server.kill()
 
 
+@pytest.mark.costly
 @pytest.mark.turns("loop")
 @pytest.mark.parametrize("loop", ["asyncio", "uvloop"])
 def test_the_service_commits_and_leaves_on_sigterm(tmp_path, loop):
@@ -73,6 +74,7 @@ def test_the_service_commits_and_leaves_on_sigterm(tmp_path, loop):
         assert admin.describe_groups("billing")["billing"].state == "Empty"
 
 
+@pytest.mark.costly
 def test_the_service_stops_before_an_order_that_it_cannot_bill(tmp_path):
     with embedded() as bootstrap, blocking.Admin(bootstrap) as admin, blocking.Producer(bootstrap) as producer:
         admin.create_topics({"orders": 1, "invoices": 1})

@@ -17,6 +17,7 @@ def rows(records):
     return [record.value["after"] for record in records if encoded(record)[2]]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", CASES)
 def test_the_events_are_those_that_debezium_gave(postgres, name):
     case = CASES[name]

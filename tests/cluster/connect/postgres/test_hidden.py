@@ -27,6 +27,7 @@ def assert_stops(watcher):
         watcher.poll_until(lambda: "clear" in repr([each.value for each in watcher.records]))
 
 
+@pytest.mark.costly
 def test_a_filter_tests_only_visible_columns(postgres):
     postgres.sql(f"{TABLE} CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)")
     with Watcher(postgres, LATER | MASK) as watcher:
@@ -62,6 +63,7 @@ def test_a_hidden_primary_key_stays_out_of_the_first_snapshots_offsets(postgres)
         watcher.poll_until(lambda: len(watcher.records) == 9)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "settings",
     [
@@ -81,6 +83,7 @@ def test_a_rename_stops_the_task(postgres, settings):
         assert_stops(watcher)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("mode", "change"),
     [
@@ -123,6 +126,7 @@ def test_other_changes_of_columns_pass(postgres):
         assert summary(watcher.drain()) == [("u", 1)] * 5
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("mode", "change"),
     [
@@ -160,6 +164,7 @@ def test_a_reset_is_no_way_around_a_stop(postgres):
         assert watcher.drain()[-1].value["after"]["other"] == "***"
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "change",
     [

@@ -21,6 +21,7 @@ def assert_copied(watcher):
     assert copy_of(record.value for record in watcher.records) == rows
 
 
+@pytest.mark.costly
 def test_a_table_that_joins_later_is_named_until_it_has_had_its_snapshot(postgres):
     postgres.sql(f"{TABLE} CREATE TABLE a (id int PRIMARY KEY)")
     offsets, filtered = Offsets(), {"publication.autocreate.mode": "filtered"}

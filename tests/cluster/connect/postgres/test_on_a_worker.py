@@ -33,6 +33,7 @@ def test_a_tls_file_must_lie_where_the_worker_allows(bootstrap, postgres, tmp_pa
     assert "barnabas.connect.allowed.paths" in answer.text
 
 
+@pytest.mark.costly
 def test_each_row_and_change_comes_once_though_the_worker_is_killed(bootstrap, postgres, tmp_path):
     postgres.sql(f"CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT generate_series(1, {ROWS}), 0")
     settings = distributed_settings(bootstrap, "killed") | WITHOUT_SCHEMAS
@@ -54,6 +55,7 @@ def test_each_row_and_change_comes_once_though_the_worker_is_killed(bootstrap, p
     assert events == [(operation, n) for operation in "ru" for n in range(1, ROWS + 1)]
 
 
+@pytest.mark.costly
 def test_a_key_keeps_its_bytes_or_stops_the_task(bootstrap, postgres):
     postgres.sql("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT generate_series(1, 64), 0")
     settings = {"topic.creation.default.partitions": "2", "key.change.handling.mode": "fail"}
@@ -77,6 +79,7 @@ def test_a_key_keeps_its_bytes_or_stops_the_task(bootstrap, postgres):
         eventually(lambda: keys(2), "the task goes on", pause=0.1)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("has_own_topic", [False, True])
 def test_a_new_connector_knows_the_old_name_of_a_hidden_column(bootstrap, postgres, has_own_topic):
     postgres.sql("CREATE TABLE t (id int PRIMARY KEY, ssn text); CREATE TABLE u (ssn text)")

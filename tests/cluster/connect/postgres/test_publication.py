@@ -103,6 +103,7 @@ def warned(postgres, settings, offsets):
     return {name for each in logs if "older rows" in each["event"] for name in each.get("tables", [each.get("column")])}
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("mode", ["all_tables", "filtered"])
 def test_a_table_that_new_filters_let_in_is_named_until_a_snapshot_has_read_it(postgres, mode):
     postgres.sql(f"{TWO_TABLES} INSERT INTO a VALUES (1); INSERT INTO b VALUES (2)")
@@ -122,6 +123,7 @@ ALTER = "ALTER PUBLICATION dbz_publication"
 NEW = "CREATE TABLE c (id int PRIMARY KEY)"
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("steps", "named"),
     [
@@ -156,6 +158,7 @@ def test_a_column_that_new_filters_let_in_is_named(postgres):
     assert warned(postgres, {}, offsets) == {"public.a.secret"}
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("change", "column"),
     [
@@ -202,6 +205,7 @@ def test_a_new_column_that_the_role_may_not_read_does_not_stop_the_stream(postgr
     assert warned(postgres, {"database.user": role}, offsets) == {"public.b.5%"}
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("kind", "cure"),
     [

@@ -96,6 +96,7 @@ def test_a_quiet_slot_follows_the_wal_of_other_databases(postgres, postgres_serv
         assert watcher.drain() == []
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(("mishap", "said"), [(drop, "is gone"), (overtake, "ahead of the offset"), (lose, "is lost")])
 def test_a_gap_stops_the_task_unless_a_new_snapshot_is_allowed(postgres, mishap, said):
     offsets = stopped_before_a_change(postgres)

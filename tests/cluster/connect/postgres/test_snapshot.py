@@ -54,6 +54,7 @@ def test_the_server_decides_which_keys_come_later(postgres):
         assert summary(watcher.drain()) == [("u", "a"), ("u", "b'\\"), ("r", "C"), ("r", "A")]
 
 
+@pytest.mark.costly
 @pytest.mark.turns("seed")
 @pytest.mark.parametrize("exactly_once", [True, False])
 @pytest.mark.parametrize("seed", range(3))

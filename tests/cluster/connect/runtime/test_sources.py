@@ -65,6 +65,7 @@ async def config(bootstrap, name):
     return {"name": name, "connector.class": "Counter", "topic": await new_topic(bootstrap, partitions=1)}
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("store", ["file", "topic", "transactions", "own topic"])
 async def test_another_worker_goes_on_after_the_stored_offset(bootstrap, name, config, tmp_path, store):
     settings = {"file": {"offset.storage.file.filename": str(tmp_path / "offsets")}, "transactions": once(name)}

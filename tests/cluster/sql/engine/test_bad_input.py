@@ -42,6 +42,7 @@ async def test_late_future_and_keyless_rows_are_counted_and_logged(server):
             assert (await take(rows), rows.skipped) == ([(1, 1), (1, 2)], 3)
 
 
+@pytest.mark.costly
 async def test_misplaced_keys_stop_each_kind_of_query_with_a_cure_that_works(server):
     push = "SELECT SUM(qty) FROM orders GROUP BY product EMIT CHANGES LIMIT 5;"
     async with server() as sql:

@@ -27,6 +27,7 @@ async def warns(sql, query="SELECT k FROM t;"):
         return "was truncated" in trouble_text(rows)
 
 
+@pytest.mark.costly
 @pytest.mark.barnabas(topics={"t": 1})
 @pytest.mark.parametrize("column", ["op STRING", "after STRUCT<v INT>"])
 async def test_a_truncation_is_told_also_after_a_restart(server, barnabas, column):

@@ -55,6 +55,7 @@ class Server:
         return Rest(self.url())
 
 
+@pytest.mark.costly
 @pytest.mark.barnabas(topics={"amounts": 4}, settings={"group.initial.rebalance.delay.ms": 0})
 def test_sums_and_copies_are_exact_under_kills(barnabas, tmp_path):
     """SOAK=60 kills more often. Each amount is unique, so the steps of a sum show what was lost or counted twice."""

@@ -98,6 +98,7 @@ def kafka():
         yield running
 
 
+@pytest.mark.costly
 async def test_a_user_gets_no_more_than_the_acls_allow(kafka, tmp_path):
     async with service(kafka, tmp_path) as (admin, boss, anna):
         assert await refusal(boss.engine.log_in("anna", "wrong")) == 401

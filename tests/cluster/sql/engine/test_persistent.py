@@ -103,6 +103,7 @@ async def test_a_scan_reads_windows_page_by_page(server, monkeypatch):
         assert len(await sql.rows("SELECT * FROM totals LIMIT 4;")) == 4
 
 
+@pytest.mark.costly
 async def test_a_bad_record_goes_to_the_processing_log_or_stops_only_its_own_query(server, barnabas):
     metrics = Metrics()
     logged = {"ksql.logging.processing.topic.auto.create": True, "ksql.logging.processing.rows.include": True}
@@ -266,6 +267,7 @@ async def test_only_a_cache_joins_the_updates_of_one_commit(server, barnabas, ca
     assert barnabas.values("TOTALS", committed=True) == [b'{"TOTAL":%d}' % total for total in totals]
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("guarantee", ["exactly_once_v2", "at_least_once"])
 async def test_a_query_can_be_told_to_skip_the_rows_that_its_topic_refuses(server, guarantee):
     create = "CREATE OR REPLACE STREAM wide AS SELECT product, qty, RPAD('', qty, 'x') FROM orders;"

@@ -234,6 +234,7 @@ def test_the_users_of_a_file_log_in_and_guesses_are_limited(kafka, tmp_path):
         assert rest.post("/ksql/terminate", json={}, auth=("bert", "right")).json()[0]["@type"] == "currentStatus"
 
 
+@pytest.mark.costly
 def test_kafka_users_log_in_and_read_only_what_they_may():
     with testing.kafka(secure=True) as kafka, Admin(kafka.bootstrap, **kafka.access.barnabas) as admin:
         kafka.create_topics(["open", "secret"])

@@ -183,6 +183,7 @@ class Terminal:
         return bool(termios.tcgetattr(self._ours)[3] & termios.ECHO)
 
 
+@pytest.mark.costly
 @pytest.mark.turns("place")
 @pytest.mark.long
 def test_at_the_prompt_rows_arrive_live_and_ctrl_c_ends_only_the_query(place, kafka, tmp_path, request):
@@ -216,6 +217,7 @@ def test_at_the_prompt_rows_arrive_live_and_ctrl_c_ends_only_the_query(place, ka
         assert (terminal.process.wait(SECONDS), terminal.is_restored()) == (128 + signal.SIGTERM, True)
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_a_server_is_a_process_that_stops_although_a_query_is_open(kafka, url, tmp_path):
     config = tmp_path / "sql.properties"
@@ -236,6 +238,7 @@ def test_a_server_is_a_process_that_stops_although_a_query_is_open(kafka, url, t
             output.all()
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_the_shell_finds_the_server_of_a_secure_dev(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.simulation.scripted.controllers import disturbed_balancer
 
 
+@pytest.mark.costly
 def test_a_drained_broker_becomes_empty() -> None:
     disturbed_balancer.run(1)

@@ -79,6 +79,7 @@ def test_brokers_go_on_without_a_quorum() -> None:
     while_sending(script)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("seed", SEEDS)
 def test_clients_of_a_broker_without_controllers_find_the_new_leaders(seed: int) -> None:
     lost_controllers.run_seed(seed)

@@ -52,6 +52,7 @@ def move_batch(node):
     disk.write_file(path, disk.read_file(path).replace((40).to_bytes(8), (42).to_bytes(8), 1))
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("damaged", [0, 1])
 @pytest.mark.parametrize("kind", ["last", "replaced", "tombstone"])
 def test_a_batch_has_moved_within_a_gap(damaged, kind):
@@ -77,6 +78,7 @@ def test_a_batch_has_moved_within_a_gap(damaged, kind):
     run(script, brokers=3, **COMPACTED)
 
 
+@pytest.mark.costly
 def test_replicas_agree_while_they_compact_and_transactions_end():
     async def load(site):
         async with site.client("client-1") as client, Producer(client, transactional_id="x") as producer:

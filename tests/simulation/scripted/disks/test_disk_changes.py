@@ -24,6 +24,7 @@ def test_a_node_finds_its_metadata_log_or_names_its_place(seed: int) -> None:
     layouts.run(seed)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "script", ["between_disks", "new_replicas", "between_brokers", "by_the_balancer", "taken_back"]
 )
@@ -51,6 +52,7 @@ def test_a_voter_does_not_run_as_a_broker_only() -> None:
     perform(1, script, controllers=3, both_roles=True)
 
 
+@pytest.mark.costly
 def test_an_operators_changes_break_nothing_under_load() -> None:
     drawn = Scenario.drawn(2, seconds=5.0, extras=()).with_only(tuple(faults.KINDS))
     assert drawn.plan is not None

@@ -79,6 +79,7 @@ def outcome(harm, end, *, brokers=2, age=11, between=None, policy=None, then=Non
     return tuple(found)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("ends", [[0], [2, 0]])
 @pytest.mark.parametrize("end", ["stop", "kill"])
 @pytest.mark.parametrize(("harm", "age"), [("files", 11), ("files", 0.2), ("segment", 0.2), ("folder", 0.2)])
@@ -129,12 +130,14 @@ def test_a_log_without_its_topic_id_keeps_its_records():
     assert outcome("id", "kill") == ([2, 2], True)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("end", ["stop", "kill"])
 @pytest.mark.parametrize(("harm", "policy"), [("middle", "compact"), ("middle", "delete"), ("segment", "compact")])
 def test_a_replica_with_a_gap_stays_offline(harm, policy, end):
     assert outcome(harm, end, policy=policy) == ([2], False)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     ("remedy", "expected"),
     [

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.simulation.scripted.registry import one_registry, registry
 
 
+@pytest.mark.costly
 def test_no_id_is_given_out_twice() -> None:
     registry.run_seed(1, seconds=5.0)
 

@@ -18,6 +18,7 @@ def test_users_without_permissions_race_with_an_operator() -> None:
     intruder.run_seed(1)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("seed", seeds(1, proof=[0, 2]), ids=USERS.__getitem__)
 def test_clusters_that_differ_in_hidden_things_give_the_same_answers(seed: int) -> None:
     twin_clusters.run_seed(seed, USERS[seed], draws=2)

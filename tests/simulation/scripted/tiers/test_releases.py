@@ -203,6 +203,7 @@ def test_records_that_expired_during_an_outage_stay_deleted():
     run(script)
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("is_follower_new", [False, True])
 @pytest.mark.parametrize("has_disk", [False, True])
 def test_a_start_that_came_from_a_leader_without_tiers_deletes_nothing(is_follower_new, has_disk):

@@ -17,11 +17,13 @@ SCRIPTS = (
 )
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.__name__)
 def test_the_bucket_keeps_the_records(script):
     disasters.run(1, script)
 
 
+@pytest.mark.costly
 def test_a_run_with_a_bucket_is_the_same_each_time():
     digests = set()
 

@@ -30,6 +30,7 @@ def test_nothing_acknowledged_is_lost(first: int) -> None:
     assert acknowledged > 100
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(20, 30))
 def test_leaders_that_move_faster_than_brokers_hear_of_it(seed: int) -> None:

@@ -224,6 +224,7 @@ async def test_a_new_connection_takes_over_before_a_session_ends(
     assert brokers.topics["t"][0].values() == [b"%d" % number for number in range(30)]
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 async def test_nothing_is_asked_in_a_session_that_is_over(

@@ -164,6 +164,7 @@ class PureServer:
         return data
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @given(st.data())
 def test_both_halves_back_to_back(data: st.DataObject) -> None:

@@ -118,6 +118,7 @@ orders = st.builds(
 )
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("type", ["AVRO", "JSON"])
 @given(order=orders)

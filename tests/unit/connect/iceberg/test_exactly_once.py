@@ -67,6 +67,7 @@ def test_the_moments_cover_a_whole_run(lake):
 EACH_MOMENT = pytest.mark.parametrize("number", sample(range(MOMENTS), every=12, rest=pytest.mark.long))
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @EACH_MOMENT
 def test_a_crash_loses_and_repeats_nothing(lake, number):
@@ -89,6 +90,7 @@ def test_a_failed_write_or_a_lost_answer_is_repeated_safely(lake, number):
     assert lake.numbers() == ALL
 
 
+@pytest.mark.costly
 @EACH_MOMENT
 def test_a_zombie_that_wakes_adds_nothing(lake, number):
     with at_moment(number, lambda: run(lake, step=3)):

@@ -189,6 +189,7 @@ def test_a_zombie_cannot_bring_an_older_row_back(lake, topic):
     assert rows_of(lake) == [(1, 2)]
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.proof) for seed in range(1, 6))])
 def test_many_commits_of_two_tasks_leave_the_right_rows_in_few_files(lake, topic, seed):

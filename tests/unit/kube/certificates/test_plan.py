@@ -127,6 +127,7 @@ def replace_twice_in_any_order(world, seed):
     assert not world.connects(old_operator, "c-0")
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize(
     "seed",
     [pytest.param(0, marks=pytest.mark.long), *(pytest.param(seed, marks=pytest.mark.proof) for seed in range(1, 20))],
@@ -135,6 +136,7 @@ async def test_all_connect_at_each_moment_of_a_replacement(world, seed):
     replace_twice_in_any_order(world, seed)
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.mutant
 async def test_a_plan_that_does_not_ask_the_nodes_is_caught(world, monkeypatch):

@@ -118,6 +118,7 @@ class MixedRun:
             self.pass_time(1)
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @given(steps=st.lists(STEP, max_size=60))
 def test_no_partition_has_two_owners_whatever_the_group_is(steps: list[tuple[str, int]]) -> None:

@@ -244,6 +244,7 @@ STEPS = (
 )
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @given(shape=SHAPES)
 @settings(max_examples=250, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])

@@ -148,6 +148,7 @@ def crashed(written):
     return [written.crash(at) for at in range(1, written.changes + 1)]
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_the_process_dies_at_any_change(written, crashed):
     for number, disk in enumerate(crashed):
@@ -163,6 +164,7 @@ def test_the_machine_dies_at_any_change(written, crashed):
         written.check(disk.crash(random), recovery_point=random.choice((0, written.end_offset // 2, None)))
 
 
+@pytest.mark.costly
 @pytest.mark.long
 def test_a_start_may_be_interrupted_as_well(written, crashed):
     """A second crash while it is tidied up what the first has left, at any change."""

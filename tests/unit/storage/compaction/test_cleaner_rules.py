@@ -366,6 +366,7 @@ def test_a_batch_of_thousands_keeps_the_last_record_of_each_key(compacted, key_b
     assert [offset for offset, _, _ in left(compacted)] == list(range(1100, 2601))
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("codec", CODECS, ids=lambda codec: codec.name)
 def test_a_batch_that_expands_enormously_is_searched_and_cleaned_in_little_memory(compacted, codec):

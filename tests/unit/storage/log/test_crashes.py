@@ -189,6 +189,7 @@ STEPS = (
 )
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(150))
 def test_a_random_life(making, new_disk, seed):

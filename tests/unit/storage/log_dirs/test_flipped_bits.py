@@ -110,6 +110,8 @@ def after_flips(moment, step):
         yield path, bit, platter, logs if moment == "running" else None
 
 
+@pytest.mark.long
+@pytest.mark.costly
 @pytest.mark.parametrize("step", [59, pytest.param(1, marks=pytest.mark.proof)])
 @pytest.mark.parametrize("moment", ["stopped", "killed", "running"])
 def test_no_flipped_bit_changes_an_answer(moment, step):

@@ -295,6 +295,8 @@ def work(machine, random):
             machine.write(random.choice(["rr", "tc", "ta", "r|"]))
 
 
+@pytest.mark.long
+@pytest.mark.costly
 @pytest.mark.parametrize("first", range(0, 300, 100))
 def test_no_crash_looks_like_a_removed_segment(first):
     class Killed(BaseException):

@@ -119,6 +119,7 @@ def test_the_process_dies_at_any_change(moving, contents, disk):
     assert at > STEPS
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("disk", [0, 1])
 def test_the_machine_dies_at_any_change(moving, contents, disk):

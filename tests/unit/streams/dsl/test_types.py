@@ -77,6 +77,7 @@ app.stream("more", value=Order, timestamp=lambda order: order.at)  # wrong
 """
 
 
+@pytest.mark.costly
 @pytest.mark.turns("checker")
 @pytest.mark.long
 @pytest.mark.parametrize("checker", ["mypy", "pyright"])

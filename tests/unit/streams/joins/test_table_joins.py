@@ -33,6 +33,7 @@ def churn(tasks, rng, draw):
     return [{key: value for key, value in rows.items() if value is not None} for rows in tables.values()]
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("kind", ["join", "left_join"])
 def test_a_foreign_key_join_ends_right_however_its_responses_race(kind):

@@ -199,6 +199,7 @@ def run(kind, new_backend, rounds):
     twin.check(restored)
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @pytest.mark.parametrize("kind", TWINS)
 @settings(max_examples=10, deadline=None)

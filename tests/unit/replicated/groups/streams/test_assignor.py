@@ -51,6 +51,7 @@ def test_every_task_runs_once_evenly_with_its_standbys(members, counts, standbys
     assert assign(dict(reversed(members.items())), counts, {"0", "1"}, standbys, tags) == target
 
 
+@pytest.mark.costly
 @pytest.mark.long
 @given(MEMBERS, COUNTS)
 def test_active_tasks_move_only_to_a_new_member(members, counts):
