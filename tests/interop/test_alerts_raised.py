@@ -42,6 +42,7 @@ from tests.support.workloads.producer import SETTLE_SECONDS, Load, create_topic,
 pytestmark = [
     pytest.mark.cluster,
     pytest.mark.skipif(shutil.which("prometheus") is None, reason="prometheus is not installed"),
+    pytest.mark.costly,
 ]
 
 PAUSE_SECONDS = 0.8
@@ -154,7 +155,6 @@ def test_a_dead_letter_without_a_topic(running: Cluster, prometheus: Prometheus)
         assert admin.alter_configs(GROUP, {"workers": {"errors.deadletterqueue.topic.name": None}}) == {"workers": None}
 
 
-@pytest.mark.costly
 def test_faults_of_brokers_and_groups(running: Cluster, prometheus: Prometheus) -> None:
     first, second, third = running.brokers
     create_topic(running.bootstrap, "many", partitions=60, config={"min.insync.replicas": "2"})
@@ -350,7 +350,6 @@ def test_a_bucket_that_is_damaged_and_then_fails(node: Node) -> None:
         tiered_topics.fill(node.address, "tiered", range(DISK_BYTES // 3 // tiered_topics.VALUE_BYTES))
 
 
-@pytest.mark.costly
 def test_a_mirror_that_falls_behind_and_stops(node: Node) -> None:
     """The throttle lets one batch through, which is an hour old. Then the source makes the topic again."""
 

@@ -11,10 +11,11 @@ from tests.support.cli.command_harness import run_command
 from tests.support.cli.command_suite import CommandLine, checks
 from tests.support.kafka.apache_kafka import ApacheKafka
 
+pytestmark = pytest.mark.costly
+
 CHECKS = checks()
 
 
-@pytest.mark.costly
 @pytest.mark.parametrize("name", CHECKS)
 def test_commands(own_kafka: ApacheKafka, capfdbinary: pytest.CaptureFixture[bytes], tmp_path: Path, name: str) -> None:
     [broker] = own_kafka.layout.of("broker")

@@ -24,7 +24,7 @@ from tests.support.kafka.tools import Tools
 from tests.support.waiting import eventually
 from tests.support.workloads.producer import SETTLE_SECONDS, create_topic, leader_of, wait_until_led
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.costly]
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 TOPICS = (*[f"compacted-{codec}" for codec in CODECS], "transactions")
@@ -230,14 +230,12 @@ def check_goes_on(server: Left, writer: Left, partitions: Path) -> None:
         server.side.server.kill()
 
 
-@pytest.mark.costly
 @pytest.mark.turns("state")
 @pytest.mark.parametrize("state", ["stopped", "killed"])
 def test_barnabas_compacts_what_kafka_has_compacted(kafka: Left, barnabas: Left, state: str) -> None:
     check_goes_on(barnabas, kafka, getattr(kafka, state))
 
 
-@pytest.mark.costly
 @pytest.mark.turns("state")
 @pytest.mark.parametrize("state", ["stopped", "killed"])
 def test_kafka_compacts_what_barnabas_has_compacted(kafka: Left, barnabas: Left, state: str) -> None:

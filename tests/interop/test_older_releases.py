@@ -13,6 +13,8 @@ from tests.support.kafka import apache_kafka
 from tests.support.kafka.older_broker import kafka_of_release
 from tests.support.tiers import one_in_turn
 
+pytestmark = pytest.mark.costly
+
 RELEASES = ("2.8.2", "3.9.1", "4.4.0")
 
 
@@ -27,7 +29,6 @@ def bootstrap(request: pytest.FixtureRequest) -> Iterator[str]:
         yield running
 
 
-@pytest.mark.costly
 @pytest.mark.parametrize("example", EXAMPLES, ids=range(len(EXAMPLES)))
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_examples_work(bootstrap: str, kind: str, example: str) -> None:

@@ -80,7 +80,9 @@ def resting(items: list[pytest.Item]) -> Iterator[pytest.Item]:
     counts: Counter[str] = Counter()
     for item in items:
         if item.get_closest_marker("costly") and not item.get_closest_marker("proof"):
-            counts[test := item.nodeid.partition("[")[0]] += 1
+            test = item.nodeid.partition("[")[0]
+            if not item.parent.get_closest_marker("costly"):  # a costly file runs whole
+                counts[test] += 1
             if (turn() + zlib.crc32(test.partition("::")[0].encode()) + counts[test]) % COSTLY_TURNS:
                 yield item
 

@@ -15,6 +15,8 @@ from tests.support.cli.command_harness import run_here
 from tests.support.deploy.services import COMMANDS, STRICT, feed_a_bad_record, service, url_of
 from tests.support.waiting import SECONDS, eventually
 
+pytestmark = pytest.mark.costly
+
 GRAFANA = Path(__file__).parents[3] / "deploy" / "grafana"
 
 
@@ -56,7 +58,6 @@ def errors(report):
     return {each["check"]: each for each in report["findings"] if each["severity"] == "error"}
 
 
-@pytest.mark.costly
 def test_each_service_has_a_line(bootstrap, urls, monkeypatch):
     for role, url in urls.items():
         monkeypatch.setenv(f"BARNABAS_{role.upper()}_URL", url.replace("//", "//ann:secret@"))

@@ -27,6 +27,8 @@ from tests.support.console.browser import Browser
 from tests.support.releases.public import routes
 from tests.support.waiting import eventually
 
+pytestmark = pytest.mark.costly
+
 MARK, SECRET = "zebra", "sesame"
 SERVICES = ("registry", "connect", "sql", "console")
 OWN_TOPICS = ("connect-configs", "connect-status", "_schemas", "_barnabas-sql-default__command_topic")
@@ -239,7 +241,6 @@ def comparable(service, answers):
     return {request: each for request, each in answers.items() if not re.search(f"{CLASHES}|clusterStatus", request)}
 
 
-@pytest.mark.costly
 @pytest.mark.parametrize("service", SERVICES)
 def test_the_twins_answer_alike(site, service):
     after = answers_of(site, service, ("anna", "right"))
@@ -259,7 +260,6 @@ def test_metrics_have_names_only_for_a_login_with_the_right(site, service, serie
     assert site.rest[service].get("/metrics", auth=("carl", "wrong")).status_code == 401
 
 
-@pytest.mark.costly
 @pytest.mark.turns("service")
 @pytest.mark.parametrize("service", SERVICES)
 def test_a_user_who_may_know_the_names_sees_no_contents(site, service):

@@ -34,6 +34,8 @@ from tests.support.clusters.wire import Wire
 from tests.support.kafka import apache_kafka
 from tests.support.security import permissions
 
+pytestmark = pytest.mark.costly
+
 ADMINISTRATOR, CLIENT = "127.0.0.1", "127.0.0.2"
 GUARDED = {
     **SETTINGS,
@@ -134,7 +136,6 @@ def guarded() -> Iterator[list[Guarded]]:
         yield found
 
 
-@pytest.mark.costly
 @pytest.mark.parametrize("key", [*ASKED, *FORWARDED], ids=lambda key: key.name)
 def test_refusals_are_the_same(key: ApiKey, guarded: list[Guarded]) -> None:
     node = "controller" if key in FORWARDED else "broker"

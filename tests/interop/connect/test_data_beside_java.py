@@ -16,6 +16,8 @@ from tests.support.connect import java_worker
 from tests.support.connect.samples import ADDRESS, ENVELOPE, EVERY_TYPE, INT32, ORDER, STRING, entry_of, event, plugin
 from tests.support.connect.transform_cases import ADA, CASES, FILL_NULL, NOON
 
+pytestmark = pytest.mark.costly
+
 EXACT = plugin("JsonConverter", {"replace.null.with.default": False})
 HEADERS = plugin("SimpleHeaderConverter")
 _draws = random.Random(1)

@@ -16,7 +16,7 @@ from tests.support.connect import opensearch_server
 from tests.support.connect.captured import DAY, MICROS, MILLIS, captured, refusals
 from tests.support.logs import capture_logs
 
-pytestmark = pytest.mark.xdist_group("search sink")
+pytestmark = [pytest.mark.xdist_group("search sink"), pytest.mark.costly]
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +41,6 @@ def documents(server, index):
     return {hit["_id"]: hit["_source"] for hit in hits}
 
 
-@pytest.mark.costly
 def test_records_that_come_again_never_undo_later_ones(server):
     records = keyed("Users", ("a", {"n": 1}), ({"id": 7}, {"n": 2}), ("a", {"n": 3}), (7, None), ("never", None))
     with sink(server, {"behavior.on.null.values": "delete", "connection.compression": True}) as driver:

@@ -20,6 +20,8 @@ from tests.support.console.scenes import Scenes
 from tests.support.kafka import apache_kafka
 from tests.support.waiting import eventually
 
+pytestmark = pytest.mark.costly
+
 
 @pytest.fixture
 def scenes(site):
@@ -41,7 +43,6 @@ def finish(tab):
     assert tab.page.get_attribute("[data-state]", "data-state") == "done", tab.text
 
 
-@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_a_group_with_markup_in_its_names(tab, scenes):
     topic, group = scenes.topic("orders"), f"../{MARKUP}"
@@ -72,7 +73,6 @@ def test_a_group_with_markup_in_its_names(tab, scenes):
     assert scenes.offsets(group) == []
 
 
-@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_the_group_without_a_name(tab, scenes):
     scenes.commit("", scenes.topic("orders"), 4, 7)
@@ -85,7 +85,6 @@ def test_the_group_without_a_name(tab, scenes):
     tab.go("/groups/~", 404)
 
 
-@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_a_queue(tab, scenes):
     topic, queue = scenes.topic("mails"), f"queue/{MARKUP}"
@@ -112,7 +111,6 @@ def test_a_queue(tab, scenes):
     assert queue not in [each.group for each in scenes.admin.list_groups()]
 
 
-@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_brokers_their_settings_and_a_cordon(tab, scenes):
     [broker] = scenes.broker_ids()
@@ -142,7 +140,6 @@ def test_brokers_their_settings_and_a_cordon(tab, scenes):
     )
 
 
-@pytest.mark.costly
 @pytest.mark.turns("site")
 def test_transactions(tab, scenes):
     topic, name = scenes.topic("paid", records=3), f"../{MARKUP}"
@@ -178,7 +175,6 @@ def two_brokers(request, chromium):
         yield stack.enter_context(Tab(chromium, url)), stack.enter_context(Scenes(bootstrap))
 
 
-@pytest.mark.costly
 def test_partitions_move(two_brokers):
     tab, scenes = two_brokers
     one, two = scenes.broker_ids()
@@ -228,7 +224,6 @@ def test_partitions_move(two_brokers):
     finish(tab)
 
 
-@pytest.mark.costly
 def test_a_user_with_few_permissions(chromium):
     with testing.embedded(secure=True) as access, Scenes(access.bootstrap, **access.barnabas) as scenes:
         topic = scenes.topic("orders")

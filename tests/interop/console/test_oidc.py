@@ -17,6 +17,8 @@ from tests.support.console.chromium import Tab
 from tests.support.deploy.services import service, url_of
 from tests.support.waiting import SECONDS, eventually
 
+pytestmark = pytest.mark.costly
+
 
 @pytest.fixture(scope="module")
 def issuer():
@@ -102,7 +104,6 @@ def is_out(browser):
     return "/login" in browser.get("/jobs").url
 
 
-@pytest.mark.costly
 def test_the_acls_of_the_tokens_subject_decide(browser):
     assert log_in(browser, "anna", then="//127.0.0.1/test/").url == "/test/"
     assert "salaries" not in browser.until("/topics", "orders").text
@@ -163,7 +164,6 @@ def test_one_person_cannot_take_all_places(sso):
             each.post("/logout")
 
 
-@pytest.mark.costly
 def test_chromium_logs_in_and_out_at_the_provider(sso, http, chromium):
     with Tab(chromium, sso.url) as tab:
         tab.go("/jobs")

@@ -16,6 +16,8 @@ from tests.interop.streams.oracle.operators import run, run_in_batches
 from tests.support.kafka.tools import missing
 from tests.support.tiers import sample
 
+pytestmark = pytest.mark.costly
+
 FIRST = int(os.environ.get("ORACLE_FIRST", "0"))
 CASES = 10_000
 AT_A_TIME = 100
@@ -29,7 +31,6 @@ def java(tmp_path_factory):
         yield running
 
 
-@pytest.mark.costly
 @pytest.mark.turns("first")
 @pytest.mark.parametrize("first", sample(range(FIRST, FIRST + CASES, AT_A_TIME), every=50, rest=pytest.mark.proof))
 def test_random_topologies_give_the_output_of_kafka_streams(java, first):

@@ -61,7 +61,6 @@ async def test_an_instance_at_rest_answers_at_once_and_lets_another_join(shop):
     assert (await idle_minute()).requests["HEARTBEAT"] == 60
 
 
-@pytest.mark.costly
 @partial(on_server, settings={"ksql.streams.session.timeout.ms": 10_000})
 async def test_idle_queries(sql):
     await sql.run(TOTALS)

@@ -84,14 +84,16 @@ def test_each_commit_runs_every_check_and_all_variants_get_their_turn(tmp_path):
     assert sorted(test for run in runs for test in run) == everything
 
 
-def test_each_case_of_a_costly_test_has_one_turn(monkeypatch):
+@pytest.mark.parametrize("is_whole_file", [False, True])
+def test_each_case_of_a_costly_test_has_one_turn(monkeypatch, is_whole_file):
     names = [f"test_it.py::test_it[{case}]" for case in range(3)]
-    items = [SimpleNamespace(nodeid=name, get_closest_marker={"costly": True}.get) for name in names]
+    file = SimpleNamespace(get_closest_marker={"costly": is_whole_file}.get)
+    items = [SimpleNamespace(nodeid=name, parent=file, get_closest_marker={"costly": True}.get) for name in names]
     runs = []
     for turn in range(tiers.COSTLY_TURNS):
         monkeypatch.setattr(tiers, "turn", lambda turn=turn: turn)
         runs.append([item.nodeid for item in items if item not in tiers.resting(items)])
-    assert sorted(filter(None, runs)) == [[name] for name in names]
+    assert sorted(filter(None, runs)) == ([names] if is_whole_file else [[name] for name in names])
 
 
 def test_each_part_has_its_end_to_end_test():
