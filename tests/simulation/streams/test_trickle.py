@@ -83,7 +83,6 @@ async def test_a_server_stops_looking_for_truncations_when_nobody_asks(sql):
     assert not (await idle_minute()).requests["OFFSET_FETCH"]
 
 
-@pytest.mark.costly
 @story
 async def test_connectors_with_few_records_and_with_none(shop):
     async def create(herder):
@@ -126,7 +125,6 @@ def test_a_small_transaction(build, requests, wakeups):
     trickle()
 
 
-@pytest.mark.costly
 @story
 async def test_a_live_join_asks_for_its_ends_once_for_each_commit_and_no_later_for_that(shop):
     async def send():
