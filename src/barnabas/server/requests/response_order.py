@@ -72,7 +72,7 @@ class Pipeline:
     def may_start(self, frame: memoryview) -> bool:
         """Whether the next request may start. Its frame begins with its API key."""
         waiting = self._waiting
-        return not waiting or waiting[-1].admitted_api == int.from_bytes(frame[:2])
+        return not waiting or (len(frame) > 1 and waiting[-1].admitted_api == frame[0] * 256 + frame[1])
 
     @property
     def in_flight(self) -> int:
