@@ -167,6 +167,7 @@ async def rot_index(nemesis: Nemesis) -> None:
     if found:
         platter, path, inode = nemesis.rng.choice(found)
         platter.rot(inode, nemesis.rng.randrange(len(inode.data)), nemesis.rng)
+        nemesis.cluster.spoilt_files.append(path)
         nemesis.note(f"{node}'s {path} rots")
 
 

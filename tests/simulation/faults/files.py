@@ -125,6 +125,7 @@ def _files(node: Node) -> Iterator[Found]:
 
 def _spoil(nemesis: Nemesis, node: Node, found: Found) -> None:
     """It is gone, shorter than it was, or one bit has flipped."""
+    nemesis.cluster.spoilt_files.append(found.path)
     inode, size = found.inode, len(found.inode.data)
     cut, chance = nemesis.rng.randrange(size) if size else 0, nemesis.rng.random()
     if len(nemesis.cluster.releases) > 1:  # an earlier release notices only a cut entry, or missing epochs

@@ -6,7 +6,7 @@
 - A batch leaves a disk only if the head lists it, and a replica that skips batches skips only such ones.
 - A batch leaves the head, and a log's start passes it, only by retention, DeleteRecords or the end of tiering.
 - An object is deleted only if a head has given it up, or the controllers have committed the deletion of its topic.
-- A replica knows the producers of its remote batches.
+- A replica knows the producers of its remote batches, unless a fault has destroyed a snapshot that had them.
 - In the end, every closed segment is in the bucket, and the bucket has nothing that no head lists.
 """
 
@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from contextlib import contextmanager
+from pathlib import PurePosixPath
 from unittest import mock
 
 import trio
@@ -166,7 +167,9 @@ class TierInvariants:
         for batch in lineage:
             if not self.may_be_gone(key, batch) and log.epochs.epoch_for_offset(batch.end - 1) != batch.epoch:
                 raise Violation(f"{name} does not know the epoch of {batch}")
-        forgotten = self._listings[key].head.log.restored_end
+        snapshots = map(PurePosixPath, self._cluster.spoilt_files)
+        lost = [int(path.stem) for path in snapshots if path.match(f"{log.topic}-{log.partition}/*.snapshot")]
+        forgotten = max([self._listings[key].head.log.restored_end, *lost])
         latest = {batch.producer_id: batch for batch in lineage if batch.producer_id >= 0 and batch.end > forgotten}
         for producer_id, batch in latest.items() if not self._furthest_ms else ():
             state = known.get(producer_id)

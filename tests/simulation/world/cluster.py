@@ -316,6 +316,8 @@ class Cluster:
         self.releases = releases
         self._site = "" if beside is None else prefix
         self._clients = 0
+        self.spoilt_files: list[str] = []
+        """The paths of the indexes, snapshots and checkpoints that faults have changed or removed."""
         self.has_lost_starts = False
         """Whether a file was damaged that said where logs start."""
         self.nursery = nursery
