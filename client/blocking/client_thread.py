@@ -169,6 +169,10 @@ class ClientThread(Generic[C]):
         if self._error is not None and self._error is not self._leaving:
             raise self._error
 
+    def leave(self) -> None:
+        """Let the client close, without waiting for that."""
+        self._ask_to_leave(None)
+
     def _ask_to_leave(self, error: BaseException | None) -> None:
         self._leaving = self._leaving or error
         with suppress(ClientClosed):  # it has ended by itself, or it is still opening and will see `_leaving`

@@ -48,7 +48,8 @@ SECTIONS: Final[Mapping[str, Mapping[str, str]]] = {
         "transaction": "Show transactions, and end those that hang.",
         "schema": "Schemas of records, in a schema registry.",
         "streams": "Run, describe and reset streams applications.",
-        "sql": "Query and transform topics with SQL.",
+        "query": "Answer a question about topics in standard SQL.",
+        "sql": "Transform topics continuously with streaming SQL.",
         "connector": "Connectors, which move data in and out.",
     },
     "Operation": {
@@ -99,6 +100,7 @@ NOUNS: Final[Mapping[str, str]] = {
     "connect": "barnabas.cli.connect.worker",
     "connector": "barnabas.cli.connect.connector",
     "streams": "barnabas.cli.streams.command",
+    "query": "barnabas.cli.query.command",
     "sql": "barnabas.cli.sql.command",
     "apply": "barnabas.cli.declared.apply",
     "export": "barnabas.cli.declared.export",

@@ -9,6 +9,7 @@
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -71,6 +72,8 @@ class _Copied:
     """What a broker's replicas have copied lately under one limit."""
 
     rate: str
+    replicas: Any
+    """A broker that has started again does not know what it owed, as in Kafka."""
     at: float
     """When they were last looked at."""
     owed: float = 0.0
@@ -99,8 +102,8 @@ class LimitInvariants:
         if rate is None:
             self._copied.pop(node.id, None)
             return
-        if copied is None or copied.rate != rate:
-            copied = self._copied[node.id] = _Copied(rate, now)
+        if copied is None or copied.rate != rate or copied.replicas() is not replicas_of(node):
+            copied = self._copied[node.id] = _Copied(rate, weakref.ref(replicas_of(node)), now)
         limited = {
             replica.log: replica.log.size
             for replica in replicas_of(node)

@@ -1,0 +1,1 @@
+"""`barnabas query`: standard SQL on what topics hold now."""

@@ -1,0 +1,86 @@
+"""The result of a query as a table, CSV, JSON or Parquet. Nothing is printed or replaced until it is complete."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import pyarrow as pa
+from duckdb import DuckDBPyRelation
+from pyarrow import parquet
+
+from barnabas.cli.failures import UsageError
+from barnabas.cli.terminal.output import show_table
+from barnabas.cli.terminal.wrapping import say
+from barnabas.frames.arrays import JSON, json_values, simplified
+
+_TABLE_ROWS: Final = 1000
+_BATCH_ROWS: Final = 100_000
+_TEXTS: Final = ("varchar", "enum", "blob")
+
+
+def publish(
+    relation: DuckDBPyRelation | None, form: str, output: Path | None, scratch: Path, when_read: Callable[[], None]
+) -> None:
+    if relation is None:
+        if output is not None:
+            raise UsageError("the last statement has no result for --output")
+    elif form == "table":
+        rows = relation.limit(_TABLE_ROWS + 1).project("coalesce(COLUMNS(*)::VARCHAR, 'NULL')").fetchall()
+        when_read()
+        show_table(relation.columns, rows[:_TABLE_ROWS])
+        if len(rows) > _TABLE_ROWS:
+            say(f"barnabas: these are the first {_TABLE_ROWS:,} rows; --csv, --json and --output give all", err=True)
+    else:
+        path = scratch / "result" if output is None else output.with_name(f".{output.name}.{os.getpid()}")
+        try:
+            path.touch()
+            _WRITERS[form](relation.project("*"), path)  # the projection makes names unique
+            when_read()
+            if output is not None:
+                path.replace(output)
+                return
+            with path.open("rb") as file:
+                shutil.copyfileobj(file, sys.stdout.buffer)
+            sys.stdout.flush()
+        finally:
+            path.unlink(missing_ok=True)
+
+
+def _csv(relation: DuckDBPyRelation, path: Path, *, is_for_spreadsheet: bool = False) -> None:
+    if is_for_spreadsheet:
+        columns = []
+        for name, type in zip(relation.columns, relation.types, strict=True):
+            column = '"{}"'.format(name.replace('"', '""'))
+            quoted = rf"regexp_replace({column}::VARCHAR, '^[-=+@\t\r]', '''\0')" if type.id in _TEXTS else column
+            heading = f"\"'{column[1:]}" if name.startswith(tuple("-=+@\t\r")) else column
+            columns.append(f"{quoted} AS {heading}")
+        relation = relation.project(", ".join(columns))
+    relation.write_csv(str(path), header=True, compression="none", use_tmp_file=False)
+
+
+def _json(relation: DuckDBPyRelation, path: Path) -> None:
+    with path.open("wb") as file:
+        for batch in relation.to_arrow_reader(_BATCH_ROWS):
+            file.write(JSON.encode_lines(json_values(simplified(batch.to_struct_array()))))
+
+
+def _parquet(relation: DuckDBPyRelation, path: Path) -> None:
+    """DuckDB's own writer would turn a sum of integers into a float."""
+    batches: pa.RecordBatchReader = relation.to_arrow_reader(_BATCH_ROWS)
+    with parquet.ParquetWriter(path, batches.schema) as writer:
+        for batch in batches:
+            writer.write_batch(batch)
+
+
+_WRITERS: Final[dict[str, Callable[[DuckDBPyRelation, Path], None]]] = {
+    "csv": _csv,
+    "spreadsheet": partial(_csv, is_for_spreadsheet=True),
+    "json": _json,
+    "parquet": _parquet,
+}

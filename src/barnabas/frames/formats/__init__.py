@@ -1,0 +1,1 @@
+"""Turns keys and values into Arrow arrays: a reader for each format, and the decoder that chooses among them."""

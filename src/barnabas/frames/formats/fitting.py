@@ -1,0 +1,140 @@
+"""Checks Python values against an Arrow type, and finds the type for values of JSON.
+
+Arrow's own conversion would cut 1.5 to 1, and drop an unknown field.
+"""
+
+from __future__ import annotations
+
+from base64 import b64decode
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from decimal import Decimal
+from functools import lru_cache, partial
+from typing import Any, Final, TypeAlias
+
+import pyarrow as pa
+from pyarrow import types
+
+from barnabas.frames.arrays import NO_COLUMN, Misfit, as_text, misfit
+from barnabas.schemas import decimals
+
+Fit: TypeAlias = Callable[[Any], Any]
+
+_DEEPEST: Final = 20
+_MOST_COLUMNS: Final = 2000
+_MOST_FIELDS: Final = 200
+"""An inner object with more names than this uses them as data, such as user ids. It becomes a string."""
+_KINDS: Final = {dict: "an object", list: "an array", str: "a string", bool: "a boolean", int: "an integer"}
+
+
+def widened(known: pa.DataType, values: Sequence[Any], depth: int = 0) -> pa.DataType:
+    """The narrowest type that holds these values, and those of the known type."""
+    values = [each for each in values if each is not None]
+    kinds, is_new = set(map(type, values)), types.is_null(known)
+    if not values or types.is_string(known):
+        return known
+    if kinds == {dict} and depth < _DEEPEST and (is_new or types.is_struct(known)):
+        return _widened_struct({} if is_new else {each.name: each.type for each in known}, values, depth)
+    if kinds == {dict} and types.is_map(known):
+        items = [item for each in values for item in each.values()]
+        return pa.map_(pa.string(), widened(known.item_type, items, depth + 1))
+    if kinds == {list} and depth < _DEEPEST and (is_new or types.is_list(known)):
+        items = [item for each in values for item in each]
+        return pa.list_(widened(known if is_new else known.value_type, items, depth + 1))
+    wider = [pa.bool_()] if is_new else [known]
+    if is_new or types.is_integer(known):
+        wider += [pa.int64()] if kinds == {int} else [pa.float64()]
+    return next((each for each in wider if _holds(each, values)), pa.string())
+
+
+def _widened_struct(fields: dict[str, pa.DataType], objects: Sequence[dict[str, Any]], depth: int) -> pa.DataType:
+    by_name = defaultdict[str, list[Any]](list)
+    for each in objects:
+        for name, value in each.items():
+            by_name[name].append(value)
+    if len(fields.keys() | by_name.keys()) > max(len(fields), _MOST_FIELDS if depth else _MOST_COLUMNS):
+        return pa.string()
+    for name, values in by_name.items():
+        fields[name] = widened(fields.get(name, pa.null()), values, depth + 1)
+    return pa.struct(fields)
+
+
+def _holds(column: pa.DataType, values: Sequence[Any]) -> bool:
+    try:
+        list(map(fitter(column), values))
+    except Misfit:
+        return False
+    return True
+
+
+@lru_cache(1000)
+def fitter(column: pa.DataType) -> Fit:
+    """What makes a value ready for an array of this type. It raises Misfit."""
+    if types.is_string(column):
+        return as_text
+    ways = _ways(column)
+
+    def fit(value: Any) -> Any:
+        if value is None:
+            return None
+        try:
+            return ways[type(value)](value)
+        except (KeyError, ValueError, OverflowError):
+            raise misfit(_KINDS.get(type(value), "a fraction"), column) from None
+
+    return fit
+
+
+def _ways(column: pa.DataType) -> dict[type, Fit]:
+    """For each class of values that the type takes, their way into it."""
+    if types.is_struct(column):
+        return {dict: partial(_object, {each.name: fitter(each.type) for each in column})}
+    if types.is_list(column):
+        of_item = fitter(column.value_type)
+        return {list: lambda items: list(map(of_item, items))}
+    if types.is_map(column):
+        of_value = fitter(column.item_type)
+        return {dict: lambda entries: {key: of_value(value) for key, value in entries.items()}}
+    if types.is_integer(column):
+        return {int: partial(_integer, 1 << column.bit_width - 1)}
+    if types.is_floating(column):
+        return {float: float, Decimal: float, int: _exact_float}
+    if types.is_binary(column):
+        return {bytes: bytes, str: partial(b64decode, validate=True)}
+    if types.is_decimal(column):
+        number = partial(_decimal, column)
+        packed = partial(decimals.from_bytes, scale=column.scale)
+        return {int: number, Decimal: number, str: lambda text: number(packed(b64decode(text, validate=True)))}
+    return {bool: bool} if types.is_boolean(column) else {}
+
+
+def _object(fields: dict[str, Fit], found: dict[str, Any]) -> dict[str, Any]:
+    fitted = {}
+    for name, value in found.items():
+        if value is None:
+            continue
+        if name not in fields:
+            raise Misfit(NO_COLUMN, (name,))
+        try:
+            fitted[name] = fields[name](value)
+        except Misfit as error:
+            raise error.inside(name) from None
+    return fitted
+
+
+def _integer(limit: int, value: int) -> int:
+    if not -limit <= value < limit:
+        raise OverflowError
+    return value
+
+
+def _exact_float(value: int) -> float:
+    if float(value) != value:
+        raise OverflowError
+    return float(value)
+
+
+def _decimal(column: pa.DataType, value: int | Decimal) -> Decimal:
+    if abs(decimals.unscaled(Decimal(value), column.scale)) >= 10**column.precision:
+        raise OverflowError
+    return Decimal(value)

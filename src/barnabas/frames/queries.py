@@ -1,0 +1,133 @@
+"""DuckDB with topics as its tables, in this process."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, Final
+
+import duckdb
+import pyarrow as pa
+
+from barnabas.client.errors import ClientError
+from barnabas.frames.scanning import Scan
+
+_SETTINGS: Final[Mapping[str, Any]] = {"autoinstall_known_extensions": False, "python_enable_replacements": False}
+_MISSING: Final = re.compile(r"Table with name (.+?) does not exist!")
+_NO_COLUMN: Final = re.compile(r"Referenced column|does not have a column|Could not find key")
+_UNQUOTED: Final = re.compile(r"\b(?:from|join|describe|summarize)\s+(\w+[.-][\w.-]+)", re.IGNORECASE)
+_QUOTED: Final = re.compile(r'"([\w.-]*\.[\w.-]*)"')
+_INSTALL: Final = re.compile(r"\b(install|update\s+extensions)\b", re.IGNORECASE)
+_HOW_TO_INSTALL: Final = """python -c 'import duckdb; duckdb.install_extension("NAME")'"""
+
+
+class QueryError(Exception):
+    """DuckDB refuses the query, or it names no topic."""
+
+
+class UnknownColumn(QueryError):
+    """The query names a column or a field that is unknown. Only a sample has given the columns of these topics."""
+
+    def __init__(self, text: str, sampled: Collection[str]) -> None:
+        super().__init__(text)
+        self.sampled: Final = sampled
+
+
+class _Table:
+    """DuckDB turns an error of a scan into a text with a traceback, so this keeps the error itself."""
+
+    def __init__(self, scan: Scan) -> None:
+        self._scan: Final = scan
+        self.is_sampled: Final = scan._is_sampled
+        self.error: ClientError | None = None
+
+    def __arrow_c_schema__(self) -> object:
+        return self._scan.__arrow_c_schema__()
+
+    def __arrow_c_stream__(self, requested_schema: object = None) -> object:
+        return pa.RecordBatchReader.from_batches(self._scan.schema, self._batches()).__arrow_c_stream__(
+            requested_schema
+        )
+
+    def _batches(self) -> Iterator[pa.RecordBatch]:
+        try:
+            yield from self._scan.batches()
+        except ClientError as error:
+            self.error = error
+            raise
+
+
+class Database:
+    """A name that DuckDB does not know is looked up among the topics. Only those are scanned."""
+
+    def __init__(self, topics: Collection[str], scan: Callable[[str], Scan], scratch: Path) -> None:
+        """DuckDB spills what does not fit in memory to the directory `scratch`."""
+        self._topics: Final = topics
+        self._scan: Final = scan
+        self._tables: Final[dict[str, _Table]] = {}
+        self._connection: Final = duckdb.connect(config={**_SETTINGS, "temp_directory": str(scratch)})
+        self._connection.execute("SET TimeZone = 'UTC'; SET enable_progress_bar = false")
+
+    @property
+    def used(self) -> Collection[str]:
+        """The topics that the statements have named."""
+        return self._tables.keys()
+
+    @contextmanager
+    def result(self, text: str) -> Iterator[duckdb.DuckDBPyRelation | None]:
+        """Run the statements, and give the result of the last one. Raises QueryError or a scan's ClientError."""
+        try:
+            for name in _QUOTED.findall(text):  # DuckDB would take "orders.json" for a file
+                if name in self._topics:
+                    self._add(name)
+            relation = None
+            for statement in self._connection.extract_statements(text):
+                is_about_extensions = statement.type.name in ("LOAD", "UPDATE_EXTENSIONS")
+                if is_about_extensions and _INSTALL.search(statement.query):
+                    raise QueryError(
+                        f"this command downloads no extension, but loads installed ones: {_HOW_TO_INSTALL}"
+                    )
+                relation = self._run(statement)
+            yield relation
+        except (duckdb.Error, pa.ArrowException, OSError) as error:
+            for table in self._tables.values():
+                if table.error is not None:
+                    raise table.error from None
+            if isinstance(error, OSError) and error.errno:
+                raise
+            if isinstance(error, duckdb.BinderException) and _NO_COLUMN.search(str(error)):
+                raise UnknownColumn(
+                    str(error), [it for it, table in self._tables.items() if table.is_sampled]
+                ) from None
+            raise QueryError(self._quoting_advice(text) or str(error)) from None
+        finally:
+            self._connection.close()
+
+    def _run(self, statement: Any) -> duckdb.DuckDBPyRelation | None:
+        while True:
+            try:
+                return self._connection.sql(statement)
+            except duckdb.CatalogException as error:
+                found = _MISSING.search(str(error))
+                if found is None or (topic := self._topic_for(found[1])) in self._tables:
+                    raise
+                self._add(topic)
+
+    def _topic_for(self, name: str) -> str:
+        same = [name] if name in self._topics else [each for each in self._topics if each.lower() == name.lower()]
+        if len(same) != 1:
+            raise QueryError(f"there is no topic {name}, or you may not see it; `barnabas topic list` shows the topics")
+        return same[0]
+
+    def _quoting_advice(self, text: str) -> str | None:
+        for name in _UNQUOTED.findall(text):
+            if name in self._topics:
+                return f'a name with a dot or a hyphen needs double quotes in SQL: "{name}"'
+        return None
+
+    def _add(self, topic: str) -> None:
+        if topic not in self._tables:
+            self._tables[topic] = _Table(self._scan(topic))
+            self._connection.register(topic, self._tables[topic])

@@ -1,0 +1,110 @@
+"""The columns of a scan, and its records as rows of them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from difflib import get_close_matches
+from itertools import chain
+from typing import Final
+
+import pyarrow as pa
+from pyarrow import types
+
+from barnabas.client.columns import Columns
+from barnabas.client.errors import ConfigurationError
+from barnabas.frames.arrays import Misfit, fields_of
+from barnabas.frames.errors import SAMPLE_ALL, SKIP, BadRecord, ColumnMismatch
+from barnabas.frames.formats.decoder import Decoder
+
+KEY, TIMESTAMP, PARTITION, OFFSET, HEADERS, TOMBSTONE = RECORD_COLUMNS = (
+    "_key", "_timestamp", "_partition", "_offset", "_headers", "_tombstone",
+)  # fmt: skip
+WHOLE_VALUE: Final = "value"
+_TYPES: Final = {
+    TIMESTAMP: pa.timestamp("ms", "UTC"),
+    PARTITION: pa.int32(),
+    OFFSET: pa.int64(),
+    HEADERS: pa.list_(pa.struct({"key": pa.string(), "value": pa.binary()})),
+    TOMBSTONE: pa.bool_(),
+}
+
+
+class Rows:
+    """It decodes only the part of a record that a chosen column needs."""
+
+    def __init__(self, keys: Decoder, values: Decoder, columns: Sequence[str] | None) -> None:
+        self._columns: Final = columns
+        self._keys: Final = keys if columns is None or KEY in columns else None
+        self._values: Final = values if columns is None or not set(columns) <= set(RECORD_COLUMNS) else None
+
+    @property
+    def lacks_values(self) -> bool:
+        return self._values is not None and types.is_null(self._values.type)
+
+    @property
+    def has_decoders(self) -> bool:
+        return self._keys is not None or self._values is not None
+
+    def learn(self, parts: Iterable[Columns]) -> None:
+        parts = list(parts)
+        headers = list(chain.from_iterable(each.headers for each in parts))
+        if self._keys is not None:
+            self._keys.learn(list(chain.from_iterable(each.keys for each in parts)), headers)
+        if self._values is not None:
+            self._values.learn(list(chain.from_iterable(each.values for each in parts)), headers)
+
+    def schema(self, topic: str) -> pa.Schema:
+        """Raises ConfigurationError if a chosen column does not exist."""
+        values = pa.nulls(0, pa.null() if self._values is None else self._values.type)
+        found = {name: array.type for name, array in _value_columns(values).items()}
+        found |= {KEY: pa.null() if self._keys is None else self._keys.type, **_TYPES}
+        for name in self._columns or ():
+            if name not in found:
+                similar = get_close_matches(name, [*(self._values.left_out if self._values else ()), *found], 1)
+                cure = f"did you mean {similar[0]!r}?" if similar else f"{SAMPLE_ALL} looks at every record"
+                raise ConfigurationError(f"the sampled records of {topic} have no field {name!r}; {cure}")
+        return pa.schema([(name, found[name]) for name in self._columns or found])
+
+    def batch(self, columns: Columns, schema: pa.Schema, on_bad: Callable[[BadRecord], None]) -> pa.RecordBatch:
+        """`on_bad` gets each record that is left out, and may raise it. Raises ColumnMismatch."""
+        arrays: dict[str, pa.Array] = {}
+        problems: dict[int, tuple[str, Misfit | ValueError]] = {}
+        for decoder, records in ((self._keys, columns.keys), (self._values, columns.values)):
+            if decoder is not None:
+                array, own = decoder.read(records, columns.headers)
+                arrays |= {KEY: array} if decoder is self._keys else _value_columns(array)
+                problems |= {index: (decoder.part, error) for index, error in own.items()}
+        for index, (part, error) in sorted(problems.items()):
+            place = (columns.topic, columns.partition, columns.offsets[index])
+            if isinstance(error, Misfit):
+                raise ColumnMismatch(*place, error.text(part), f"{SAMPLE_ALL} takes the columns from every record")
+            cure = f'{SKIP} leaves such records out, and {part}_format="bytes" decodes none'
+            on_bad(BadRecord(*place, f"the {part} cannot be read: {error}", cure))
+        batch = pa.record_batch(
+            [arrays[it] if it in arrays else _of_record(it, columns) for it in schema.names], schema
+        )
+        return batch.filter([index not in problems for index in range(len(columns))]) if problems else batch
+
+
+def _value_columns(values: pa.Array) -> dict[str, pa.Array]:
+    """A field with the name of a record's own column gets the prefix `value`, as in `value_key`."""
+    if not types.is_struct(values.type):
+        return {} if types.is_null(values.type) else {WHOLE_VALUE: values}
+    return {WHOLE_VALUE + name if name in RECORD_COLUMNS else name: each for name, each in fields_of(values).items()}
+
+
+def fields_for(columns: Sequence[str]) -> set[str]:
+    """The fields of the value that these columns may come from."""
+    return {name.removeprefix(WHOLE_VALUE) for name in columns} & set(RECORD_COLUMNS) | set(columns)
+
+
+def _of_record(name: str, columns: Columns) -> pa.Array:
+    type, count = _TYPES[name], len(columns)
+    if name == PARTITION:
+        return pa.repeat(pa.scalar(columns.partition, type), count)
+    if name == HEADERS:
+        return pa.array(columns.headers, type) if any(columns.headers) else pa.repeat(pa.scalar([], type), count)
+    if name == TOMBSTONE:
+        has_any = None in columns.values
+        return pa.array([each is None for each in columns.values], type) if has_any else pa.repeat(False, count)
+    return pa.array(columns.offsets if name == OFFSET else columns.timestamps, pa.int64()).view(type)

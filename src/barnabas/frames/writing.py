@@ -1,0 +1,202 @@
+"""`write`: the rows of a frame as records of a topic."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import nullcontext
+from typing import Any, Final, TypeAlias
+
+import pyarrow as pa
+from pyarrow import types
+
+from barnabas.client.blocking import Producer
+from barnabas.client.cluster import Bootstrap
+from barnabas.client.errors import ConfigurationError, SerializationError
+from barnabas.client.schemas import framing
+from barnabas.client.schemas.blocking import blocking
+from barnabas.client.schemas.formats import format_of, written_with
+from barnabas.client.schemas.rest import SchemaRegistry
+from barnabas.client.schemas.schema import Schema
+from barnabas.client.schemas.serializers import check_rules
+from barnabas.frames import rows
+from barnabas.frames.arrays import JSON, as_text, count_type, json_values, simplified, time_of, time_type, with_parts
+from barnabas.frames.formats.avro import parsed_schema, schema_of
+from barnabas.frames.formats.meanings import part_of
+from barnabas.frames.scanning import unless_missing
+from barnabas.schemas.avro.resolving import resolve
+from barnabas.schemas.json.numbers import read_exactly
+from barnabas.schemas.notes import without_notes
+from barnabas.schemas.tree import Node
+
+Encode: TypeAlias = Callable[[pa.Array], list[bytes | None]]
+"""Raises ValueError."""
+
+_ROWS_AT_ONCE: Final = 10_000
+_UNNAMED_INDEX: Final = re.compile(r"__index_level_\d+__")
+"""pandas adds this column to a frame that was filtered or sorted."""
+
+
+def write(
+    frame: Any,
+    topic: str,
+    bootstrap: Bootstrap,
+    *,
+    key: str | Sequence[str] | None = None,
+    registry: SchemaRegistry | str | None = None,
+    **settings: Any,
+) -> int:
+    """Write a record for each row, and return their number once the brokers have acknowledged all.
+
+    The columns `_key`, `_timestamp`, `_headers` and `_tombstone` become those parts of the record. The brokers choose
+    `_partition` and `_offset` anew. All other columns become fields of the value.
+
+    Args:
+        frame: a DataFrame of pandas or Polars, a relation of DuckDB, a scan, or any object with `__arrow_c_stream__`.
+        key: the column that is also the key. Several columns make a JSON object.
+        registry: write with the topic's latest schema. If it has none, register an Avro schema for the columns.
+            Without a registry, values are JSON.
+        settings: for the producer. With a `transactional_id`, all rows are written or none.
+    """
+    if not hasattr(frame, "__arrow_c_stream__"):
+        raise TypeError(f"write needs a DataFrame or a table, not a {type(frame).__name__}; is it lazy?")
+    batches = pa.RecordBatchReader.from_stream(frame)
+    names = batches.schema.names
+    if twice := [name for name in names if names.count(name) > 1]:
+        raise ConfigurationError(f"the frame has two columns with the name {twice[0]!r}")
+    keys = [key] if isinstance(key, str) else [*key] if key else [rows.KEY] * (rows.KEY in names)
+    if unknown := [name for name in keys if name not in names]:
+        raise ConfigurationError(f"key={key!r}, but the frame has no column {unknown[0]!r}")
+    fields = [name for name in names if name not in rows.RECORD_COLUMNS and not _UNNAMED_INDEX.fullmatch(name)]
+    registry = SchemaRegistry(registry) if isinstance(registry, str) else registry
+    row_type = simplified(pa.nulls(0, pa.struct([batches.schema.field(name) for name in fields]))).type
+    of_values = _json if registry is None else _registered(registry, f"{topic}-value", row_type)
+    of_keys = (_latest(registry, f"{topic}-key") if registry and keys else None) or _plain_keys
+    written = 0
+    with (
+        Producer(bootstrap, **settings) as producer,
+        producer.transaction() if (is_atomic := settings.get("transactional_id")) else nullcontext(),
+    ):
+        for batch in _in_parts(batches):
+            try:
+                records = _records(batch, fields, keys, of_values, of_keys)
+            except ValueError as error:
+                done = f"the first {written:,} rows are written" if written and not is_atomic else "no row is written"
+                raise SerializationError(f"{topic}: {error}; {done}") from None
+            producer.send_columns(topic, **records)
+            written += len(batch)
+    return written
+
+
+def _in_parts(batches: pa.RecordBatchReader) -> Iterator[pa.RecordBatch]:
+    for batch in batches:
+        for start in range(0, len(batch), _ROWS_AT_ONCE):
+            yield batch.slice(start, _ROWS_AT_ONCE)
+
+
+def _records(
+    batch: pa.RecordBatch, fields: Sequence[str], keys: Sequence[str], of_values: Encode, of_keys: Encode
+) -> dict[str, Any]:
+    columns = {name: simplified(column) for name, column in zip(batch.schema.names, batch.columns, strict=True)}
+
+    def together(names: Sequence[str]) -> pa.Array:
+        if not names:
+            return pa.array([{}] * len(batch), pa.struct([]))
+        return pa.StructArray.from_arrays([columns[name] for name in names], names)
+
+    values = together(fields)
+    if rows.TOMBSTONE in columns:
+        deletes = columns[rows.TOMBSTONE].to_pylist()
+        values = values.take(pa.array([None if it else index for index, it in enumerate(deletes)], pa.int64()))
+    records: dict[str, Any] = {"values": of_values(values)}
+    if keys:
+        records["keys"] = of_keys(columns[keys[0]] if len(keys) == 1 else together(keys))
+    if (times := columns.get(rows.TIMESTAMP)) is not None:
+        if not types.is_timestamp(times.type):
+            raise ValueError(f"the column {rows.TIMESTAMP} is {times.type}, and not a timestamp")
+        records["timestamps"] = times.cast(pa.timestamp("ms", times.type.tz), safe=False).view(pa.int64()).to_pylist()
+    if rows.HEADERS in columns:
+        records["headers"] = list(map(_headers, columns[rows.HEADERS].to_pylist()))
+    return records
+
+
+def _headers(found: Any) -> tuple[tuple[str, bytes | None], ...]:
+    """Without those that describe the bytes of the record from which they were read."""
+    pairs = ((each["key"], each["value"]) if isinstance(each, dict) else each for each in found or ())
+    return without_notes(each for each in pairs if each[0] not in framing.HEADERS.values())
+
+
+def _json(array: pa.Array) -> list[bytes | None]:
+    return [None if each is None else JSON.encode(each) for each in json_values(array)]
+
+
+def _plain_keys(array: pa.Array) -> list[bytes | None]:
+    if types.is_binary(array.type):
+        return list(array.to_pylist())
+    return [None if text is None else text.encode() for text in map(as_text, json_values(array))]
+
+
+def _registered(registry: SchemaRegistry, subject: str, row: pa.StructType) -> Encode:
+    if (encode := _latest(registry, subject)) is not None:
+        return encode
+    try:
+        schema = Schema(json.dumps(schema_of(row)))
+    except ValueError as error:
+        raise ConfigurationError(str(error)) from None
+    return _with_schema(registry, subject, registry.blocking.register(subject, schema))
+
+
+def _latest(registry: SchemaRegistry, subject: str) -> Encode | None:
+    id = None
+    with unless_missing():
+        id = registry.blocking.version(subject).id
+    return None if id is None else _with_schema(registry, subject, id)
+
+
+def _with_schema(registry: SchemaRegistry, subject: str, id: int) -> Encode:
+    written = blocking(written_with)(registry.blocking, id, subject)
+    check_rules(subject, written.schema)
+    format, prefix = format_of(written, bare_bytes="plain"), framing.prefix(id)
+    node = resolve(parsed_schema(written)) if written.schema.type == "AVRO" else None
+
+    def encode(array: pa.Array) -> list[bytes | None]:
+        try:
+            if node is None:
+                values = [each and _without_nulls(read_exactly(each)) for each in _json(array)]
+                return [None if each is None else prefix + format.encode_json(each) for each in values]
+            values = _stored(array, node, "").to_pylist(maps_as_pydicts="lossy")
+            return [None if each is None else prefix + format.encode(each) for each in values]
+        except Exception as error:  # each format's library has errors of its own
+            raise ValueError(f"a row does not fit the latest schema of {subject}: {error}") from error
+
+    return encode
+
+
+def _without_nulls(value: Any) -> Any:
+    """A frame has null for a field that is absent, and many JSON Schemas allow only its absence."""
+    if isinstance(value, dict):
+        return {name: _without_nulls(each) for name, each in value.items() if each is not None}
+    return list(map(_without_nulls, value)) if isinstance(value, list) else value
+
+
+def _stored(array: pa.Array, node: Node | None, path: str) -> pa.Array:
+    """With times as Avro's counts. Avro's writer would cut them, and would leave out a column that it does not know."""
+    if node is None or node.type in ("union", "cycle"):
+        return array
+    if types.is_temporal(array.type) and node.logical is not None and node.logical.base in ("int32", "int64"):
+        kind, _ = time_of(array.type)
+        counted = time_type(
+            kind if {kind, node.logical.kind} <= {"instant", "timestamp"} else node.logical.kind, node.logical.unit
+        )
+        if types.is_timestamp(array.type) and types.is_date(counted):
+            raise ValueError(f"the column {path!r} has times of day, and its field has only dates; cast it")
+        return array.cast(counted).view(count_type(counted))
+
+    def stored_part(name: str, part: pa.Array) -> pa.Array:
+        inner = f"{path}.{name}".strip(".")
+        if name and node.type == "struct" and name not in node.fields and part.null_count < len(part):
+            raise ValueError(f"it has no field {inner!r}; drop the column, or register a schema that has it")
+        return _stored(part, part_of(node, name), inner)
+
+    return with_parts(array, stored_part)
