@@ -83,13 +83,14 @@ class Pass:
         return None
 
     async def _read(self) -> Columns | None:
-        self._consumer._release_records()  # DuckDB asks from several threads, and none may keep a partition to itself
         try:
             return await self._consumer.read_columns(self._most, self._consumer.cluster.request_timeout)
         except BrokerError as error:
             if error.code != ErrorCode.OFFSET_OUT_OF_RANGE:
                 raise
             raise RecordsGone(f"{error.what}: records were deleted after the scan began; {_AGAIN}") from None
+        finally:
+            self._consumer._release_records()  # DuckDB's threads come and go, and their records would be read again
 
     def _count(self, columns: Columns) -> None:
         if columns.partition in self._left:

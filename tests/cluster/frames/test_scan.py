@@ -4,7 +4,6 @@ import json
 import subprocess
 import sys
 import threading
-from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 
 import duckdb
@@ -58,13 +57,15 @@ def test_each_library_gets_the_same_records_each_time(kafka, topic):
         assert admin.list_groups() == []
 
 
-def test_each_batch_may_be_asked_for_by_another_thread(kafka, topic, monkeypatch):
-    monkeypatch.setattr(fetching, "MOST_RECORDS", 1)
-    send(kafka, topic, [{"n": 1}, {"n": 2}])
-    batches = scan(topic, kafka.bootstrap, request_timeout=5).batches()
-    assert next(batches)["n"].to_pylist() == [1]
-    with ThreadPoolExecutor() as pool:
-        assert pool.submit(next, batches).result()["n"].to_pylist() == [2]
+def test_duckdbs_threads_get_each_record_once(kafka, topic, monkeypatch):
+    monkeypatch.setattr(fetching, "MOST_RECORDS", 200)
+    for partition in range(2):
+        send(kafka, topic, [b'{"n":1}'] * 3000, partition)
+    with duckdb.connect(config={"threads": 4}) as database:
+        database.register("t", scan(topic, kafka.bootstrap))
+        assert database.sql("SELECT count(*), count(DISTINCT (_partition, _offset)) FROM t").fetchall() == [
+            (6000, 6000)
+        ]
 
 
 def test_only_committed_records_are_read(kafka, topic):
