@@ -103,8 +103,13 @@ def _of_record(name: str, columns: Columns) -> pa.Array:
     if name == PARTITION:
         return pa.repeat(pa.scalar(columns.partition, type), count)
     if name == HEADERS:
-        return pa.array(columns.headers, type) if any(columns.headers) else pa.repeat(pa.scalar([], type), count)
+        return pa.array(columns.headers, type) if any(columns.headers) else _no_headers(count)
     if name == TOMBSTONE:
-        has_any = None in columns.values
-        return pa.array([each is None for each in columns.values], type) if has_any else pa.repeat(False, count)
+        return pa.repeat(False, count) if all(columns.values) else pa.array([it is None for it in columns.values], type)
     return pa.array(columns.offsets if name == OFFSET else columns.timestamps, pa.int64()).view(type)
+
+
+def _no_headers(count: int) -> pa.Array:
+    return pa.ListArray.from_arrays(
+        pa.repeat(pa.scalar(0, pa.int32()), count + 1), pa.array([], _TYPES[HEADERS].value_type)
+    )

@@ -93,7 +93,7 @@ class Decoder:
                 except Misfit as error:
                     problems[index] = error
             return pa.nulls(len(records), self.type), problems
-        if not self._schemas and not self._others and None not in records:
+        if not self._schemas and not self._others and all(records):
             with suppress(Misfit, ValueError):
                 return conformed(self._projected(self._plain.read(records)), self.type), problems  # type: ignore[arg-type]
         groups = self._by_reader(records, headers, problems)

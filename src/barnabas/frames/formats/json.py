@@ -18,6 +18,7 @@ from barnabas.frames.formats.meanings import SCALARS, decimal_type, meant, store
 from barnabas.schemas.tree import Node
 
 _DECODER: Final = msgspec.json.Decoder(float_hook=Decimal)
+_FEW: Final = 100
 
 
 def parsed(data: bytes) -> Any:
@@ -39,6 +40,8 @@ class JsonReader:
         self._type = pa.null() if declared is None else stored_type(declared, _declared_scalar)
 
     def learn(self, records: Sequence[bytes]) -> None:
+        if types.is_null(self._type) and len(records) > _FEW:
+            self.learn(records[:: len(records) // _FEW + 1])  # then Arrow can usually confirm the others
         if self._parsed_by_arrow(records) is not None:
             return
         values = []
