@@ -48,6 +48,7 @@ class _Compiled(msgspec.Struct, frozen=True):
     state: str
     lines: list[str]
     arguments: list[Code]
+    passes: Code | None
 
 
 def compile_aggregates(
@@ -60,9 +61,10 @@ def compile_aggregates(
     compiled = []
     for number, call in enumerate(calls):
         with out.aside() as lines, located(call):
-            resolved = Compiler(out, variables).resolve(call)
+            compiler = Compiler(out, variables)
+            resolved, passes = compiler.resolve(call), compiler.passes(call)
             compiled.append(
-                _Compiled(call, resolved.type, resolved.aggregator(), f"s{number}", lines, resolved.columns())
+                _Compiled(call, resolved.type, resolved.aggregator(), f"s{number}", lines, resolved.columns(), passes)
             )
     # Counting from the clock keeps the order of arrival across a restart.
     arrivals = itertools.count(time.time_ns()) if merges else itertools.repeat(0)
@@ -108,7 +110,8 @@ def _step(out: Emitter, each: _Compiled, method: str, arrival: str) -> list[str]
         arguments = ", ".join([state, *values, *([arrival] if aggregator.ordered else [])])
         lines = out.attempted(f"{state} = {out.constant(getattr(aggregator, method))}({arguments})", each.call)
     guards = () if aggregator.takes_nulls else guards_of(*each.arguments)
-    return [*each.lines, f"if {present_and(guards, 'True')}:", *indented(lines)]
+    passes = "True" if each.passes is None else each.passes.nullable
+    return [*each.lines, f"if {present_and(guards, passes)}:", *indented(lines)]
 
 
 def _merge(out: Emitter, each: _Compiled, at: int) -> list[str]:

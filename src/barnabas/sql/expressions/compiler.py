@@ -19,6 +19,7 @@ from barnabas.sql.expressions.type_names import check_type_size, map_type, resol
 from barnabas.sql.functions import LIMITS, find_function
 from barnabas.sql.functions.limits import bounded
 from barnabas.sql.functions.scalar.nulls import coalesce
+from barnabas.sql.functions.scalar.standard import remainder
 from barnabas.sql.functions.scalar.strings import concat
 from barnabas.sql.language import expressions as tree
 from barnabas.sql.language.expressions import Expression
@@ -279,13 +280,19 @@ class Compiler:
         return constructed(self._out, type, parts, type)
 
     def _call(self, node: tree.Call) -> Code:
-        out, kind = self._out, find_function(node.name).kind
+        out, function = self._out, find_function(node.name)
+        kind = function.kind
+        if kind != "aggregate" and (node.is_distinct or node.where is not None):
+            raise SqlError(f"DISTINCT and FILTER need an aggregate function, but {node.name} is none.")
+        if function.signatures[0].implementation is remainder and len(node.arguments) == 2:
+            return self.code(tree.Arithmetic("%", node.arguments[0], node.arguments[1], at=node.at))
         if kind != "scalar" and (not self._checks_only or self._uses_parameters(node)):
             raise SqlError(f"{node.name} is {'an' if kind == 'aggregate' else 'a'} {kind} function. It cannot be here.")
         resolved = self.resolve(node)
         if kind == "aggregate":
             check_type_size(resolved.type, {}, node.position)
             resolved.aggregator()
+            self.passes(node)
         if kind != "scalar":
             return Code(resolved.type, name := out.constant(None), (name,))
         implementation, arguments = resolved.signature.implementation, resolved.arguments
@@ -300,6 +307,10 @@ class Compiler:
             parts = [f"({each.nullable} or {empty})" if each.guards else each.text for each in arguments]
             return Code(STRING, f"({' + '.join(parts)})")
         return out.maybe_null(resolved.call(out)) if self._fails_lambda else out.attempt(resolved.call(out), node)
+
+    def passes(self, node: tree.Call) -> Code | None:
+        """The condition of an aggregate call's FILTER."""
+        return None if node.where is None else self._condition(node.where, "FILTER")
 
     def _uses_parameters(self, node: Expression) -> bool:
         return any(isinstance(each, tree.LambdaVariable) and each.name in self._parameters for each in tree.walk(node))

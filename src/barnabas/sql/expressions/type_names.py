@@ -11,6 +11,8 @@ from barnabas.sql.types import PRIMITIVES, ArrayType, DecimalType, Field, MapTyp
 
 _MOST_PARTS: Final = 10_000
 _DEEPEST: Final = 100
+_STANDARD: Final = {"TEXT": "STRING", "NUMERIC": "DECIMAL", "FLOAT": "DOUBLE", "FLOAT8": "DOUBLE", "BOOL": "BOOLEAN"}
+"""CREATE TYPE may give these names another meaning."""
 
 
 def resolve_type(name: TypeName) -> SqlType:
@@ -29,6 +31,8 @@ def _resolved(name: TypeName) -> SqlType:
             return map_type(resolve_type(name.key), resolve_type(name.value))
         case StructOf():
             return StructType(tuple(Field(field, resolve_type(type)) for field, type in name.fields))
+        case NamedType(word, parameters) if word in _STANDARD:
+            return _resolved(NamedType(_STANDARD[word], parameters))
         case NamedType("DECIMAL", (precision, scale)):
             return DecimalType(precision, scale)
         case NamedType("DECIMAL"):

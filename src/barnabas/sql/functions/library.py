@@ -14,19 +14,20 @@ from barnabas.sql.functions.scalar import (
     nulls,
     numbers,
     regexes,
+    standard,
     strings,
     times,
     urls,
 )
 
-_MODULES = (numbers, strings, regexes, binary, json_text, urls, times, collections, lambdas, nulls)
+_MODULES = (numbers, strings, regexes, binary, json_text, urls, times, collections, lambdas, nulls, standard)
 CATEGORIES: tuple[Category, ...] = tuple(module.define for module in (*_MODULES, numeric, collecting, table))
 
 
 def _find(name: str) -> Function | None:
     name = name.upper()
-    for category in CATEGORIES:
-        if name in category:
+    for category in (*CATEGORIES, standard.operators):
+        if name in category and not (category is standard.define and name in installed.entry_points()):
             return category.function(name)
     return installed.load(name) if name in installed.entry_points() else None
 

@@ -106,6 +106,11 @@ class Category:
 
         return declare
 
+    def alias(self, name: str, category: Category, original: str, *, doc: str) -> None:
+        """Declares another name for a function."""
+        for signatures, implementation, options in category._declared[original]:
+            self(name, *signatures, **options | {"doc": doc})(implementation)
+
     def __contains__(self, name: str) -> bool:
         return name in self._declared
 

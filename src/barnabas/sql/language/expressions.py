@@ -209,11 +209,16 @@ class Cast(Node, frozen=True):
 
 
 class Call(Node, frozen=True):
-    """A scalar, aggregate or table function. `COUNT(*)` has `star` and no arguments."""
+    """A scalar, aggregate or table function. `COUNT(*)` has `star` and no arguments.
+
+    `where` is the condition of FILTER. EXTRACT and INTERVAL are calls with names of two words.
+    """
 
     name: str
     arguments: tuple[Expression, ...] = ()
     star: bool = False
+    is_distinct: bool = False
+    where: Expression | None = None
 
 
 class Lambda(Node, frozen=True):
@@ -317,7 +322,8 @@ def map_children(expression: Expression, change: Callable[[Expression], Expressi
                 default=None if default is None else change(default),
             )
         case Call():
-            return replace(expression, arguments=tuple(map(change, expression.arguments)))
+            arguments, where = tuple(map(change, expression.arguments)), expression.where
+            return replace(expression, arguments=arguments, where=None if where is None else change(where))
         case Lambda():
             return replace(expression, body=change(expression.body))
         case ArrayConstructor(items):

@@ -49,6 +49,7 @@ _KEYWORD_ONLY_BEFORE: Final = {
     "TUMBLING": ("(",),
     "HOPPING": ("(",),
     "SESSION": ("(",),
+    "FILTER": ("(",),
 }
 """Where both a name and one of these keywords could stand, the next token decides."""
 _NAME_BEFORE: Final = {
@@ -56,7 +57,9 @@ _NAME_BEFORE: Final = {
     "CONNECTOR": (";", "", "EXTENDED"),
     "EMIT": (";", "", "EMIT"),
     "PARTITION": (";", "", "EMIT"),
+    "ILIKE": (",", "FROM"),
 }
+_AMOUNTS: Final = ("STRING", "INTEGER")
 _DESCRIPTIONS: Final = {
     **{terminal: f"'{symbol}'" for symbol, terminal in SYMBOLS.items()},
     "_OPEN_PARAMETERS": "'('",
@@ -66,6 +69,7 @@ _DESCRIPTIONS: Final = {
     "INTEGER": "a whole number",
     "DECIMAL": "a number",
     "DOUBLE": "a number",
+    "UNIT": "a unit",
     _END: "the end",
 }
 _GROUPS: Final = (
@@ -74,7 +78,7 @@ _GROUPS: Final = (
         "an expression",
         (
             "NAME QUOTED_NAME STRING INTEGER DECIMAL DOUBLE TRUE FALSE _NULL _CASE _CAST _ARRAY _MAP _STRUCT _OPEN "
-            "_OPEN_PARAMETERS _DECIMAL_WORD PLUS MINUS NOT"
+            "_OPEN_PARAMETERS _DECIMAL_WORD TIME_WORD _EXTRACT _INTERVAL PLUS MINUS NOT"
         ),
     ),
     ("_STRUCT", "a type", "NAME QUOTED_NAME _ARRAY _MAP _STRUCT"),
@@ -83,7 +87,7 @@ _GROUPS: Final = (
         "an operator",
         (
             "PLUS MINUS STAR SLASH PERCENT _BARS EQUAL UNEQUAL LESS AT_MOST GREATER AT_LEAST _AND _OR NOT _IS _IN "
-            "_LIKE _BETWEEN _ARROW _DOT _OPEN _OPEN_BRACKET _FAT_ARROW"
+            "_LIKE _ILIKE _FILTER _COLONS _BETWEEN _ARROW _DOT _OPEN _OPEN_BRACKET _FAT_ARROW"
         ),
     ),
     ("_SEMICOLON", "';'", "_SEMICOLON $END"),
@@ -158,8 +162,12 @@ class _Reading:
             yield SYMBOLS[text]
         elif text.upper() == "DECIMAL" and self._words[index + 1].kind == "STRING":
             yield from ("_DECIMAL_WORD", "NAME")
+        elif text.upper() in ("DATE", "TIME", "TIMESTAMP") and self._words[index + 1].kind == "STRING":
+            yield from ("TIME_WORD", "NAME")
+        elif kind == "NAME" and self._is_unit(index):
+            yield from ("UNIT", "NAME")
         elif kind == "NAME" and (keyword := text.upper()) in KEYWORDS:
-            following = self._words[index + 1].text.upper()
+            following = self._words[index + 1 : index + 4]
             if (index and self._words[index - 1].text in ("->", ".")) or not _is_likely_keyword(keyword, following):
                 yield "NAME"
             yield from (f"_{keyword}", keyword)
@@ -167,6 +175,14 @@ class _Reading:
                 yield "NAME"
         else:
             yield kind
+
+    def _is_unit(self, index: int) -> bool:
+        """After `INTERVAL '2'` comes a unit, but after `INTERVAL '2 days'` an alias."""
+        match self._words[max(index - 2, 0) : index + 1]:
+            case [first, amount, word] if first.text.upper() == "INTERVAL" and amount.kind in _AMOUNTS:
+                return word.text.upper() not in KEYWORDS and not any(map(str.isalpha, amount.text))
+            case _:
+                return False
 
     def _opens_parameters(self, index: int) -> bool:
         """One token of look-ahead cannot tell `(x) => ...` from `(x)`."""
@@ -214,8 +230,8 @@ class _Reading:
         is_cut = word.text in ("-", ".") and recent[0] in ("FROM", "JOIN", "PRINT")
         if is_cut or (word.kind == "STRING" and recent[1] in ("FROM", "JOIN")):
             return " Put the name in backticks, as in `web-clicks`."
-        if word.text.upper() == "DISTINCT":
-            return " To count different values, use COUNT_DISTINCT(x)."
+        if word.kind in _AMOUNTS and recent[1] == "INTERVAL":
+            return " An INTERVAL can only follow + or -, as in ROWTIME - INTERVAL '5' MINUTE."
         if word.kind == "NAME" and word.text.upper() in RESERVED and "NAME" in expected:
             return f" If {word.text.upper()} is meant as a name, put it in backticks."
         if word.kind == "NAME" and (nearest := did_you_mean(word.text, keywords)):
@@ -229,10 +245,13 @@ class _Reading:
         return ""
 
 
-def _is_likely_keyword(keyword: str, following: str) -> bool:
-    return following in _KEYWORD_ONLY_BEFORE.get(keyword, (following,)) and following not in _NAME_BEFORE.get(
-        keyword, ()
-    )
+def _is_likely_keyword(keyword: str, following: list[Word]) -> bool:
+    texts = [word.text.upper() for word in following]
+    if keyword == "INTERVAL":
+        return following[0].kind in _AMOUNTS
+    if keyword == "EXTRACT":
+        return texts[::2] == ["(", "FROM"] and texts[1] != ")"
+    return texts[0] in _KEYWORD_ONLY_BEFORE.get(keyword, texts) and texts[0] not in _NAME_BEFORE.get(keyword, ())
 
 
 def _shown(word: Word) -> str:

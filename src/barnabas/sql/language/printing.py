@@ -85,6 +85,8 @@ def _operation(node: Expression) -> tuple[str, int] | None:
         case e.Arithmetic(symbol, left, right):
             binding = _SUM if symbol in "+-" else _PRODUCT
             return f"{_expression(left, binding)} {symbol} {_expression(right, binding + 1)}", binding
+        case e.Call("+ INTERVAL" | "- INTERVAL" as shift, (time, e.StringLiteral(text))):
+            return f"{_expression(time, _SUM)} {shift} {string(text)}", _SUM
         case e.Sign(sign, operand):
             return sign + _expression(operand, _PRIMARY), _SIGN
         case e.IntegerLiteral() | e.DecimalLiteral() | e.DoubleLiteral():
@@ -122,8 +124,11 @@ def _primary(node: Expression) -> str:
             return _joined("CASE", _clause("", operand), *branches, _clause("ELSE ", default), "END")
         case e.Cast(operand, type):
             return f"CAST({_expression(operand)} AS {_type(type)})"
-        case e.Call(name, arguments, star):
-            return f"{quote(name)}({'*' if star else _list(arguments)})"
+        case e.Call("EXTRACT FROM", (e.StringLiteral(field), time)):
+            return f"EXTRACT({quote(field)} FROM {_expression(time)})"
+        case e.Call(name, arguments, star, is_distinct, where):
+            call = f"{quote(name)}({_joined(is_distinct and 'DISTINCT', '*' if star else _list(arguments))})"
+            return call if where is None else f"{call} FILTER (WHERE {_expression(where)})"
         case e.Lambda(parameters, body):
             return f"({', '.join(map(quote, parameters))}) => {_expression(body)}"
         case e.ArrayConstructor(items):

@@ -17,6 +17,7 @@ SYMBOLS: Final = {
     "->": "_ARROW",
     "=>": "_FAT_ARROW",
     ":=": "_ASSIGN",
+    "::": "_COLONS",
     "||": "_BARS",
     "<>": "UNEQUAL",
     "!=": "UNEQUAL",

@@ -13,6 +13,7 @@ from typing import Any, Final, TypeAlias
 
 import lark
 from lark import Token
+from msgspec.structs import replace
 
 from barnabas.sql.errors import Position, SqlError, did_you_mean
 from barnabas.sql.language import expressions as e
@@ -81,6 +82,13 @@ def _chain(operator: Any, operands: Sequence[Expression]) -> Expression:
     )
 
 
+def _in_lower_case(text: Expression) -> Expression:
+    """A literal stays one, so that its pattern is compiled once."""
+    if isinstance(text, e.StringLiteral):
+        return replace(text, value=text.value.lower())
+    return e.Call("LCASE", (text,), at=text.at)
+
+
 def _properties(pairs: Pairs, *, fold: bool = True) -> s.Properties:
     found: s.Properties = {}
     for label, _, value in pairs or ():
@@ -144,6 +152,9 @@ class _Expressions:
         digits = format(Decimal(unquoted(token)), "f")
         return e.DecimalLiteral(digits if "." in digits else f"{digits}.", at=at)
 
+    def quoted_time(self, at: Place, type: Token, text: Token) -> Expression:
+        return e.Cast(e.StringLiteral(unquoted(text), at=at), e.NamedType(type.upper(), at=at), at=at)
+
     def string(self, at: Place, token: Token) -> Expression:
         return e.StringLiteral(unquoted(token), at=at)
 
@@ -176,6 +187,18 @@ class _Expressions:
             raise _error("ESCAPE takes exactly one character.", escape)
         return e.Like(operand, pattern, escape and unquoted(escape), bool(negated), at=at)
 
+    def ilike(self, at: Place, operand: Expression, negated: Any, pattern: Expression, escape: Any) -> Expression:
+        if escape and escape.lower() != escape.upper():
+            raise _error("The ESCAPE of ILIKE cannot be a letter.", escape)
+        return self.like(at, _in_lower_case(operand), negated, _in_lower_case(pattern), escape)
+
+    def shifted(self, at: Place, time: Expression, sign: Token, amount: Token, unit: Token | None) -> Expression:
+        text = f"{unquoted(amount) if amount.type == 'STRING' else amount} {unit or ''}"
+        return e.Call(f"{sign} INTERVAL", (time, e.StringLiteral(" ".join(text.upper().split()), at=at)), at=at)
+
+    def extract(self, at: Place, field: Token, time: Expression) -> Expression:
+        return e.Call("EXTRACT FROM", (e.StringLiteral(_written(field).upper(), at=at), time), at=at)
+
     def concatenation(self, at: Place, left: Expression, right: Expression) -> Expression:
         return e.Call("CONCAT", (left, right), at=at)
 
@@ -207,6 +230,12 @@ class _Expressions:
 
     def call_with_star(self, at: Place, name: str, _: Token) -> Expression:
         return e.Call(name.upper(), star=True, at=at)
+
+    def call_with_distinct(self, at: Place, name: str, arguments: tuple[Expression, ...]) -> Expression:
+        return e.Call(name.upper(), arguments, is_distinct=True, at=at)
+
+    def filtered(self, at: Place, call: e.Call, condition: Expression) -> Expression:
+        return replace(call, where=condition)
 
     def function(self, at: Place, *parts: Any) -> Expression:
         *parameters, body = parts

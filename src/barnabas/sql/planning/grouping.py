@@ -25,7 +25,16 @@ from barnabas.sql.catalog.plans import (
 )
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions import compile_aggregates, function_kind
-from barnabas.sql.language.expressions import Call, ColumnReference, Expression, Literal, rewrite
+from barnabas.sql.language.expressions import (
+    Call,
+    Case,
+    ColumnReference,
+    Expression,
+    Literal,
+    When,
+    map_children,
+    rewrite,
+)
 from barnabas.sql.language.statements import Query
 from barnabas.sql.planning.joins import check_key_type, refuse_kafka_values
 from barnabas.sql.planning.pipeline import KeyPart, Pipeline
@@ -63,8 +72,11 @@ class Grouping:
             if node in self._keys:
                 return self._keys[node]
             if isinstance(node, Call) and function_kind(node.name) == "aggregate":
-                arguments = tuple(self._argument(argument, node) for argument in node.arguments)
-                return self._column_for(replace(node, arguments=arguments), self._calls, "result")
+                if node.is_distinct:
+                    raise SqlError("To count different values, use COUNT_DISTINCT(x).")
+                guarded = replace(node, arguments=tuple(_only_if(node.where, it) for it in node.arguments))
+                call = map_children(guarded, lambda argument: self._argument(argument, node))
+                return self._column_for(call, self._calls, "result")
             if isinstance(node, ColumnReference) and node.name not in (self._bounds or ()):
                 raise SqlError(
                     f"{clause} uses {self._scope.text(node)}, which is neither in GROUP BY "
@@ -145,15 +157,22 @@ class Grouping:
         return inputs
 
 
+def _only_if(condition: Expression | None, argument: Expression) -> Expression:
+    """An argument must not fail for a row that FILTER leaves out."""
+    if condition is None or isinstance(argument, Literal | ColumnReference):
+        return argument
+    return Case((When(condition, argument),), at=argument.at)
+
+
 def _never_called(*_: object) -> None:
     raise AssertionError("planning evaluates no row")
 
 
 def _is_total(call: Computed) -> bool:
     match call.expression:
-        case Call("COUNT"):
+        case Call("COUNT", is_distinct=False, where=None):
             return True
-        case Call("SUM"):
+        case Call("SUM", is_distinct=False, where=None):
             return call.type.kind in ("INTEGER", "BIGINT", "DOUBLE")
         case _:
             return False

@@ -112,9 +112,10 @@ class Scope:
 
     def _column(self, node: Expression, clause: str) -> Expression | None:
         if isinstance(node, Call) and not node.arguments and node.name != "COUNT":
-            is_aggregate = function_kind(node.name) == "aggregate"  # MAX(*) is the latest ROWTIME
-            rowtime = self.column(next(iter(self.sources)), "ROWTIME")
-            return replace(node, arguments=(rowtime,), star=False) if is_aggregate else None
+            if function_kind(node.name) != "aggregate":
+                return None
+            rowtime = ColumnReference("ROWTIME", next(iter(self.sources)), at=node.at)  # MAX(*) is the latest
+            return rewrite(replace(node, arguments=(rowtime,), star=False), lambda it: self._column(it, clause))
         if isinstance(node, Lambda) and (taken := [name for name in node.parameters if name in self._in_row]):
             raise SqlError(f"{taken[0]} is a column, so the lambda's parameter needs another name.", node.position)
         if not isinstance(node, ColumnReference):

@@ -41,8 +41,11 @@ def crash() -> int: raise KeyError("gone")
 def untyped(x): return x
 def endless() -> Iterator[int]: return itertools.count()
 def ucase(text: str) -> str: return "shadowed"
+def lower(text: str) -> str: return "own"
+mod = extract = interval = date_part = lower
 """
 NAMES = "with_tax words next_day split_time count_nulls twice liar crash untyped endless ucase missing"
+NAMES += " lower mod extract interval date_part"
 
 
 @pytest.fixture(autouse=True)
@@ -112,3 +115,8 @@ def test_a_function_that_cannot_be_loaded_harms_no_other():
     assert "cannot be loaded" in listed["MISSING"].description
     assert listed["WITH_TAX"].description == "The price with so many percent of tax."
     assert find_function("UCASE").origin == "builtin"
+
+
+def test_an_own_function_keeps_a_name_of_standard_sql_and_changes_no_operator():
+    assert [value(f"{name}('A')") for name in ("lower", "mod", "extract", "interval", "date_part")] == ["own"] * 5
+    assert value("'A' || 'b' ILIKE 'a' || 'B' AND EXTRACT(DAY FROM DATE '2024-02-28' + INTERVAL '1' DAY) = 29")

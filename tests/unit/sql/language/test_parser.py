@@ -31,6 +31,7 @@ SELECT A FROM S WINDOW HOPPING (SIZE 1 HOURS, ADVANCE BY 5 MINUTES, RETENTION 7 
 SELECT A FROM S WINDOW TUMBLING (SIZE 1 HOURS, GRACE PERIOD 1 DAYS);
 SELECT A FROM S WINDOW SESSION (1 HOURS, RETENTION 1 DAYS);
 SELECT CASE A WHEN 1 THEN 1.0E0 ELSE CAST(B AS MAP<STRING, INT>) END, A NOT LIKE 'x' ESCAPE '!' FROM S;
+SELECT EXTRACT(DAY FROM A - INTERVAL '2 HOURS'), COUNT(DISTINCT A) FILTER (WHERE B) FROM S;
 ALTER TABLE T ADD COLUMN A INT, ADD COLUMN `COLUMN` STRUCT<>;
 DROP STREAM IF EXISTS S DELETE TOPIC;
 CREATE TYPE IF NOT EXISTS PLACE AS ARRAY<ARRAY<DOUBLE>>;
@@ -91,6 +92,10 @@ def test_the_parts_of_a_query():
         ("a BETWEEN b AND c AND a", "(a BETWEEN b AND c) AND a"),
         ("a || b + c", "CONCAT(a, b + c)"),
         ("a != b", "a <> b"),
+        ("-a::INT * b->c::DECIMAL(4, 2)", "(-CAST(a AS INT)) * CAST(b->c AS DECIMAL(4, 2))"),
+        ("a + INTERVAL 2 hours - interval '1' Day < b", "((a + INTERVAL '2 HOURS') - INTERVAL '1 DAY') < b"),
+        ("a NOT ILIKE 'Tea%'", "LCASE(a) NOT LIKE 'tea%'"),
+        ("date '2024-02-29'", "CAST('2024-02-29' AS DATE)"),
         ('"A" /* one */ + -- two\n`B`', "a + b"),
     ],
 )
@@ -131,6 +136,29 @@ def test_a_keyword_that_is_not_reserved_is_a_name(word):
 
 
 @pytest.mark.parametrize(
+    "word", ["interval", "filter", "extract", "ilike", "date", "timestamp", "day", "over", "union"]
+)
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT a {0}, f(a) {0}, f(*) {0}, a + {0} {0}, a - {0}, 1 {0} FROM {0} {0} JOIN t {0} ON {0}.{0} = a->{0}",
+        "SELECT {0}({0}), {0}(a, {0} => {0} + 1), a + {0}(1), {0}() FROM s WHERE NOT {0} AND {0} LIKE {0}",
+        "SELECT f(a) {0} FROM s WINDOW {0} TUMBLING (SIZE 1 DAY) GROUP BY a + {0} HAVING {0} IN (1) EMIT CHANGES",
+        "INSERT INTO {0} ({0}) VALUES (CAST({0} AS {0}))",
+        "PRINT {0} INTERVAL 2 LIMIT 1",
+    ],
+)
+def test_a_word_of_standard_sql_is_still_a_name(text, word):
+    assert parse(text.format(word.upper())) == parse(text.format(f"`{word.upper()}`"))
+
+
+def test_an_alias_may_follow_an_interval():
+    first, second = parse("SELECT a + INTERVAL '1' DAY day, a + INTERVAL '1 day' day FROM s").select
+    assert first == second
+    assert first.alias == "DAY"
+
+
+@pytest.mark.parametrize(
     ("text", "message"),
     [
         ("SELCT a FROM s", r"line 1, column 1: Expected ALTER, .*, but found SELCT\. Did you mean SELECT\?"),
@@ -139,7 +167,8 @@ def test_a_keyword_that_is_not_reserved_is_a_name(word):
         ("SELECT a FROM s EMIT CHANGE", r".*column 22: Expected CHANGES or FINAL, .* Did you mean CHANGES\?"),
         ("SELECT a FROM", r".*column 14: Expected a name, but the statement ends\."),
         ("CREATE STREAM s (end INT)", r".*column 18: .* If END is meant as a name, put it in backticks\."),
-        ("SELECT COUNT(DISTINCT a) FROM s", r".*use COUNT_DISTINCT\(x\)\."),
+        ("SELECT INTERVAL '1' DAY FROM s", r".*An INTERVAL can only follow \+ or -, .*"),
+        ("SELECT a ILIKE 'b' ESCAPE 'x' FROM s", r".*The ESCAPE of ILIKE cannot be a letter\."),
         ("SELECT a FROM s WINDOW SESSION (1 MINUTS)", r".*column 35: .* Did you mean MINUTES\?"),
         ("SELECT a FROM s WINDOW SESSION (999999999999 DAYS)", r".*this duration does not fit into a BIGINT\."),
         ("SELECT 'a FROM s", r".*column 8: This string has no end\."),
