@@ -103,8 +103,8 @@ class Session:
 
     def table(self, name):
         """The rows that are left after all updates."""
-        latest = {_flat(key): value for key, value, _ in self.records(name)}
-        return [(*key, *value) for key, value in latest.items() if value is not None]
+        latest = {repr(key): (_flat(key), value) for key, value, _ in self.records(name)}  # a struct has no hash
+        return [(*key, *value) for key, value in latest.values() if value is not None]
 
     def pull(self, text):
         """Reads only the entries that the plan asks for."""

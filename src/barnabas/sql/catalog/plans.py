@@ -127,6 +127,8 @@ class Aggregate(_Step, frozen=True):
     """Folds each key's rows, which have the columns `inputs`. The new row has a column for each call.
 
     With `is_total`, the only call is a COUNT or a SUM, and the store holds a bare number.
+    With `is_distinct`, the only call is COUNT(*), and a group's row comes only once. A stream then stays a stream, and
+    a table deletes a group that has lost its last row.
     """
 
     store: str
@@ -136,6 +138,7 @@ class Aggregate(_Step, frozen=True):
     windows: Windows | None = None
     is_final: bool = False
     is_total: bool = False
+    is_distinct: bool = False
 
 
 class Within(msgspec.Struct, frozen=True, omit_defaults=True):

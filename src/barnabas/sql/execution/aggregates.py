@@ -8,8 +8,9 @@ from typing import Any, Final
 
 from barnabas.sql.catalog.plans import Aggregate, Regroup, Windows
 from barnabas.sql.execution.codecs import stored_keys
+from barnabas.sql.execution.distinct import FirstAndLast, count_values, distinct_calls, over_marked_rows
 from barnabas.sql.execution.fusion import aggregates_of
-from barnabas.sql.expressions import constant_value
+from barnabas.sql.expressions import Aggregates, constant_value
 from barnabas.sql.language.expressions import Call, ColumnReference, NullLiteral
 from barnabas.sql.types import DOUBLE, Field
 from barnabas.streams import windows as kinds
@@ -17,6 +18,7 @@ from barnabas.streams.dsl.flow import Flow
 from barnabas.streams.dsl.grouped import Grouped, GroupedTable
 from barnabas.streams.serdes import Serde
 from barnabas.streams.steps import tables
+from barnabas.streams.steps.aggregates.fold import Fold
 from barnabas.streams.steps.aggregates.windowed import FINAL, PER_COMMIT
 from barnabas.streams.steps.stateless import Function
 
@@ -48,19 +50,27 @@ def regrouped(flow: Flow, step: Regroup, columns: Sequence[Field]) -> Flow:
 
 def aggregated(flow: Flow, step: Aggregate, *, of_table: bool) -> Flow:
     """The updates of the store. Their values are states, which the next fused step turns into results."""
-    updates = _updates(flow, step, of_table=of_table)
+    functions = aggregates_of(over_marked_rows(step))
+    updates = _updates(flow, step, functions, of_table=of_table)
+    if distinct_calls(step):
+        count_values(
+            updates, step, Fold("aggregate", functions.initial, functions.add, functions.undo), of_table=of_table
+        )
+    if step.is_distinct:
+        updates.node.needs_order = "" if of_table else "key"  # the oldest of equal rows is the one that passes
+        return updates.then("filter", FirstAndLast, f"{step.store}-changes")
     if all(isinstance(it.expression, Call) and it.expression.name in _IN_ANY_ORDER for it in step.calls):
         updates.node.needs_order = ""
     return updates.then("final", None, outlet=FINAL) if step.windows and step.is_final else updates
 
 
-def _updates(flow: Flow, step: Aggregate, *, of_table: bool) -> Flow:
-    functions = aggregates_of(step)
+def _updates(flow: Flow, step: Aggregate, functions: Aggregates, *, of_table: bool) -> Flow:
     state = _States("sql aggregates", functions.encode, functions.decode)
     flow = flow.but(key=stored_keys(step.key, None))
     if of_table:
         table = GroupedTable[Any, Any](flow, None)
-        return table.aggregate(functions.initial, functions.add, functions.undo, name=step.store, value=state)._flow
+        undo = _one_less if step.is_distinct else functions.undo
+        return table.aggregate(functions.initial, functions.add, undo, name=step.store, value=state)._flow
     groups = Grouped[Any, Any](flow)
     if step.windows is None:
         if step.is_total:
@@ -75,6 +85,11 @@ def _updates(flow: Flow, step: Aggregate, *, of_table: bool) -> Flow:
     return windowed.aggregate(
         functions.initial, functions.add, merge=functions.merge, name=step.store, value=state
     )._flow
+
+
+def _one_less(state: list[int], _: object) -> Any:
+    """None deletes the group."""
+    return [state[0] - 1] if state[0] > 1 else None
 
 
 def latest_per_commit(updates: Flow, step: Aggregate) -> Flow:

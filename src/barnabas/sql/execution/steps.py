@@ -74,10 +74,13 @@ class DropEmpty(Step):
 class Deliver(Step):
     """Hands rows to a client. A deleted row has only the columns that come from its key."""
 
-    def __init__(self, context: Context, receiver: Receiver, key_positions: Sequence[int | None]) -> None:
+    def __init__(
+        self, context: Context, receiver: Receiver, key_positions: Sequence[int | None], *, has_row_in_key: bool
+    ) -> None:
         super().__init__(context)
         self._receiver: Final = receiver
         self._key_positions: Final = key_positions
+        self._has_row_in_key: Final = has_row_in_key
 
     def process(self, batch: Batch) -> None:
         rows: list[Sequence[Any]] = [
@@ -87,4 +90,6 @@ class Deliver(Step):
 
     def _deleted(self, key: Any) -> Sequence[Any]:
         parts = (*key.key, key.start, key.end) if isinstance(key, Windowed) else key
+        if self._has_row_in_key:
+            parts = (*key, *key[0].values())
         return [None if position is None else parts[position] for position in self._key_positions]

@@ -60,7 +60,8 @@ def build_push(
     if any(map(null_key_check, query.columns)):
         chain._waiting.append(Check(null_key_check))
     chain.settle(drops_empty=not query.is_table)
-    chain.flow.then("deliver", partial(Deliver, receiver=deliver, key_positions=query.key_positions), "deliver")
+    step = partial(Deliver, receiver=deliver, key_positions=query.key_positions, has_row_in_key=query.has_row_in_key)
+    chain.flow.then("deliver", step, "deliver")
 
 
 class _Chain:
@@ -151,10 +152,10 @@ class _Chain:
     def _aggregate(self, step: plans.Aggregate) -> None:
         self.settle(drops_empty=True)
         self.flow = aggregated(self.flow, step, of_table=self._is_table)
-        if self._per_commit and not step.is_final:
+        if self._per_commit and not step.is_final and not step.is_distinct:
             self.flow = latest_per_commit(self.flow, step)
         self._window = step.windows.in_keys if step.windows else None
-        self._key, self._is_table = step.key, not step.is_final
+        self._key, self._is_table = step.key, self._is_table if step.is_distinct else not step.is_final
         self._waiting = [step]
 
     def _join(self, step: plans.Join) -> None:

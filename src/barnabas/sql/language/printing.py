@@ -160,7 +160,8 @@ def _count(head: str, count: int | None) -> str:
 
 def _query(node: s.Query) -> str:
     return _joined(
-        f"SELECT {', '.join(map(_select_item, node.select))} FROM {_relation(node.source)}",
+        "SELECT DISTINCT" if node.is_distinct else "SELECT",
+        f"{', '.join(map(_select_item, node.select))} FROM {_relation(node.source)}",
         *map(_join, node.joins),
         node.window is not None and _window(node.window),
         _clause("WHERE ", node.where),

@@ -80,6 +80,7 @@ class Query(Node, frozen=True):
     having: Expression | None = None
     emit: typing.Literal["CHANGES", "FINAL"] | None = None
     limit: int | None = None
+    is_distinct: bool = False
 
 
 class ColumnDefinition(Node, frozen=True):

@@ -288,10 +288,9 @@ class _Queries(_Expressions):
         return milliseconds
 
     def query(self, at: Place, *parts: Any) -> s.Query:
-        select, source, joins, window, where, group_by, partition_by, having, emit, limit = parts
-        return s.Query(
-            select, source, joins, window, where, group_by or (), partition_by or (), having, emit, limit, at=at
-        )
+        distinct, select, source, joins, window, where, group_by, partition_by, having, emit, limit = parts
+        keys = group_by or (), partition_by or ()
+        return s.Query(select, source, joins, window, where, *keys, having, emit, limit, bool(distinct), at=at)
 
     def select_column(self, at: Place, expression: Expression, alias: str | None) -> s.SelectItem:
         return s.SelectColumn(expression, alias, at=at)

@@ -41,6 +41,7 @@ class _Query:
         for number, step in enumerate(self._steps):
             for expression in map(self._written, expressions_of(step)):
                 yield from _about_negations(expression, self._present)
+                yield from _about_patterns(expression)
                 if isinstance(step, plans.Filter):
                     self._present.update(_present_if(expression))
             if isinstance(step, plans.Aggregate):
@@ -89,6 +90,12 @@ class _Query:
                         f"STDDEV_SAMP({x}) is the variance, as in ksqlDB. For the standard deviation, write "
                         f"CASE WHEN COUNT({x}) > 1 THEN STDDEV_SAMPLE({x}) END."
                     )
+                case Call("AVG", (value,), where=where) if where is not None:
+                    if (count := Call("COUNT", (value,), where=where)) not in tested:
+                        yield (
+                            "AVG is 0 for a group in which no value passes its FILTER. For standard SQL's NULL, "
+                            f"write CASE WHEN {to_sql(count)} > 0 THEN {to_sql(call)} END."
+                        )
                 case Call("AVG", (value,)) if _may_be_null(value, self._present):
                     if Call("COUNT", (value,)) not in tested:
                         x = to_sql(value)
@@ -106,10 +113,20 @@ class _Query:
                     x = to_sql(value)
                     exact = (
                         f"write ARRAY_LENGTH(ARRAY_REMOVE(COLLECT_SET({x}), NULL)), which stops at COLLECT_SET's limit"
-                        if step.windows
-                        else f"add {x} to GROUP BY in a table with KEY_FORMAT='JSON', and then COUNT(*) its rows"
+                        if step.windows and step.windows.kind == "SESSION"
+                        else f"write COUNT(DISTINCT {x})"
                     )
                     yield f"COUNT_DISTINCT({x}) is an estimate above 256 values. For an exact count, {exact}."
+
+
+def _about_patterns(expression: Expression) -> Iterator[str]:
+    for node in tree.walk(expression):
+        match node:
+            case Call("REGEXP_EXTRACT" | "REGEXP_EXTRACT_ALL" as name, (first, tree.StringLiteral(), *_)):
+                if not isinstance(first, tree.Literal):
+                    yield f"{name} takes the pattern first, as in ksqlDB. This call seems to have it second."
+            case _:
+                pass
 
 
 def _about_negations(node: Expression, present: set[Expression]) -> Iterator[str]:

@@ -30,7 +30,10 @@ from barnabas.sql.language.expressions import (
     Case,
     ColumnReference,
     Expression,
+    FieldAccess,
+    IntegerLiteral,
     Literal,
+    StructConstructor,
     When,
     map_children,
     rewrite,
@@ -38,14 +41,18 @@ from barnabas.sql.language.expressions import (
 from barnabas.sql.language.statements import Query
 from barnabas.sql.planning.joins import check_key_type, refuse_kafka_values
 from barnabas.sql.planning.pipeline import KeyPart, Pipeline
-from barnabas.sql.planning.scope import Scope, calls_in
+from barnabas.sql.planning.scope import Scope, calls_in, columns_in
 from barnabas.sql.planning.windows import windows_of
+from barnabas.sql.types import MapType, contains
 
 STORE: Final = "aggregate"
 
 
 class Grouping:
-    """`keys` are the resolved expressions of GROUP BY, and `bounds` the names of the window's start and end."""
+    """`keys` are the resolved expressions of GROUP BY, and `bounds` the names of the window's start and end.
+
+    Without keys, all rows are one group, whose key is the number 1.
+    """
 
     def __init__(self, scope: Scope, keys: Sequence[Expression], bounds: tuple[str, str] | None) -> None:
         self._scope: Final = scope
@@ -53,8 +60,9 @@ class Grouping:
         self._keys: Final[dict[Expression, ColumnReference]] = {}
         self._arguments: Final[dict[Expression, ColumnReference]] = {}
         self._calls: Final[dict[Expression, ColumnReference]] = {}
+        self._is_one_group: Final = not keys
         refuse_kafka_values(scope, "GROUP BY")
-        for key in keys:
+        for key in keys or [IntegerLiteral(1)]:
             if key in self._keys:
                 raise SqlError(f"GROUP BY has {scope.text(key)} twice.", key.position)
             check_key_type(scope.type_of(key), scope.text(key))
@@ -69,11 +77,11 @@ class Grouping:
         """The expression in terms of the aggregate's row."""
 
         def replaced(node: Expression) -> Expression | None:
-            if node in self._keys:
+            if node in self._keys and not self._is_one_group:
                 return self._keys[node]
             if isinstance(node, Call) and function_kind(node.name) == "aggregate":
-                if node.is_distinct:
-                    raise SqlError("To count different values, use COUNT_DISTINCT(x).")
+                for argument in node.arguments if node.is_distinct else ():
+                    _check_comparable(self._scope, argument)
                 guarded = replace(node, arguments=tuple(_only_if(node.where, it) for it in node.arguments))
                 call = map_children(guarded, lambda argument: self._argument(argument, node))
                 return self._column_for(call, self._calls, "result")
@@ -106,6 +114,10 @@ class Grouping:
         keys, arguments, calls = map(self._computed, (self._keys, self._arguments, self._calls))
         is_final = query.emit == "FINAL"
         windows = windows_of(query.window, silence, is_final=is_final) if query.window else None
+        if windows and windows.kind == "SESSION" and any(isinstance(it, Call) and it.is_distinct for it in self._calls):
+            raise SqlError(
+                "DISTINCT does not work in sessions. COUNT_DISTINCT(x) does, and estimates above 256 values."
+            )
         if pipeline.is_table:
             inputs = self._regroup(pipeline, keys, arguments, calls)
         else:
@@ -113,15 +125,25 @@ class Grouping:
         key = tuple(column.field for column in keys)
         is_total = len(calls) == 1 and not pipeline.is_table and _is_total(calls[0])
         pipeline.steps += [
-            Aggregate(STORE, key, tuple(column.field for column in inputs), calls, windows, is_final, is_total),
+            Aggregate(
+                STORE,
+                key,
+                tuple(column.field for column in inputs),
+                calls,
+                windows,
+                is_final,
+                is_total,
+                query.is_distinct,
+            ),
             Expose(tuple(field.name for field in key), self._bounds),
             *([] if having is None else [Filter(having)]),
         ]
         pipeline.key = tuple(
-            KeyPart(field, (reference,), f"{self._scope.text(expression)}, by which it groups")
+            KeyPart(field, (reference,), f"{self._scope.text(expression)}, by which it groups", self._is_one_group)
             for field, (expression, reference) in zip(key, self._keys.items(), strict=True)
         )
         pipeline.is_table, pipeline.window = True, windows.in_keys if windows else None
+        pipeline.details = tuple((ColumnReference(name),) for name in self._bounds or ())
 
     def _computed(self, known: dict[Expression, ColumnReference]) -> tuple[Computed, ...]:
         return tuple(Computed(column.name, self._scope.types[column.name], node) for node, column in known.items())
@@ -155,6 +177,49 @@ class Grouping:
             Regroup("groups", tuple(key.name for key in keys)),
         ]
         return inputs
+
+
+def distinct_rows(
+    pipeline: Pipeline, scope: Scope, query: Query, columns: Sequence[Computed], bounds: tuple[str, str] | None
+) -> list[Computed]:
+    """Adds the steps of SELECT DISTINCT, and returns the columns in terms of their rows.
+
+    It groups by one struct of all columns, because a key cannot be NULL but its fields can.
+    """
+    if query.emit == "FINAL" or (query.window and query.window.kind != "TUMBLING"):
+        raise SqlError(
+            "SELECT DISTINCT gives each row when it first comes. It takes only a TUMBLING window, without FINAL."
+        )
+    compared = {it.name: it.expression for it in columns if set(columns_in(it.expression)).isdisjoint(bounds or ())}
+    for expression in compared.values():
+        _check_comparable(scope, expression)
+    row, is_table, old_key = StructConstructor(tuple(compared.items())), pipeline.is_table, pipeline.key
+    grouping = Grouping(scope, [row], bounds)
+    key = grouping.after(row, "SELECT")
+    fields: dict[Expression, Expression] = {expression: FieldAccess(key, name) for name, expression in compared.items()}
+    results = [
+        replace(
+            it, expression=FieldAccess(key, it.name) if it.name in compared else grouping.after(it.expression, "SELECT")
+        )
+        for it in columns
+    ]
+    grouping.after(Call("COUNT", star=True), "SELECT")
+    grouping.add_steps(pipeline, query, None, None)
+    if is_table:
+        pipeline.key = (replace(pipeline.key[0], is_made_up=True),)
+        pipeline.details = tuple((it.expression,) for it in results)
+        return results
+    kept = [next((fields[it] for it in part.equals if it in fields), None) for part in old_key]
+    parts = [replace(part, equals=(it,)) for part, it in zip(old_key, kept, strict=True) if it is not None]
+    pipeline.key = tuple(parts) if len(parts) == len(old_key) else ()
+    pipeline.is_table = False
+    pipeline.rekey()
+    return results
+
+
+def _check_comparable(scope: Scope, value: Expression) -> None:
+    if contains(scope.type_of(value), lambda type: isinstance(type, MapType)):
+        raise SqlError(f"DISTINCT cannot compare maps, but {scope.text(value)} holds one.", value.position)
 
 
 def _only_if(condition: Expression | None, argument: Expression) -> Expression:

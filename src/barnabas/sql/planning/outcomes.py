@@ -23,6 +23,8 @@ class PushQuery(msgspec.Struct, frozen=True):
     """For each column, where it is in the key followed by its window's bounds. A deleted row shows only these."""
     identity: tuple[int, ...] | None = None
     """The columns that tell which row of a table has changed. None for a stream, or if the query leaves some out."""
+    has_row_in_key: bool = False
+    """After SELECT DISTINCT, the key is one struct. Its fields then take the place of the bounds."""
 
 
 class PullQuery(msgspec.Struct, frozen=True):

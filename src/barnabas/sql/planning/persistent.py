@@ -10,7 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from barnabas.sql.catalog import Catalog, Change, Column, QueryPlan, Source
-from barnabas.sql.catalog.plans import Aggregate, Computed, Filter, Keep, Select, Stamp, Step, Write
+from barnabas.sql.catalog.plans import Aggregate, Computed, Filter, Join, Keep, Select, Stamp, Step, Write
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import Format, formats_of
 from barnabas.sql.language import statements as tree
@@ -18,7 +18,7 @@ from barnabas.sql.language.expressions import Cast, DecimalLiteral, DoubleLitera
 from barnabas.sql.planning import properties
 from barnabas.sql.planning.definitions import TABLE_STORE, already_there, schema_for
 from barnabas.sql.planning.facts import Facts, SchemaWanted, Topic, text_property
-from barnabas.sql.planning.names import find_source, name_of_type
+from barnabas.sql.planning.names import Names, find_source, name_of_type
 from barnabas.sql.planning.pipeline import Pipeline, with_keys_placed, without_unused_columns
 from barnabas.sql.planning.queries import plan_query
 from barnabas.sql.planning.scope import Scope
@@ -56,13 +56,20 @@ def _topic_of(statement: tree.CreateAsSelect, catalog: Catalog, session: Mapping
 
 
 def _formats(
-    statement: tree.CreateAsSelect, sources: Sequence[Source], session: Mapping[str, object], *, has_key: bool
+    statement: tree.CreateAsSelect,
+    sources: Sequence[Source],
+    session: Mapping[str, object],
+    *,
+    has_key: bool,
+    has_row_in_key: bool = False,
 ) -> tuple[Format, Format]:
     """Those of the WITH clause, or else those of the leftmost source."""
     inherited: Format | None = sources[0].key_format
     removes_key = not has_key and bool(statement.query.partition_by)
     if removes_key:
         inherited = Format("NONE")
+    elif has_row_in_key and sources[0].key_format.name in ("NONE", "KAFKA", "DELIMITED"):
+        inherited = Format("JSON")
     elif has_key and sources[0].key_format.name == "NONE":
         inherited = properties.default_format(session, "key")
     key, value = formats_of(statement.properties, key=inherited, value=sources[0].value_format)
@@ -87,6 +94,9 @@ def _result(
     for part in pipeline.key:
         choices = ([column for column in columns if column.expression == one] for one in part.equals)
         chosen = next(filter(None, choices), None)
+        if part.is_made_up:
+            keys.append(Field(Names(it.name for it in columns).near("ROWKEY"), part.field.type))
+            continue
         if chosen is None:
             raise SqlError(f"The SELECT list of {name} must include {part.text}.")
         if len(chosen) > 1:
@@ -118,7 +128,7 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
         statement.kind,
         topic,
         columns,
-        *_formats(statement, sources, facts.properties, has_key=bool(keys)),
+        *_formats(statement, sources, facts.properties, has_key=bool(keys), has_row_in_key=pipeline.has_row_in_key),
         pipeline.window,
         properties.event_time_of(statement.properties, columns),
         is_derived=True,
@@ -135,7 +145,7 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
         check_source_upgrade(replaced, target)
         if running := catalog.own_query(name):
             query = upgraded(running, query, statement.query.window, facts)
-    windows = next((step.windows for step in query.steps if isinstance(step, Aggregate)), None)
+    windows = next((it.windows for it in query.steps if isinstance(it, Aggregate) and it.store == store), None)
     like = _model_topic(sources, facts)
     new_topic = properties.topic_for(
         target, statement.properties, facts, like, windows.retention_ms if windows else None
@@ -176,7 +186,8 @@ def _writing(pipeline: Pipeline, values: tuple[Computed, ...], target: Source) -
     if time := target.timestamp:
         keys = [key.name for key in target.key_columns]
         steps.append(Stamp(time, keys.index(time.column) if time.column in keys else None))
-    store = next((step.store for step in steps if isinstance(step, Aggregate)), None)
+    last = next((step for step in reversed(steps) if isinstance(step, Aggregate | Join)), None)
+    store = last.store if isinstance(last, Aggregate) and pipeline.is_table else None
     if pipeline.is_table and store is None:
         store, is_filtered = TABLE_STORE, any(isinstance(step, Filter) for step in steps)
         steps.append(Keep(store, target.key_columns, target.value_columns, drops_absent=is_filtered))

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from barnabas.sql.catalog import KeyWindow
 from barnabas.sql.catalog.plans import (
     Aggregate,
+    Computed,
     Explode,
     Filter,
     Join,
@@ -21,6 +22,7 @@ from barnabas.sql.catalog.plans import (
     Step,
     all_steps,
 )
+from barnabas.sql.catalog.sources import WINDOW_BOUNDS
 from barnabas.sql.formats import Format
 from barnabas.sql.language.expressions import Expression
 from barnabas.sql.planning.facts import Facts, text_property
@@ -29,11 +31,15 @@ from barnabas.sql.types import Field
 
 
 class KeyPart(msgspec.Struct, frozen=True):
-    """`equals` holds the expressions that have the value of this part of the key. `text` names it in errors."""
+    """`equals` holds the expressions that have the value of this part of the key. `text` names it in errors.
+
+    A part that `is_made_up` is no column of the statement, so a persistent query adds one for it.
+    """
 
     field: Field
     equals: tuple[Expression, ...]
     text: str
+    is_made_up: bool = False
 
 
 class Pipeline(msgspec.Struct):
@@ -43,6 +49,8 @@ class Pipeline(msgspec.Struct):
     window: KeyWindow | None
     placed_by: Format | None
     """The format whose bytes have chosen each key's partition. None is the format of internal topics."""
+    details: tuple[tuple[Expression, ...], ...] = ()
+    """The expressions for what else the key tells: each bound of its window, or each column of SELECT DISTINCT."""
 
     @classmethod
     def reading(cls, alias: str, scope: Scope) -> Pipeline:
@@ -53,11 +61,22 @@ class Pipeline(msgspec.Struct):
             KeyPart(field, (reference,), f"the key column {scope.text(reference)}")
             for field, reference in zip(source.key_columns, references, strict=True)
         )
-        return cls([Read(source, columns)], key, source.kind == "TABLE", source.window, source.key_format)
+        bounds = tuple((scope.column(alias, name),) for name in WINDOW_BOUNDS if source.window)
+        return cls([Read(source, columns)], key, source.kind == "TABLE", source.window, source.key_format, bounds)
 
     @property
     def key_fields(self) -> tuple[Field, ...]:
         return tuple(part.field for part in self.key)
+
+    @property
+    def has_row_in_key(self) -> bool:
+        """As in the table of SELECT DISTINCT."""
+        return bool(self.details) and self.window is None
+
+    def rekey(self) -> None:
+        """Gives a stream's records the key that `key` describes, without a window."""
+        self.steps.append(Rekey(tuple(Computed(it.field.name, it.field.type, it.equals[0]) for it in self.key)))
+        self.window, self.details = None, ()
 
     def is_keyed_by(self, *expressions: Expression) -> bool:
         return len(self.key) == len(expressions) and all(

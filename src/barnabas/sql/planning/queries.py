@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -13,19 +14,20 @@ from barnabas.sql.language.expressions import (
     Case,
     ColumnReference,
     Expression,
-    IntegerLiteral,
     NullLiteral,
     children,
     rewrite,
     walk,
 )
-from barnabas.sql.language.statements import Query
+from barnabas.sql.language.statements import Query, SelectColumn
 from barnabas.sql.planning.facts import Facts, silence_of
-from barnabas.sql.planning.grouping import Grouping
+from barnabas.sql.planning.grouping import Grouping, distinct_rows
 from barnabas.sql.planning.joins import check_key_type, joined
 from barnabas.sql.planning.pipeline import KeyPart, Pipeline
 from barnabas.sql.planning.projection import Projection
 from barnabas.sql.planning.scope import Scope, calls_in, columns_in
+
+_MOST_REPEATED: Final = 10_000
 
 
 def plan_query(query: Query, scope: Scope, facts: Facts, *, is_persistent: bool) -> tuple[Pipeline, list[Computed]]:
@@ -38,24 +40,31 @@ def plan_query(query: Query, scope: Scope, facts: Facts, *, is_persistent: bool)
     if query.where is not None:
         pipeline.steps.append(Filter(_condition(query.where, scope, "WHERE")))
     partition_by = [scope.resolve(one, "PARTITION BY") for one in query.partition_by]
-    group_by = [scope.resolve(one, "GROUP BY") for one in query.group_by]
-    having = None if query.having is None else _condition(query.having, scope, "HAVING", ("aggregate",))
-    bounds = scope.add_window_bounds() if query.window else None  # only SELECT sees them
+    group_by = [scope.resolve(_without_aliases(one, query, scope), "GROUP BY") for one in query.group_by]
+    bounds = scope.add_window_bounds() if query.window else None  # only SELECT and HAVING see them
+    having = query.having and _condition(_without_aliases(query.having, query, scope), scope, "HAVING", ("aggregate",))
     columns = Projection(scope, made_up_key, partition_by, is_persistent=is_persistent).columns(query.select)
 
     exploded = _explode(pipeline, scope, columns)
     columns = [replace(column, expression=rewrite(column.expression, exploded.get)) for column in columns]
-    aggregate = next((call for column in columns for call in calls_in(column.expression, "aggregate")), None)
-    if aggregate and not group_by and (is_persistent or partition_by):
-        raise SqlError(f"The aggregate function {aggregate.name} needs GROUP BY.", aggregate.position)
-    if group_by or aggregate:
+    results = [*(column.expression for column in columns), *filter(None, [having])]
+    aggregate = next((call for result in results for call in calls_in(result, "aggregate")), None)
+    if aggregate and partition_by:
+        raise SqlError(f"The aggregate function {aggregate.name} needs GROUP BY, not PARTITION BY.", aggregate.position)
+    if query.is_distinct:
+        if aggregate or group_by or partition_by or having:
+            raise SqlError(
+                "SELECT DISTINCT cannot also aggregate, group or partition. Put one of them into a subquery."
+            )
+        columns = distinct_rows(pipeline, scope, query, columns, bounds)
+    elif group_by or aggregate:
         if exploded:
-            raise SqlError("A query cannot both aggregate and call a table function. Write the rows to a stream first.")
-        grouping = Grouping(scope, group_by or [IntegerLiteral(1)], bounds)
+            raise SqlError("A query cannot both aggregate and call a table function. Call that in a subquery.")
+        grouping = Grouping(scope, group_by, bounds)
         columns = [replace(column, expression=grouping.after(column.expression, "SELECT")) for column in columns]
         grouping.add_steps(pipeline, query, having, silence_of(facts.properties))
     elif query.window or having is not None:
-        raise SqlError(f"{'WINDOW' if query.window else 'HAVING'} needs GROUP BY.")
+        raise SqlError(f"{'WINDOW' if query.window else 'HAVING'} needs an aggregate function.")
     elif partition_by:
         _partition(pipeline, scope, partition_by)
     return pipeline, columns
@@ -65,13 +74,28 @@ def _check_clauses(query: Query, pipeline: Pipeline) -> None:
     if query.window and pipeline.is_table:
         raise SqlError("WINDOW needs a stream, not a table.", query.window.position)
     if query.window:
-        for clause in filter(None, (query.where, *query.group_by, query.having)):
+        for clause in filter(None, (query.where, *query.group_by)):
             if not set(columns_in(clause)).isdisjoint(WINDOW_BOUNDS):
-                raise SqlError("In a query with WINDOW, only SELECT can use the window's bounds.", clause.position)
+                raise SqlError(
+                    "In a query with WINDOW, only SELECT and HAVING can use the window's bounds.", clause.position
+                )
     if query.partition_by and query.group_by:
         raise SqlError("A query can have GROUP BY or PARTITION BY, but not both.")
     if query.emit == "FINAL" and not query.window:
         raise SqlError("EMIT FINAL needs a WINDOW, because no other result is ever final.")
+
+
+def _without_aliases(written: Expression, query: Query, scope: Scope) -> Expression:
+    """An alias of the SELECT list stands for its expression, unless a column has that name."""
+    aliases: dict[Expression, Expression] = {
+        ColumnReference(it.alias): it.expression
+        for it in query.select
+        if isinstance(it, SelectColumn) and it.alias and not scope.has(it.alias)
+    }
+    sizes = {alias: sum(1 for _ in walk(expression)) for alias, expression in aliases.items()}
+    if sum(sizes.get(it, 0) for it in walk(written) if isinstance(it, ColumnReference)) > _MOST_REPEATED:
+        raise SqlError(f"The aliases here stand for more than {_MOST_REPEATED:,} terms.", written.position)
+    return rewrite(written, lambda node: aliases.get(node) if isinstance(node, ColumnReference) else None)
 
 
 def _condition(written: Expression, scope: Scope, clause: str, allows: tuple[str, ...] = ()) -> Expression:

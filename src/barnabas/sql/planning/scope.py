@@ -95,6 +95,9 @@ class Scope:
     def fields_of(self, alias: str) -> tuple[Field, ...]:
         return tuple(Field(name, self.types[name]) for name, (its, _) in self.origins.items() if its == alias)
 
+    def has(self, name: str) -> bool:
+        return name in self._in_row or name in self._added
+
     def is_ambiguous(self, name: str) -> bool:
         return len(self._in_row.get(name, ())) > 1
 
@@ -133,7 +136,7 @@ class Scope:
             known = [name for name, aliases in self._in_row.items() if node.source in (None, *aliases)]
             hint = did_you_mean(node.name, known)
             if node.name in WINDOW_BOUNDS:
-                hint = " Only a windowed source, and the SELECT of a windowed aggregate, have window bounds."
+                hint = " Only a windowed source, and the SELECT and HAVING of a windowed aggregate, have window bounds."
             raise SqlError(f"{clause} names the column {to_sql(node)}, which does not exist.{hint}", node.position)
         return ColumnReference(next(iter(found.values())), at=node.at)
 
@@ -141,7 +144,10 @@ class Scope:
         """Text that is compared with ROWTIME or a window's bound stands for a time."""
 
         def is_time(node: Expression) -> bool:
-            return isinstance(node, ColumnReference) and self.origins.get(node.name, ("", node.name))[1] in _TIMES
+            if not isinstance(node, ColumnReference):
+                return False
+            is_bound = node.name in map(self._added.get, WINDOW_BOUNDS)
+            return is_bound or self.origins.get(node.name, ("", ""))[1] in _TIMES
 
         def convert(node: Expression) -> Expression | None:
             if (isinstance(node, Comparison) and (is_time(node.left) or is_time(node.right))) or (

@@ -10,7 +10,7 @@ from barnabas.sql.catalog import Catalog, QueryPlan, Source
 from barnabas.sql.catalog.plans import Aggregate, Expose, Filter, Join, Keep, Select, Step, Write
 from barnabas.sql.catalog.sources import WINDOW_BOUNDS
 from barnabas.sql.errors import SqlError
-from barnabas.sql.language.expressions import ColumnReference, Logical
+from barnabas.sql.language.expressions import Logical
 from barnabas.sql.language.statements import Query
 from barnabas.sql.planning.definitions import TABLE_STORE
 from barnabas.sql.planning.facts import Facts, flag_property
@@ -29,6 +29,7 @@ def select(query: Query, catalog: Catalog, facts: Facts) -> PushQuery | PullQuer
     if query.emit is not None:
         return _push(query, scope, facts)
     for clause, is_there in (
+        ("DISTINCT", query.is_distinct),
         ("JOIN", query.joins),
         ("WINDOW", query.window),
         ("GROUP BY", query.group_by),
@@ -52,14 +53,11 @@ def _push(query: Query, scope: Scope, facts: Facts) -> PushQuery:
     if pipeline.is_table and query.where and not any(isinstance(step, Aggregate | Join) for step in steps):
         steps.append(Keep(TABLE_STORE, pipeline.key_fields, fields, drops_absent=True))
     places = {one: number for number, part in enumerate(pipeline.key) for one in part.equals}
-    if pipeline.window:
-        bounds = next((step.bounds for step in steps if isinstance(step, Expose) and step.bounds), WINDOW_BOUNDS)
-        places |= {ColumnReference(name): number for number, name in enumerate(bounds, len(pipeline.key))}
+    places |= {one: number for number, equals in enumerate(pipeline.details, len(pipeline.key)) for one in equals}
     positions = tuple(places.get(column.expression) for column in columns)
-    is_one_group = not query.group_by and any(isinstance(step, Aggregate) for step in steps)
-    has_key = is_one_group or all(number in positions for number in range(len(pipeline.key)))
-    shown = [number in positions for number in (len(pipeline.key), len(pipeline.key) + 1)]
-    has_window = not pipeline.window or (all if pipeline.window.kind == "SESSION" else any)(shown)
+    has_key = all(part.is_made_up or number in positions for number, part in enumerate(pipeline.key))
+    shown = [number in positions for number, _ in enumerate(pipeline.details, len(pipeline.key))]
+    has_details = any(shown) if pipeline.window and pipeline.window.kind != "SESSION" else all(shown)
     identity = tuple(number for number, position in enumerate(positions) if position is not None)
     return PushQuery(
         QueryPlan(f"TRANSIENT_{facts.number}", with_keys_placed(without_unused_columns(steps), facts), sql=facts.sql),
@@ -67,7 +65,8 @@ def _push(query: Query, scope: Scope, facts: Facts) -> PushQuery:
         query.limit,
         is_table=pipeline.is_table,
         key_positions=positions,
-        identity=identity if pipeline.is_table and has_key and has_window else None,
+        identity=identity if pipeline.is_table and has_key and has_details else None,
+        has_row_in_key=pipeline.has_row_in_key,
     )
 
 

@@ -89,7 +89,7 @@ def _table_filters(plan: QueryPlan) -> Iterator[Filter]:
     is_table = plan.sources[0].kind == "TABLE"
     for step in plan.steps:
         if isinstance(step, Aggregate):
-            is_table = not step.is_final
+            is_table = is_table if step.is_distinct else not step.is_final
         elif isinstance(step, Filter) and is_table:
             yield step
 

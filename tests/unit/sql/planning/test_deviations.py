@@ -41,6 +41,7 @@ def filtered(condition):
         (grouped, "SUM_LIST(parts)", 6_000_000_000),
         (grouped, "AVG(big)", None),
         (grouped, "AVG(big + 1)", None),
+        (grouped, "AVG(weight) FILTER (WHERE weight > 99)", None),
         (filtered, "status NOT IN ('paid')", 20),
         (filtered, "NOT (status IN ('paid'))", 20),
         (filtered, "UCASE(status) NOT IN ('PAID')", 20),
@@ -58,12 +59,9 @@ def test_the_named_form_gives_the_standard_answer_without_a_warning(query, writt
 def test_both_exact_counts_work():
     rows = [{"qty": number // 2} for number in range(1400)] + [{}]
     [warning], values = run(grouped("COUNT_DISTINCT(qty)"), rows)
-    assert "add QTY to GROUP BY" in warning
     assert values[-1] != {"X": 700}
-    two = """CREATE TABLE pairs AS SELECT shop, qty, COUNT(*) AS n FROM sales GROUP BY shop, qty;
-        CREATE TABLE t AS SELECT shop, COUNT(*) AS x FROM pairs GROUP BY shop;"""
-    assert [it for it in run(two, rows)[1] if "X" in it][-1] == {"X": 700}
-    window = "WINDOW TUMBLING (SIZE 1 HOUR)"
+    assert run(grouped(re.search(r"write (.*)\.$", warning)[1]), rows)[1][-1] == {"X": 700}
+    window = "WINDOW SESSION (1 HOUR)"
     [warning], _ = run(grouped("COUNT_DISTINCT(qty)", window))
     assert run(grouped(re.search(r"write (.*), which", warning)[1], window), rows)[1][-1] == {"X": 700}
 
@@ -96,6 +94,7 @@ def test_no_warning_if_the_case_cannot_arise(statement):
     ("statement", "text"),
     [
         (grouped("AVG(qty)", "WHERE paid OR qty IS NOT NULL"), "AVG(QTY)"),
+        (filtered("REGEXP_EXTRACT(status, 'p.*') = 'paid'"), "takes the pattern first"),
         (filtered("status IS NOT NULL OR status NOT IN ('paid')"), "NOT IN is true if STATUS is NULL"),
         (filtered("status IS NOT NULL AND status NOT IN ('paid', NULL)"), "Remove the NULL"),
         (grouped("SUM(b.size)", "a JOIN shops b ON shop = id"), "SUM(CAST(B.SIZE AS BIGINT))"),

@@ -22,7 +22,7 @@ SECRET_KEY: Final = b"secret"
 COMMAND_PREFIX: Final = b"command/"
 VERSION: Final = 1
 _FENCE: Final = "this.query.needs.barnabas.{}"
-"""A stored property, which an earlier release quotes as it fails the query. A higher version would stop all commands."""
+"""A stored property, which an earlier release quotes as it fails the query. A higher version would stop its replay."""
 
 
 class Launch(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -115,7 +115,9 @@ def _needs_0_5(plan: QueryPlan) -> bool:
     """Whether its results depend on a field that release 0.4 skips. That release refuses an unknown function itself."""
     steps = list(all_steps(plan.steps))
     calls = [it.expression for step in steps if isinstance(step, Aggregate) for it in step.calls]
-    return any(isinstance(it, Call) and (it.is_distinct or it.where is not None) for it in calls)
+    return any(isinstance(it, Call) and (it.is_distinct or it.where is not None) for it in calls) or any(
+        isinstance(step, Aggregate) and step.is_distinct for step in steps
+    )
 
 
 _RELEASES: Final = {"0.4": _needs_0_4, "0.5": _needs_0_5}
