@@ -90,6 +90,13 @@ def _shapes(seed, trace):
     return run_case(shaped(seed), trace)
 
 
+def _standard(seed, trace):
+    from tests.simulation.replays.run import run_case
+    from tests.simulation.replays.standard import standard
+
+    return run_case(standard(seed), trace)
+
+
 def _journeys(preset, seed, trace, **length):
     from tests.simulation.journeys.plan import drawn
     from tests.simulation.journeys.story import run_journey
@@ -121,6 +128,7 @@ KINDS: Final = {
     "power": Kind(20, _power),
     "replays": Kind(500, _replays),
     "shapes": Kind(200, _shapes),
+    "standard": Kind(200, _standard),
     "journeys": Kind(200, partial(_journeys, "journeys"), takes_seconds=True),
     "mirror": Kind(20, partial(_journeys, "mirror"), takes_seconds=True),
     "upgrades": Kind(20, partial(_journeys, "upgrades"), takes_seconds=True),

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
 
 import msgspec
 
 from barnabas.java.errors import EvaluationError as EvaluationError
+
+AD_HOC: Final = " For one answer from the records so far, use `barnabas query`."
+"""Ends the refusal of a question that is meant to end."""
 
 
 class Position(msgspec.Struct, frozen=True, array_like=True):

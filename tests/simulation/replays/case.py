@@ -1,9 +1,12 @@
 """A chain of steps, and the circumstances in which it runs."""
 
+import re
 from dataclasses import dataclass, fields
 from string import Template
 
 from tests.simulation.replays.steps import Deduplicate, HandOver, LookUp, LookUpTotal, Pair, RollUp, Step
+
+_DERIVED = re.compile(r"CREATE (\w+) (\w+)(?: WITH \(.*?\))? AS (.*?);")
 
 
 @dataclass(frozen=True)
@@ -37,6 +40,8 @@ class Case:
     """The first topic gets so many more partitions amid the live rows."""
     shape: str = ""
     """See `shapes.py`."""
+    is_nested: bool = False
+    """Whether the chain is one statement, with a subquery for each step."""
 
     @property
     def may_have_late_rows(self):
@@ -85,7 +90,12 @@ class Case:
                 f"CREATE {kind} {name} (k STRING {key}, id STRING, a STRING, b STRING, n BIGINT{column})"
                 f" WITH (kafka_topic='{topic}', value_format='JSON'{time});"
             )
-        return found + [self._filled(at, step.sql()) for at, step in enumerate(self.steps) if at]
+        chain = [self._filled(at, step.sql()) for at, step in enumerate(self.steps) if at]
+        if not self.is_nested:
+            return found + chain
+        *earlier, (kind, name, select) = _DERIVED.findall(" ".join(chain))
+        named = ",\n  ".join(f"{name} AS ({select})" for _, name, select in earlier)
+        return [*found, f"CREATE {kind} {name} AS {named and f'WITH {named}'}\n  {select};"]
 
     def batch(self):
         return [self._filled(at, f"CREATE TABLE $out AS {step.batch()};") for at, step in enumerate(self.steps)]

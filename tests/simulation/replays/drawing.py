@@ -13,12 +13,18 @@ _FAULTS = ("kill", "lose_disk", "stop", "pause", "cut_off")
 def drawn(seed, *, plain=False):
     """A plain case has one partition, one process, a backlog in order, and nothing that goes wrong."""
     rng = random.Random(f"{seed}/case")
-    chain = _Chain(rng, plain)
+    chain = Chain(rng, plain)
     chain.draw()
+    case = in_circumstances(chain, seed, plain=plain)
+    return case if plain else _varied(case, chain, rng)
+
+
+def in_circumstances(chain, seed, *, plain=False):
+    rng = chain.rng
     common = ("python" if chain.in_python else "sql", tuple(chain.steps), seed, chain.tick, rng.choice([60, 150]))
     if plain:
         return Case(*common)
-    case = Case(
+    return Case(
         *common,
         disorder=chain.disorder,
         backlog=rng.choice([0.0, 0.6, 1.0]),
@@ -30,7 +36,6 @@ def drawn(seed, *, plain=False):
         fetch_bytes=rng.choice([1024, 1 << 20]),
         commit_interval=rng.choice([0.02, 0.1, 0.1, 0.5]),
     )
-    return _varied(case, chain, rng)
 
 
 def _varied(case, chain, rng):
@@ -52,7 +57,7 @@ def _varied(case, chain, rng):
     return case
 
 
-class _Chain:
+class Chain:
     def __init__(self, rng, plain):
         self.rng = rng
         self.in_python = rng.random() < 0.55

@@ -7,7 +7,7 @@ import duckdb
 
 from tests.simulation.replays.inputs import CLOSING
 
-_OFFLINE = {
+OFFLINE = {
     "autoinstall_known_extensions": False,
     "autoload_known_extensions": False,
     "enable_external_access": False,
@@ -17,7 +17,7 @@ _SHOWN = 8
 
 
 def expected(case, rows):
-    with duckdb.connect(config=_OFFLINE) as database:
+    with duckdb.connect(config=OFFLINE) as database:
         for name, topic in case.inputs.items():
             values = ", ".join(_literal(row) for row in rows if row.topic == name and row.counts_in(case))
             latest = "QUALIFY t = max(t) OVER (PARTITION BY k) AND n IS NOT NULL"

@@ -12,7 +12,7 @@ from barnabas.streams import Processor, WindowStore
 _METHODS = {"INNER": "join", "LEFT": "left_join", "FULL OUTER": "outer_join"}
 _MIXED = "(COALESCE(l.n, 7) * 31 + COALESCE(r.n, 5)) % 1000003 AS n"
 _JOINED = f"COALESCE(l.id, r.id) AS id, COALESCE(l.a, r.a) AS a, COALESCE(r.b, l.b) AS b, {_MIXED}"
-_FOLDED = "MIN(id) AS id, MAX(a) AS a, MIN(b) AS b, SUM(n) AS n"
+FOLDED = "MIN(id) AS id, MAX(a) AS a, MIN(b) AS b, SUM(n) AS n"
 
 
 def joined(left, right):
@@ -294,7 +294,7 @@ class RollUp(Step):
 
     def batch(self):
         key = f"l.{self.by}"
-        return f"SELECT {key} AS k, {_FOLDED}, max(t) AS t FROM $rows l GROUP BY {key}, l.t // {self.size}"
+        return f"SELECT {key} AS k, {FOLDED}, max(t) AS t FROM $rows l GROUP BY {key}, l.t // {self.size}"
 
 
 @dataclass(frozen=True)
@@ -309,7 +309,7 @@ class Fold(Step):
         return f"CREATE TABLE $out AS {self.batch()};"
 
     def batch(self):
-        return f"SELECT l.{self.by} AS k, {_FOLDED} FROM $rows l GROUP BY l.{self.by}"
+        return f"SELECT l.{self.by} AS k, {FOLDED} FROM $rows l GROUP BY l.{self.by}"
 
 
 @dataclass(frozen=True)

@@ -27,7 +27,15 @@ IN_SQL = {
 }
 BY_ARRIVAL = {"EARLIEST_BY_OFFSET(n)": "arg_min(n, t)", "LATEST_BY_OFFSET(n)": "arg_max(n, t)"}
 """A batch query has their answer only while each key's rows stay in one partition, in the order of their times."""
-_IN_BATCH = IN_SQL | BY_ARRIVAL | {name: batch for name, (_, batch) in IN_PYTHON.items()}
+STANDARD = {
+    "COUNT(DISTINCT n % 7)": "count(DISTINCT n % 7)",
+    "COUNT(DISTINCT b) FILTER (WHERE n > 500)": "count(DISTINCT b) FILTER (WHERE n > 500)",
+    "SUM(DISTINCT n % 7)": "sum(DISTINCT n % 7)",
+    "COUNT(*) FILTER (WHERE a ILIKE 'K1')": "count(*) FILTER (WHERE a ILIKE 'K1')",
+    "MAX(n) FILTER (WHERE n < 300)": "max(n) FILTER (WHERE n < 300)",
+    "COLLECT_LIST(n) FILTER (WHERE n < 300)": "coalesce(list(n) FILTER (WHERE n < 300), [])",
+}
+_IN_BATCH = IN_SQL | STANDARD | BY_ARRIVAL | {name: batch for name, (_, batch) in IN_PYTHON.items()}
 
 
 @dataclass(frozen=True)

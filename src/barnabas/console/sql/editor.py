@@ -23,7 +23,7 @@ from barnabas.sql.language.scripts import Piece, split
 from barnabas.sql.language.tokens import lines_of, scan
 from barnabas.sql.reports import blocks_of
 
-_QUERIES: Final = ("SELECT", "PRINT")
+_QUERIES: Final = ("SELECT", "WITH", "PRINT")
 _QUESTIONS: Final = ("SHOW", "LIST", "DESCRIBE", "EXPLAIN")
 _SET: Final = ("SET", "STRING", "=", "STRING")
 _OFFSET_RESET: Final = "auto.offset.reset"
@@ -119,7 +119,7 @@ async def results(visit: Visit) -> Response:
 
 
 async def _export(visit: Visit, script: _Script, send: SendEvent, kind: str) -> None:
-    if script.words[-1][0] != "SELECT":
+    if script.words[-1][0] not in ("SELECT", "WITH"):
         raise Problem("Only the rows of a SELECT can be exported.")
     if script.has("EMIT") and not script.has("LIMIT"):
         raise Problem("This query never ends. To export its rows, add a LIMIT or remove the EMIT.")

@@ -58,6 +58,7 @@ class Select(_Step, frozen=True):
     """Replaces the row."""
 
     columns: tuple[Computed, ...]
+    ends_subquery: bool = False
 
 
 class Explode(_Step, frozen=True):
@@ -201,6 +202,11 @@ class QueryPlan(msgspec.Struct, frozen=True):
         """What it writes. The query of a source table, and one that answers a client, write nothing."""
         last = self.steps[-1]
         return last.target if isinstance(last, Write) else None
+
+    @property
+    def has_subqueries(self) -> bool:
+        """The steps of each stand before those that read it."""
+        return any(isinstance(step, Select) and step.ends_subquery for step in all_steps(self.steps))
 
     @property
     def keeps_versions(self) -> bool:

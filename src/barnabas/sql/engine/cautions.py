@@ -14,12 +14,23 @@ from barnabas.sql.language.expressions import Call
 def cautions(state: State, query: QueryPlan) -> Iterator[str]:
     before = {source.name: state.queries_before(source.topic) for source in query.sources}
     paused = {id for id, it in state.queries.items() if it.is_paused}
+    if _looks_up_foreign_key_join(query):
+        yield (
+            "A stream joins a subquery that joins by a foreign key, so the results depend on speed, above all for a "
+            "backlog. For exact ones, join one table after the other."
+        )
     has_stream = any(source.kind == "STREAM" for source in query.sources)
     for source in query.sources:
         if any(it.id in paused for it in before[source.name]):
             yield f"A query before {source.name} is paused, so results may wait until RESUME. See SHOW QUERIES."
         if has_stream and source.kind == "TABLE":
             yield from _about_versions(source.name, before[source.name])
+
+
+def _looks_up_foreign_key_join(query: QueryPlan) -> bool:
+    joins = [it for it in query.steps if isinstance(it, plans.Join) and it.within is None]
+    inner = [it for join in joins for it in plans.all_steps(join.right) if isinstance(it, plans.Join)]
+    return query.sources[0].kind == "STREAM" and any(it.foreign_key is not None for it in inner)
 
 
 def _about_versions(table: str, before: list[QueryPlan]) -> Iterator[str]:
@@ -34,7 +45,9 @@ def _about_versions(table: str, before: list[QueryPlan]) -> Iterator[str]:
 
 
 def about_limits(query: QueryPlan) -> Iterator[str]:
-    calls = [it.expression for step in query.steps if isinstance(step, plans.Aggregate) for it in step.calls]
+    calls = [
+        it.expression for step in plans.all_steps(query.steps) if isinstance(step, plans.Aggregate) for it in step.calls
+    ]
     names = {it.name for it in calls if isinstance(it, Call)}
     for name, most in ("COLLECT_LIST", LIMITS.collect_list), ("COLLECT_SET", LIMITS.collect_set):
         if name in names:

@@ -341,7 +341,7 @@ async def _reading(request: Request, statement: tree.Query | tree.Print, id: str
     """A query that reads topics."""
     if isinstance(statement, tree.Print):
         return open_print(request, statement, id)
-    catalog, names = request.catalog, [statement.source.name, *(join.right.name for join in statement.joins)]
+    catalog, names = request.catalog, [source.name for source in statement.sources]
     topics = [catalog.sources[name].topic for name in names if name in catalog.sources]
     await request.link.require(AclOperation.READ, await request.link.allowed(AclOperation.DESCRIBE, topics))
     query = await plan_for(request, statement, catalog, 0)

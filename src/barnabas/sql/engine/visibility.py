@@ -84,7 +84,7 @@ async def _sees_all_named(link: Link, statement: tree.Statement, catalog: Catalo
 def _sources_in(statement: tree.Statement) -> list[str]:
     match statement:
         case tree.Query():
-            return [statement.source.name, *(join.right.name for join in statement.joins)]
+            return [source.name for source in statement.sources]
         case tree.CreateAsSelect():
             return [statement.name, *_sources_in(statement.query)]
         case tree.InsertInto():

@@ -89,6 +89,8 @@ def fuse(steps: Sequence[Stateless], shape: Shape, *, drops_empty: bool) -> Prog
         for step in steps:
             if isinstance(step, Read | Rekey):
                 empty.add(step)
+            elif isinstance(step, Select) and step.ends_subquery:
+                empty.rename(step)
         empty.emit()
     needs_key = shape.is_table and isinstance(steps[0], Read)
     lines = [
@@ -174,6 +176,11 @@ class _Path:
                 for name, variable in self._variables.items():
                     if check := step.of_column(Field(name, variable.type)):
                         self._attempt(f"{self._source.constant(check)}({variable.text})", otherwise="continue")
+
+    def rename(self, step: Select) -> None:
+        """Of a subquery's columns, a record without a row has only the copies of those that it had."""
+        copies = {it.name: it.expression.name for it in step.columns if isinstance(it.expression, ColumnReference)}
+        self._variables = {new: self._variables[old] for new, old in copies.items() if old in self._variables}
 
     def _read(self, step: Read) -> None:
         source, constant = step.source, self._source.constant

@@ -43,13 +43,12 @@ def build(
 ) -> None:
     """Adds a persistent query. An expression that fails is reported to the policy `on_error`, and gives NULL.
 
-    With `per_commit`, an aggregate writes only each key's latest update in a commit. The state is the same either way.
+    With `per_commit`, the last aggregate writes only each key's latest update in a commit. The state is the same.
     """
-    after = dropwhile(lambda step: not isinstance(step, plans.Aggregate), plan.steps)
+    after = dropwhile(lambda step: not (isinstance(step, plans.Aggregate) and step.store == plan.store), plan.steps)
     has_having = any(isinstance(step, plans.Filter) for step in after)  # `COUNT(*) = 5` must see every count
-    _Chain(
-        app._graph, plan.steps, registry, seals, per_commit=per_commit and not has_having and not plan.keeps_versions
-    )
+    is_thinned = per_commit and not has_having and not plan.keeps_versions
+    _Chain(app._graph, plan.steps, registry, seals, per_commit=plan.store if is_thinned else None)
 
 
 def build_push(
@@ -74,7 +73,7 @@ class _Chain:
         registry: Registry | None,
         seals: Seals,
         *,
-        per_commit: bool = False,
+        per_commit: str | None = None,
         query: Sequence[plans.Step] = (),
     ) -> None:
         read = steps[0]
@@ -97,6 +96,9 @@ class _Chain:
 
     def _add(self, step: plans.Step) -> None:
         match step:
+            case plans.Explode() if any(isinstance(it, plans.Explode) for it in self._waiting):
+                self.settle(drops_empty=True)  # a fused step has one loop
+                self._waiting = [step]
             case plans.Filter() | plans.Select() | plans.Explode() | plans.Expose() | plans.Rekey() | plans.Stamp():
                 self._waiting.append(step)
             case plans.Repartition():
@@ -152,7 +154,7 @@ class _Chain:
     def _aggregate(self, step: plans.Aggregate) -> None:
         self.settle(drops_empty=True)
         self.flow = aggregated(self.flow, step, of_table=self._is_table)
-        if self._per_commit and not step.is_final and not step.is_distinct:
+        if self._per_commit == step.store and not step.is_final and not step.is_distinct:
             self.flow = latest_per_commit(self.flow, step)
         self._window = step.windows.in_keys if step.windows else None
         self._key, self._is_table = step.key, self._is_table if step.is_distinct else not step.is_final

@@ -12,7 +12,6 @@ import zlib
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import cache
-from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final, cast
 
@@ -22,13 +21,14 @@ from lark.lexer import Lexer
 from lark.parsers.lalr_analysis import Shift
 
 from barnabas import system
-from barnabas.sql.errors import Position, SqlError, did_you_mean
+from barnabas.sql.errors import AD_HOC, Position, SqlError, did_you_mean
 from barnabas.sql.language.expressions import Expression, TypeName
 from barnabas.sql.language.keywords import KEYWORDS, RESERVED
 from barnabas.sql.language.scripts import Piece
 from barnabas.sql.language.statements import Statement
 from barnabas.sql.language.tokens import START, SYMBOLS, Word, words
 from barnabas.sql.language.trees import build
+from barnabas.sql.language.unsupported import about_unsupported, is_meant_to_end
 
 
 class Limits(msgspec.Struct, frozen=True):
@@ -222,15 +222,14 @@ class _Reading:
     def _hint(self, index: int, expected: set[str]) -> str:
         word = self._words[index]
         keywords = {name.lstrip("_") for name in expected} & KEYWORDS
-        recent = [each.text.upper() for each in self._words[max(index - 2, 0) : index + 2]]
-        if ("ORDER", "BY") in pairwise(recent):
-            return " There is no ORDER BY, because a stream has no end. TOPK finds the largest values."
-        if ("(", "SELECT") in pairwise(recent):
-            return " There are no subqueries. Make a stream or table of the inner query first."
+        texts = [each.text.upper() for each in self._words]
+        recent = texts[max(index - 2, 0) : index + 2]
+        if hint := about_unsupported(texts, index, expected):
+            return hint + (AD_HOC if is_meant_to_end(texts) else "")
         is_cut = word.text in ("-", ".") and recent[0] in ("FROM", "JOIN", "PRINT")
         if is_cut or (word.kind == "STRING" and recent[1] in ("FROM", "JOIN")):
             return " Put the name in backticks, as in `web-clicks`."
-        if word.kind in _AMOUNTS and recent[1] == "INTERVAL":
+        if word.kind in _AMOUNTS and texts[index - 1] == "INTERVAL":
             return " An INTERVAL can only follow + or -, as in ROWTIME - INTERVAL '5' MINUTE."
         if word.kind == "NAME" and word.text.upper() in RESERVED and "NAME" in expected:
             return f" If {word.text.upper()} is meant as a name, put it in backticks."

@@ -184,6 +184,8 @@ def _select_item(node: s.SelectItem) -> str:
 
 
 def _relation(node: s.Relation) -> str:
+    if node.query is not None:
+        return _joined(f"({_query(node.query)})", node.alias and f"AS {quote(node.alias)}")
     is_plain = quote(node.name) == node.name == node.written.upper()
     return _joined(node.written if is_plain else quote(node.name), node.alias and f"AS {quote(node.alias)}")
 

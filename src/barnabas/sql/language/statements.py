@@ -37,11 +37,15 @@ SelectItem = SelectColumn | AllColumns | AllFields
 
 
 class Relation(Node, frozen=True):
-    """A stream or table after FROM or JOIN. `written` is its name before folding: perhaps an undeclared topic."""
+    """A stream or table after FROM or JOIN. `written` is its name before folding: perhaps an undeclared topic.
+
+    A subquery has a `query` and an empty name. So has a name from WITH, which becomes its alias.
+    """
 
     name: str
     alias: str | None = None
     written: str = ""
+    query: Query | None = None
 
 
 class Within(Node, frozen=True):
@@ -81,6 +85,16 @@ class Query(Node, frozen=True):
     emit: typing.Literal["CHANGES", "FINAL"] | None = None
     limit: int | None = None
     is_distinct: bool = False
+
+    @property
+    def relations(self) -> list[Relation]:
+        """Those after its own FROM and JOIN."""
+        return [self.source, *(join.right for join in self.joins)]
+
+    @property
+    def sources(self) -> list[Relation]:
+        """The streams and tables that it reads from left to right, also in its subqueries."""
+        return [source for it in self.relations for source in (it.query.sources if it.query else [it])]
 
 
 class ColumnDefinition(Node, frozen=True):

@@ -20,6 +20,7 @@ from barnabas.sql.language import expressions as e
 from barnabas.sql.language import statements as s
 from barnabas.sql.language.expressions import Expression, Place, TypeName
 from barnabas.sql.language.keywords import MILLISECONDS, TIME_UNITS
+from barnabas.sql.language.named_queries import inlined
 from barnabas.sql.language.tokens import unquoted
 
 Pairs: TypeAlias = Sequence[tuple[Token, Token, Any]] | None
@@ -288,9 +289,10 @@ class _Queries(_Expressions):
         return milliseconds
 
     def query(self, at: Place, *parts: Any) -> s.Query:
-        distinct, select, source, joins, window, where, group_by, partition_by, having, emit, limit = parts
+        named, distinct, select, source, joins, window, where, group_by, partition_by, having, emit, limit = parts
         keys = group_by or (), partition_by or ()
-        return s.Query(select, source, joins, window, where, *keys, having, emit, limit, bool(distinct), at=at)
+        query = s.Query(select, source, joins, window, where, *keys, having, emit, limit, bool(distinct), at=at)
+        return inlined(query, named or ())
 
     def select_column(self, at: Place, expression: Expression, alias: str | None) -> s.SelectItem:
         return s.SelectColumn(expression, alias, at=at)
@@ -306,6 +308,9 @@ class _Queries(_Expressions):
 
     def relation(self, at: Place, name: Token, alias: str | None) -> s.Relation:
         return s.Relation(_folded(name), alias, _written(name), at=at)
+
+    def subquery(self, at: Place, query: s.Query, alias: str | None) -> s.Relation:
+        return s.Relation("", alias, query=query, at=at)
 
     def join(self, at: Place, kind: Any, right: s.Relation, within: s.Within | None, on: Expression) -> s.Join:
         return s.Join("OUTER" if kind == "FULL" else kind or "INNER", right, on, within, at=at)

@@ -5,6 +5,7 @@ There is no warning if the query shows that the case cannot arise, or that its a
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -17,6 +18,7 @@ from barnabas.sql.planning.pipeline import expressions_of
 from barnabas.sql.types import BOOLEAN, INTEGER, DecimalType, SqlType
 
 _NEVER_NULL: Final = ("ROWTIME", "ROWPARTITION", "ROWOFFSET", *WINDOW_BOUNDS)
+_IN_SUBQUERY: Final = re.compile(r"^q\d+:")
 _AMPLE_DIGITS: Final = 13
 """Digits before the point that hold trillions. An INT times a price has that many."""
 
@@ -28,14 +30,13 @@ def deviations(steps: Sequence[plans.Step]) -> list[str]:
 
 class _Query:
     def __init__(self, steps: Sequence[plans.Step]) -> None:
-        self._steps: Final = steps
+        self._steps: Final = list(plans.all_steps(tuple(steps)))
         self._origins: Final[dict[str, Expression]] = {}
         """What the user wrote, for each column that planning has named."""
         self._present: Final[set[Expression]] = set()
         """What is not NULL in the rows that have passed the steps so far."""
-        reads = [step for step in plans.all_steps(tuple(steps)) if isinstance(step, plans.Read)]
-        for name, own in (pair for read in reads for pair in read.columns if len(reads) > 1):
-            self._origins[name] = ColumnReference(own, name.removesuffix(f".{own}"))
+        for name, own in (pair for it in self._steps if isinstance(it, plans.Read) for pair in it.columns):
+            self._origins[name] = ColumnReference(own, _IN_SUBQUERY.sub("", name).removesuffix(own)[:-1] or None)
 
     def warnings(self) -> Iterator[str]:
         for number, step in enumerate(self._steps):
@@ -46,9 +47,11 @@ class _Query:
                     self._present.update(_present_if(expression))
             if isinstance(step, plans.Aggregate):
                 self._learn(step.calls)
-                self._learn_key(step)
+                self._learn_key(step, self._steps[:number])
                 later = [self._written(it) for after in self._steps[number:] for it in expressions_of(after)]
                 yield from self._about_calls(step, later)
+            elif isinstance(step, plans.Select) and step.ends_subquery:
+                self._learn_subquery(step.columns)
             elif isinstance(step, plans.Select):
                 self._learn(step.columns)
             elif isinstance(step, plans.Explode):
@@ -59,10 +62,17 @@ class _Query:
     def _learn(self, columns: Sequence[plans.Computed]) -> None:
         self._origins.update({column.name: self._written(column.expression) for column in columns})
 
-    def _learn_key(self, step: plans.Aggregate) -> None:
+    def _learn_subquery(self, columns: Sequence[plans.Computed]) -> None:
+        """Its reader knows the columns by their names, as it would those of a stream."""
+        present = {it.name for it in columns if not _may_be_null(self._written(it.expression), self._present)}
+        for column in columns:
+            source, _, name = _IN_SUBQUERY.sub("", column.name).rpartition(".")
+            self._origins[column.name] = outside = ColumnReference(name, source or None)
+            (self._present.add if column.name in present else self._present.discard)(outside)
+
+    def _learn_key(self, step: plans.Aggregate, before: Sequence[plans.Step]) -> None:
         """A row with a NULL key is in no group. No step computes a key that the source already has."""
-        read = self._steps[0]
-        assert isinstance(read, plans.Read)
+        read = next(it for it in reversed(before) if isinstance(it, plans.Read))
         for part in step.key:
             if part.name not in self._origins:
                 self._origins[part.name] = ColumnReference(read.source.key_columns[0].name)

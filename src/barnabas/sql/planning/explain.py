@@ -34,6 +34,8 @@ def _line(step: plans.Step) -> str:
             return f"Read the {source} from the topic {source.topic}: {names}"
         case plans.Filter(condition):
             return f"Filter by {to_sql(condition)}"
+        case plans.Select(columns, True):
+            return f"End the subquery with {_listed(columns) or 'no column'}"
         case plans.Select(columns):
             return f"Select {_listed(columns) or 'no column'}"
         case plans.Explode(calls):
@@ -48,6 +50,8 @@ def _line(step: plans.Step) -> str:
             return f"Keep each key's row in the store {store}"
         case plans.Regroup(name, key):
             return f"Group by {', '.join(key)} through the internal topic {name}"
+        case plans.Aggregate(is_distinct=True):
+            return f"Pass only the first of equal rows, with the store {step.store}{_windows(step.windows)}"
         case plans.Aggregate():
             final = ", and emit final results" if step.is_final else ""
             return f"Aggregate {_listed(step.calls)} in the store {step.store}{_windows(step.windows)}{final}"

@@ -39,7 +39,7 @@ from barnabas.sql.language.expressions import (
     rewrite,
 )
 from barnabas.sql.language.statements import Query
-from barnabas.sql.planning.joins import check_key_type, refuse_kafka_values
+from barnabas.sql.planning.joins import check_key_type, refuse_kafka_values, refuse_open_windows
 from barnabas.sql.planning.pipeline import KeyPart, Pipeline
 from barnabas.sql.planning.scope import Scope, calls_in, columns_in
 from barnabas.sql.planning.windows import windows_of
@@ -62,6 +62,7 @@ class Grouping:
         self._calls: Final[dict[Expression, ColumnReference]] = {}
         self._is_one_group: Final = not keys
         refuse_kafka_values(scope, "GROUP BY")
+        refuse_open_windows(scope)
         for key in keys or [IntegerLiteral(1)]:
             if key in self._keys:
                 raise SqlError(f"GROUP BY has {scope.text(key)} twice.", key.position)
@@ -126,7 +127,7 @@ class Grouping:
         is_total = len(calls) == 1 and not pipeline.is_table and _is_total(calls[0])
         pipeline.steps += [
             Aggregate(
-                STORE,
+                self._scope.named(STORE),
                 key,
                 tuple(column.field for column in inputs),
                 calls,
@@ -151,12 +152,13 @@ class Grouping:
     def _group(
         self, pipeline: Pipeline, keys: tuple[Computed, ...], arguments: tuple[Computed, ...]
     ) -> tuple[Computed, ...]:
-        stays = pipeline.is_keyed_by(*self._keys) and not pipeline.window
-        if not stays or len(keys) > 1 or self._scope.is_join:
+        stays = pipeline.is_keyed_by(*self._keys) and not pipeline.window and pipeline.is_placed
+        if not stays or len(keys) > 1 or self._scope.is_join or self._scope.subqueries:
             pipeline.steps.append(Rekey(keys, is_grouping=True))
         pipeline.steps.append(Select(arguments))
         if not stays:
-            pipeline.steps.append(Repartition("groups"))
+            pipeline.steps.append(Repartition(self._scope.named("groups")))
+            pipeline.placed_by, pipeline.is_placed = None, True
         return arguments
 
     def _regroup(
@@ -173,9 +175,10 @@ class Grouping:
             raise SqlError(f"{', '.join(names)} cannot take a changed row out again, so it cannot aggregate a table.")
         pipeline.steps += [
             Select(inputs),
-            Keep("rows", pipeline.key_fields, fields),
-            Regroup("groups", tuple(key.name for key in keys)),
+            Keep(self._scope.named("rows"), pipeline.key_fields, fields),
+            Regroup(self._scope.named("groups"), tuple(key.name for key in keys)),
         ]
+        pipeline.placed_by = None
         return inputs
 
 
@@ -212,7 +215,7 @@ def distinct_rows(
     kept = [next((fields[it] for it in part.equals if it in fields), None) for part in old_key]
     parts = [replace(part, equals=(it,)) for part, it in zip(old_key, kept, strict=True) if it is not None]
     pipeline.key = tuple(parts) if len(parts) == len(old_key) else ()
-    pipeline.is_table = False
+    pipeline.is_table = pipeline.is_placed = False
     pipeline.rekey()
     return results
 

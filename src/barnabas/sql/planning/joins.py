@@ -26,6 +26,7 @@ from barnabas.sql.types import Field, MapType, SqlType, contains
 def joined(query: tree.Query, scope: Scope, facts: Facts) -> tuple[Pipeline, Computed | None]:
     """The joined sources, and the column that was made up for the key if no source has one that equals it."""
     refuse_kafka_values(scope, "JOIN")
+    refuse_open_windows(scope)
     aliases = list(scope.sources)
     left = Pipeline.reading(aliases[0], scope)
     for number, join in enumerate(query.joins, 1):
@@ -56,6 +57,12 @@ def refuse_kafka_values(scope: Scope, clause: str) -> None:
             )
 
 
+def refuse_open_windows(scope: Scope) -> None:
+    """A store of their rows would keep every window for ever."""
+    if any(it.pipeline.is_table and it.pipeline.window for it in scope.subqueries.values()):
+        raise SqlError("To join or group the windows of a subquery, end it with EMIT FINAL. It then gives a stream.")
+
+
 def check_key_type(type: SqlType, text: str) -> None:
     if contains(type, lambda inner: isinstance(inner, MapType)):
         raise SqlError(f"A key cannot hold a map, because equal maps may have different bytes, but {text} is {type}.")
@@ -73,7 +80,7 @@ class _Joining:
         self._scope: Final = scope
         self._earlier: Final = earlier
         self._alias: Final = alias
-        self._name: Final = f"join-{len(earlier)}"
+        self._name: Final = scope.named(f"join-{len(earlier)}")
 
     def plan(self, facts: Facts) -> None:
         left, right, scope = self._left, self._right, self._scope
@@ -97,6 +104,10 @@ class _Joining:
         else:
             self._check_partitions(facts)
             if right.is_table and not left.is_table and flag_property(facts.properties, LOADS_FIRST):
+                if right.has_state:
+                    raise SqlError(
+                        f"{LOADS_FIRST} cannot wait for {self._alias}. Create a table of that subquery first."
+                    )
                 right.steps = [replace(it, is_loaded_first=True) if isinstance(it, Read) else it for it in right.steps]
             self._by_key(on_left, on_right, type, silence_of(facts.properties))
 
@@ -156,7 +167,7 @@ class _Joining:
         self._keep_tables()
         left.steps.append(Join(self._name, self._join.kind, tuple(right.steps), self._within(silence)))
         equals = () if self._join.kind == "OUTER" else (*left.key[0].equals, on_right)
-        left.key, left.placed_by = (KeyPart(field, equals, ""),), placed_by
+        left.key, left.placed_by, left.is_placed = (KeyPart(field, equals, ""),), placed_by, True
 
     def _by_foreign_key(self, on_left: Expression) -> None:
         left, right, text = self._left, self._right, self._scope.text(on_left)
@@ -166,7 +177,7 @@ class _Joining:
             raise SqlError(f"{text} is a foreign key, so the join must be an INNER JOIN or a LEFT JOIN.")
         if left.window:
             raise SqlError("Tables whose keys have windows cannot join by a foreign key.")
-        if not self._can_stay(right):
+        if not self._can_stay(right) or right.has_state:
             right.steps.append(Repartition(f"{self._name}-right"))
         self._keep_tables()
         left.steps.append(Join(self._name, self._join.kind, tuple(right.steps), foreign_key=on_left))
@@ -190,7 +201,7 @@ class _Joining:
 
     @staticmethod
     def _can_stay(side: Pipeline) -> bool:
-        return side.placed_by is None or not side.placed_by.needs_registry
+        return side.is_placed and (side.placed_by is None or not side.placed_by.needs_registry)
 
 
 def _place_alike(one: Format | None, other: Format | None) -> bool:

@@ -18,10 +18,12 @@ from barnabas.sql.language.expressions import Cast, DecimalLiteral, DoubleLitera
 from barnabas.sql.planning import properties
 from barnabas.sql.planning.definitions import TABLE_STORE, already_there, schema_for
 from barnabas.sql.planning.facts import Facts, SchemaWanted, Topic, text_property
+from barnabas.sql.planning.grouping import STORE
 from barnabas.sql.planning.names import Names, find_source, name_of_type
 from barnabas.sql.planning.pipeline import Pipeline, with_keys_placed, without_unused_columns
 from barnabas.sql.planning.queries import plan_query
 from barnabas.sql.planning.scope import Scope
+from barnabas.sql.planning.subqueries import scope_of
 from barnabas.sql.planning.upgrades import check_source_upgrade, upgraded
 from barnabas.sql.planning.windows import kept_at_most
 from barnabas.sql.types import DecimalType, Field
@@ -37,8 +39,7 @@ def needs(
     topic = _topic_of(statement, catalog, session)
     if not statement.properties.keys() & {"KEY_SCHEMA_ID", "VALUE_SCHEMA_ID"}:
         return topic, ()
-    query = statement.query
-    names = [relation.name for relation in (query.source, *(join.right for join in query.joins))]
+    names = [relation.name for relation in statement.query.sources]
     formats = _formats(statement, [find_source(name, catalog) for name in names], session, has_key=True)
     return topic, _schemas_by_id(topic, *formats)
 
@@ -84,7 +85,7 @@ def _result(
     """The steps before the projection, the key's columns, and the value's."""
     if query.limit is not None:
         raise SqlError("A persistent query never ends, so it can have no LIMIT.")
-    for source in scope.sources.values():
+    for source in scope.reads:
         if source.kind == "TABLE" and source.window:
             raise SqlError(
                 f"A persistent query cannot read the windowed {source}. Declare a stream over its topic instead."
@@ -115,8 +116,8 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
     if warning := already_there(statement, catalog):
         return warning
     name, topic = statement.name, _topic_of(statement, catalog, facts.properties)
-    scope = Scope(statement.query, catalog, facts)
-    sources = list(scope.sources.values())
+    scope = scope_of(statement.query, catalog, facts)
+    sources = scope.reads
     pipeline, keys, values = _result(statement.query, name, scope, facts)
     if statement.kind != (kind := "TABLE" if pipeline.is_table else "STREAM"):
         raise SqlError(f"The query gives a {kind.lower()}, so write CREATE {kind}.")
@@ -160,7 +161,9 @@ def _within_retention(steps: tuple[Step, ...], statement: tree.CreateAsSelect) -
     if most is None or most < 0 or window is None or window.retention_ms is not None:
         return steps
     return tuple(
-        replace(it, windows=kept_at_most(it.windows, most)) if isinstance(it, Aggregate) and it.windows else it
+        replace(it, windows=kept_at_most(it.windows, most))
+        if isinstance(it, Aggregate) and it.windows and it.store == STORE
+        else it
         for it in steps
     )
 
@@ -207,7 +210,7 @@ def insert_into(statement: tree.InsertInto, catalog: Catalog, facts: Facts) -> C
     if any(column.role in ("HEADERS", "HEADER") for column in target.columns):
         raise SqlError(f"The {target} has header columns, so no query can insert into it.")
     id = _id_of_insert(statement, catalog, facts)
-    pipeline, keys, values = _result(statement.query, target.name, Scope(statement.query, catalog, facts), facts)
+    pipeline, keys, values = _result(statement.query, target.name, scope_of(statement.query, catalog, facts), facts)
     if pipeline.is_table:
         raise SqlError(f"The query gives a table, so it cannot insert into the {target}.")
     types = {column.name: column.type for column in target.value_columns}

@@ -16,6 +16,7 @@ from barnabas.sql.catalog.plans import (
     Join,
     Keep,
     Read,
+    Regroup,
     Rekey,
     Repartition,
     Select,
@@ -24,7 +25,7 @@ from barnabas.sql.catalog.plans import (
 )
 from barnabas.sql.catalog.sources import WINDOW_BOUNDS
 from barnabas.sql.formats import Format
-from barnabas.sql.language.expressions import Expression
+from barnabas.sql.language.expressions import ColumnReference, Expression
 from barnabas.sql.planning.facts import Facts, text_property
 from barnabas.sql.planning.scope import Scope, columns_in
 from barnabas.sql.types import Field
@@ -51,9 +52,13 @@ class Pipeline(msgspec.Struct):
     """The format whose bytes have chosen each key's partition. None is the format of internal topics."""
     details: tuple[tuple[Expression, ...], ...] = ()
     """The expressions for what else the key tells: each bound of its window, or each column of SELECT DISTINCT."""
+    is_placed: bool = True
+    """Not after a new key, until the records have moved."""
 
     @classmethod
     def reading(cls, alias: str, scope: Scope) -> Pipeline:
+        if alias in scope.subqueries:
+            return cls._reading_subquery(alias, scope)
         source = scope.sources[alias]
         columns = tuple((field.name, scope.origins[field.name][1]) for field in scope.fields_of(alias))
         references = [scope.column(alias, field.name) for field in source.key_columns]
@@ -63,6 +68,30 @@ class Pipeline(msgspec.Struct):
         )
         bounds = tuple((scope.column(alias, name),) for name in WINDOW_BOUNDS if source.window)
         return cls([Read(source, columns)], key, source.kind == "TABLE", source.window, source.key_format, bounds)
+
+    @staticmethod
+    def _reading_subquery(alias: str, scope: Scope) -> Pipeline:
+        inner = scope.subqueries[alias].pipeline
+        columns = tuple(replace(it, name=scope.column(alias, it.name).name) for it in scope.subqueries[alias].columns)
+
+        def outside(equals: tuple[Expression, ...]) -> tuple[Expression, ...]:
+            return tuple(ColumnReference(it.name) for it in columns if it.expression in equals)
+
+        def part_outside(part: KeyPart) -> KeyPart:
+            equals = outside(part.equals)
+            text = f"the key column {scope.text(equals[0])}" if equals else f"the key of {alias}, which it must select"
+            return replace(part, equals=equals, text=text)
+
+        return replace(
+            inner,
+            steps=[*inner.steps, Select(columns, ends_subquery=True)],
+            key=tuple(map(part_outside, inner.key)),
+            details=tuple(map(outside, inner.details)),
+        )
+
+    @property
+    def has_state(self) -> bool:
+        return any(isinstance(step, Keep | Aggregate | Join) for step in self.steps)
 
     @property
     def key_fields(self) -> tuple[Field, ...]:
@@ -85,14 +114,15 @@ class Pipeline(msgspec.Struct):
 
 
 def without_unused_columns(steps: Sequence[Step]) -> tuple[Step, ...]:
-    """Reads and keeps only the columns of the sources that some expression names."""
-    expressions = (expression for step in all_steps(tuple(steps)) for expression in expressions_of(step))
-    used = {name for expression in expressions for name in columns_in(expression)}
+    """Reads and keeps only the columns of the sources and subqueries that some expression names."""
+    used = {name for step in all_steps(tuple(steps)) for name in _columns_of(step)}
 
     def pruned(step: Step) -> Step:
         match step:
             case Read():
                 return replace(step, columns=tuple(pair for pair in step.columns if pair[0] in used))
+            case Select(ends_subquery=True):
+                return replace(step, columns=tuple(column for column in step.columns if column.name in used))
             case Keep():
                 return replace(step, columns=tuple(field for field in step.columns if field.name in used))
             case Join():
@@ -100,8 +130,21 @@ def without_unused_columns(steps: Sequence[Step]) -> tuple[Step, ...]:
             case _:
                 return step
 
-    first_select = next(number for number, step in enumerate(steps) if isinstance(step, Select))
-    return (*map(pruned, steps[:first_select]), *steps[first_select:])
+    last = last_select(steps)
+    fewer = (*map(pruned, steps[:last]), *steps[last:])
+    return fewer if fewer == tuple(steps) else without_unused_columns(fewer)
+
+
+def last_select(steps: Sequence[Step]) -> int:
+    """The place of the step that gives the query's own columns."""
+    return max(number for number, step in enumerate(steps) if isinstance(step, Select))
+
+
+def _columns_of(step: Step) -> list[str]:
+    if isinstance(step, Regroup):
+        return list(step.key)
+    expressions = [it.expression for it in step.calls] if isinstance(step, Aggregate) else expressions_of(step)
+    return [name for expression in expressions for name in columns_in(expression)]
 
 
 def with_keys_placed(steps: tuple[Step, ...], facts: Facts) -> tuple[Step, ...]:
@@ -115,7 +158,8 @@ def repartitioned(steps: tuple[Step, ...], name: str = "input") -> tuple[Step, .
     placed, has_moved = list[Step](), False
     for step in steps:
         if isinstance(step, Keep | Aggregate | Join) and not has_moved:
-            placed.append(Repartition(name, gathers=True))
+            is_taken = any(isinstance(it, Repartition) and it.name == name for it in steps)
+            placed.append(Repartition(f"{name}-input" if is_taken else name, gathers=True))
         match step:
             case Repartition():
                 placed.append(Repartition(step.name, gathers=not has_moved))

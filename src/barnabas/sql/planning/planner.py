@@ -42,7 +42,7 @@ def needs(statement: tree.Statement, catalog: Catalog, properties: Mapping[str, 
             return _needs_of_query(statement.query, catalog)
         case tree.Query():
             wanted = _needs_of_query(statement, catalog)
-            return wanted if statement.joins else Needs(samples=wanted.samples)
+            return wanted if len(statement.sources) > 1 else Needs(samples=wanted.samples)
         case _:
             return Needs()
 
@@ -50,7 +50,7 @@ def needs(statement: tree.Statement, catalog: Catalog, properties: Mapping[str, 
 def _needs_of_query(
     query: tree.Query, catalog: Catalog, topics: tuple[str, ...] = (), schemas: tuple[SchemaWanted, ...] = ()
 ) -> Needs:
-    relations = [query.source, *(join.right for join in query.joins)]
+    relations = query.sources
     read = [catalog.sources[one.name].topic for one in relations if one.name in catalog.sources]
     undeclared = [one.written or one.name for one in relations if one.name not in catalog.sources]
     return Needs(tuple(dict.fromkeys([*read, *topics])), schemas, tuple(undeclared))

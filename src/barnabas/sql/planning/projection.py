@@ -89,6 +89,8 @@ class Projection:
 
     def _names_in(self, alias: str) -> list[str]:
         source, is_join = self._scope.sources[alias], self._scope.is_join
+        if alias in self._scope.subqueries:
+            return [column.name for column in source.columns]
         keys = [column.name for column in source.columns if column.role == "KEY"]
         others = [column.name for column in source.columns if column.role == "VALUE"]
         others += [column.name for column in source.columns if column.role in ("HEADERS", "HEADER")]

@@ -145,6 +145,7 @@ def _partition(pipeline: Pipeline, scope: Scope, expressions: list[Expression]) 
             raise SqlError(f"PARTITION BY has {scope.text(part.expression)} twice.", part.expression.position)
     if scope.is_join or not pipeline.is_keyed_by(*expressions):
         pipeline.steps.append(Rekey(key))
+        pipeline.is_placed = False
     pipeline.key = tuple(
         KeyPart(part.field, (part.expression,), f"{scope.text(part.expression)}, by which it partitions")
         for part in key

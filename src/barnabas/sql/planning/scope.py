@@ -1,19 +1,21 @@
 """The columns that a query's expressions may name.
 
 A resolved expression names each column by its name in the row. That is the column's own name, or in a join the alias, a
-dot and the column's name.
+dot and the column's name. In the first subquery, `q1:` stands before that.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import Final
+from collections.abc import Iterator, Sequence
+from itertools import starmap
+from typing import TYPE_CHECKING, Final
 
+import msgspec
 from msgspec.structs import replace
 
-from barnabas.sql.catalog import Catalog, Source
+from barnabas.sql.catalog import Catalog, Column, Source
 from barnabas.sql.catalog.plans import Computed
-from barnabas.sql.catalog.sources import WINDOW_BOUNDS
+from barnabas.sql.catalog.sources import RESERVED_NAMES, WINDOW_BOUNDS
 from barnabas.sql.errors import Position, SqlError, did_you_mean
 from barnabas.sql.expressions import function_kind, type_of
 from barnabas.sql.language.expressions import (
@@ -37,18 +39,34 @@ from barnabas.sql.planning.names import Names, source_of, with_plain_casts
 from barnabas.sql.types import BIGINT, BOOLEAN, Field, SqlType
 from barnabas.sql.types.text import parse_timestamp
 
-_MOST_JOINS: Final = 32  # each makes the calls of a running query deeper
+if TYPE_CHECKING:
+    from barnabas.sql.planning.pipeline import Pipeline
+
 _TIMES: Final = ("ROWTIME", *WINDOW_BOUNDS)
 
 
+class Subquery(msgspec.Struct, frozen=True):
+    """`columns` select from the rows of `pipeline`."""
+
+    pipeline: Pipeline
+    columns: tuple[Computed, ...]
+    reads: tuple[Source, ...]
+
+
 class Scope:
-    def __init__(self, query: Query, catalog: Catalog, facts: Facts) -> None:
-        if len(query.joins) > _MOST_JOINS:
-            raise SqlError(f"A query can have at most {_MOST_JOINS} joins.", query.joins[_MOST_JOINS].position)
+    """`inner` has an item for each relation. `number` is that of the subquery, or 0 for the outermost SELECT."""
+
+    def __init__(
+        self, query: Query, catalog: Catalog, facts: Facts, inner: Sequence[Subquery | None], number: int
+    ) -> None:
         self._catalog: Final = catalog
+        self._number: Final = number
         self.is_join: Final = bool(query.joins)
         self.sources: Final[dict[str, Source]] = {}
-        """By alias, from left to right."""
+        """By alias, from left to right. A subquery has its own columns, and the topic and formats of what it reads."""
+        self.subqueries: Final[dict[str, Subquery]] = {}
+        self.reads: Final[list[Source]] = []
+        """The streams and tables themselves, also those in subqueries."""
         self.origins: Final[dict[str, tuple[str, str]]] = {}
         """The alias and the own name of each source's columns, by their names in the row."""
         self.types: Final[dict[str, SqlType]] = {}
@@ -56,27 +74,48 @@ class Scope:
         self._in_row: Final[dict[str, dict[str, str]]] = {}
         """The names in the row, by own name and alias."""
         self._added: Final[dict[str, str]] = {}
-        for relation in (query.source, *(join.right for join in query.joins)):
-            self._add_source(relation.alias or relation.name, source_of(relation, catalog, facts), relation.position)
+        for place, (relation, subquery) in enumerate(zip(query.relations, inner, strict=True), 1):
+            alias = relation.alias or relation.name or f"SUBQUERY_{place}"
+            if subquery is None:
+                self._note_read(source := source_of(relation, catalog, facts), relation.position)
+                self._add_source(alias, source, source.types(), relation.position)
+            else:
+                self._add_subquery(alias, subquery, relation.position)
         self.names: Final = Names(self._in_row)
 
-    def _add_source(self, alias: str, source: Source, position: Position | None) -> None:
-        for other in self.sources.values():
+    def _add_subquery(self, alias: str, subquery: Subquery, position: Position | None) -> None:
+        for read in subquery.reads:
+            self._note_read(read, position)
+        self.subqueries[alias], types = subquery, {it.name: it.type for it in subquery.columns}
+        kind, columns = "TABLE" if subquery.pipeline.is_table else "STREAM", tuple(starmap(Column, types.items()))
+        source = replace(subquery.reads[0], name=alias, kind=kind, columns=columns, window=None)
+        self._add_source(alias, source, types, position)
+
+    def _note_read(self, source: Source, position: Position | None) -> None:
+        for other in self.reads:
             if other.topic == source.topic:
                 raise SqlError(
                     f"A query can read the topic {source.topic} only once, so {other.name} cannot join {source.name}. "
                     "Copy one side with AS SELECT first.",
                     position,
                 )
+        self.reads.append(source)
+
+    def _add_source(self, alias: str, source: Source, types: dict[str, SqlType], position: Position | None) -> None:
         if alias in self.sources:
             raise SqlError(f"Two sources have the alias {alias}.", position)
         self.sources[alias] = source
-        for name, type in source.types().items():
+        for name, type in types.items():
             in_row = self._free(f"{alias}.{name}" if self.is_join else name)
             self.origins[in_row], self.types[in_row] = (alias, name), type
             self._in_row.setdefault(name, {})[alias] = in_row
 
+    def named(self, name: str) -> str:
+        """For a store or an internal topic."""
+        return f"q{self._number}-{name}" if self._number else name
+
     def _free(self, name: str) -> str:
+        name = f"q{self._number}:{name}" if self._number else name
         while name in self.types:
             name += "'"
         return name
@@ -135,7 +174,9 @@ class Scope:
         if not found:
             known = [name for name, aliases in self._in_row.items() if node.source in (None, *aliases)]
             hint = did_you_mean(node.name, known)
-            if node.name in WINDOW_BOUNDS:
+            if node.name in RESERVED_NAMES and self.subqueries:
+                hint = " A subquery has only the columns that it selects."
+            elif node.name in WINDOW_BOUNDS:
                 hint = " Only a windowed source, and the SELECT and HAVING of a windowed aggregate, have window bounds."
             raise SqlError(f"{clause} names the column {to_sql(node)}, which does not exist.{hint}", node.position)
         return ColumnReference(next(iter(found.values())), at=node.at)
@@ -181,9 +222,9 @@ class Scope:
         """A resolved expression as the user would write it."""
 
         def written(node: Expression) -> Expression | None:
-            if self.is_join and isinstance(node, ColumnReference) and node.name in self.origins:
+            if isinstance(node, ColumnReference) and node.name in self.origins:
                 alias, name = self.origins[node.name]
-                return replace(node, name=name, source=alias)
+                return replace(node, name=name, source=alias if self.is_join else None)
             return None
 
         return to_sql(rewrite(expression, written))

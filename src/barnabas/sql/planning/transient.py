@@ -7,11 +7,11 @@ from functools import reduce
 from msgspec.structs import replace
 
 from barnabas.sql.catalog import Catalog, QueryPlan, Source
-from barnabas.sql.catalog.plans import Aggregate, Expose, Filter, Join, Keep, Select, Step, Write
+from barnabas.sql.catalog.plans import Aggregate, Expose, Filter, Keep, Select, Step, Write
 from barnabas.sql.catalog.sources import WINDOW_BOUNDS
-from barnabas.sql.errors import SqlError
+from barnabas.sql.errors import AD_HOC, SqlError
 from barnabas.sql.language.expressions import Logical
-from barnabas.sql.language.statements import Query
+from barnabas.sql.language.statements import AllFields, Query, SelectColumn
 from barnabas.sql.planning.definitions import TABLE_STORE
 from barnabas.sql.planning.facts import Facts, flag_property
 from barnabas.sql.planning.lookups import conjuncts, keys_in, window_range
@@ -20,37 +20,39 @@ from barnabas.sql.planning.pipeline import with_keys_placed, without_unused_colu
 from barnabas.sql.planning.projection import Projection
 from barnabas.sql.planning.queries import plan_query
 from barnabas.sql.planning.scope import Scope, calls_in, columns_in
+from barnabas.sql.planning.subqueries import scope_of
 
 
 def select(query: Query, catalog: Catalog, facts: Facts) -> PushQuery | PullQuery:
     if query.limit is not None and query.limit < 0:
         raise SqlError("LIMIT cannot be negative.")
-    scope = Scope(query, catalog, facts)
     if query.emit is not None:
-        return _push(query, scope, facts)
-    for clause, is_there in (
-        ("DISTINCT", query.is_distinct),
-        ("JOIN", query.joins),
-        ("WINDOW", query.window),
-        ("GROUP BY", query.group_by),
-        ("PARTITION BY", query.partition_by),
-        ("HAVING", query.having),
+        return _push(query, scope_of(query, catalog, facts), facts)
+    selected = [it.expression for it in query.select if isinstance(it, SelectColumn)]
+    selected += [it.base for it in query.select if isinstance(it, AllFields)]
+    for what, is_there in (
+        ("have a subquery or WITH", query.source.query),
+        ("have DISTINCT", query.is_distinct),
+        ("have JOIN", query.joins),
+        ("have WINDOW", query.window),
+        ("have GROUP BY", query.group_by),
+        ("have PARTITION BY", query.partition_by),
+        ("have HAVING", query.having),
+        ("aggregate", [call for it in selected for call in calls_in(it, "aggregate")]),
     ):
         if is_there:
-            raise SqlError(f"A pull query cannot have {clause}. Add EMIT CHANGES to make it a push query.")
-    (source,) = scope.sources.values()
+            raise SqlError(f"A pull query cannot {what}. Add EMIT CHANGES to make it a push query.{AD_HOC}")
+    scope = scope_of(query, catalog, facts)
+    (source,) = scope.reads
     if source.kind == "TABLE":
         return _pull(query, source, scope, catalog, facts)
-    push = _push(query, scope, facts)
-    if push.is_table:
-        raise SqlError("A pull query cannot aggregate. Add EMIT CHANGES to make it a push query.")
-    return replace(push, stops_at_end=True)
+    return replace(_push(query, scope, facts), stops_at_end=True)
 
 
 def _push(query: Query, scope: Scope, facts: Facts) -> PushQuery:
     pipeline, columns = plan_query(query, scope, facts, is_persistent=False)
     steps, fields = [*pipeline.steps, Select(tuple(columns))], tuple(column.field for column in columns)
-    if pipeline.is_table and query.where and not any(isinstance(step, Aggregate | Join) for step in steps):
+    if pipeline.is_table and not pipeline.has_state and any(isinstance(step, Filter) for step in steps):
         steps.append(Keep(TABLE_STORE, pipeline.key_fields, fields, drops_absent=True))
     places = {one: number for number, part in enumerate(pipeline.key) for one in part.equals}
     places |= {one: number for number, equals in enumerate(pipeline.details, len(pipeline.key)) for one in equals}
@@ -75,12 +77,11 @@ def _pull(query: Query, table: Source, scope: Scope, catalog: Catalog, facts: Fa
     if serving is None or serving.store is None:
         raise SqlError(
             f"No query keeps the rows of the {table}, so a pull query cannot read it. "
-            "Add EMIT CHANGES, or make a table with CREATE SOURCE TABLE or with AS SELECT."
+            f"Add EMIT CHANGES, or make a table with CREATE SOURCE TABLE or with AS SELECT.{AD_HOC}"
         )
     columns = Projection(scope, None, (), is_persistent=False).columns(query.select)
-    for kind in ("aggregate", "table"):
-        if call := next((call for column in columns for call in calls_in(column.expression, kind)), None):
-            raise SqlError(f"A pull query on a table cannot use the {kind} function {call.name}.", call.position)
+    if call := next((call for column in columns for call in calls_in(column.expression, "table")), None):
+        raise SqlError(f"A pull query on a table cannot use the table function {call.name}.{AD_HOC}", call.position)
     conditions = []
     if query.where is not None:
         where = scope.resolve(query.where, "WHERE")

@@ -27,7 +27,8 @@ from barnabas.sql.errors import SqlError
 from barnabas.sql.language.expressions import ColumnReference, Expression, FieldAccess, rewrite
 from barnabas.sql.language.statements import Window
 from barnabas.sql.planning.facts import LOADS_FIRST, SILENCE, Facts
-from barnabas.sql.planning.pipeline import expressions_of, repartitioned
+from barnabas.sql.planning.grouping import STORE
+from barnabas.sql.planning.pipeline import expressions_of, last_select, repartitioned
 from barnabas.sql.types import ArrayType, MapType, SqlType, StructType
 
 _ANEW: Final = "drop the table with DELETE TOPIC, and create it again with 'auto.offset.reset'='earliest'"
@@ -118,6 +119,11 @@ def upgraded(old: QueryPlan, new: QueryPlan, window: Window | None, facts: Facts
         new = replace(new, steps=repartitioned(new.steps))
     if [source.topic for source in old.sources] != [source.topic for source in new.sources]:
         raise SqlError(f"OR REPLACE cannot change the sources of the query {old.id}.")
+    if (old.has_subqueries or new.has_subqueries) and _before_state(old) != _before_state(new):
+        raise SqlError(
+            f"The query {old.id} has a subquery and state, so OR REPLACE can change only its last SELECT list, "
+            "with the columns that it already uses. Drop the result, and create it again."
+        )
     if _joins(old) != _joins(new):
         raise SqlError(f"OR REPLACE cannot change the kind, the WITHIN or the foreign key of a join in {old.id}.")
     if _windows(old) != _windows(new):
@@ -164,13 +170,13 @@ def _with_options_of(old: QueryPlan, steps: Sequence[Step], facts: Facts) -> tup
     before = list(all_steps(old.steps))
     loaded = {it.source.topic for it in before if isinstance(it, Read) and it.is_loaded_first}
     withins = {it.name: it.within for it in before if isinstance(it, Join)}
-    windows = next((it.windows for it in before if isinstance(it, Aggregate)), None)
+    stores = {it.store: it.windows for it in before if isinstance(it, Aggregate)}
 
     def kept(step: Step) -> Step:
         match step:
             case Read() if not facts.has_set(LOADS_FIRST):
                 return replace(step, is_loaded_first=step.source.topic in loaded)
-            case Aggregate() if step.windows and windows and not facts.has_set(SILENCE):
+            case Aggregate() if step.windows and (windows := stores[step.store]) and not facts.has_set(SILENCE):
                 return replace(step, windows=replace(step.windows, silence_ms=windows.silence_ms))
             case Join():
                 within = step.within if facts.has_set(SILENCE) else withins[step.name]
@@ -183,14 +189,19 @@ def _with_options_of(old: QueryPlan, steps: Sequence[Step], facts: Facts) -> tup
 
 def _with_defaults_of(old: QueryPlan, step: Step, window: Window | None) -> Step:
     """A grace or a retention that the statement leaves out stays as it is. Releases have had other defaults."""
-    was = next((it.windows for it in old.steps if isinstance(it, Aggregate)), None)
-    if not (isinstance(step, Aggregate) and step.windows and was and window):
+    was = next((it.windows for it in old.steps if isinstance(it, Aggregate) and it.store == STORE), None)
+    if not (isinstance(step, Aggregate) and step.store == STORE and step.windows and was and window):
         return step
     grace = was.grace_ms if window.grace_ms is None else step.windows.grace_ms
     retention = was.retention_ms if window.retention_ms is None else step.windows.retention_ms
     if retention < was.size_ms + was.grace_ms:
         raise SqlError("RETENTION must be at least the window's size plus its GRACE PERIOD.", window.position)
     return replace(step, windows=replace(step.windows, grace_ms=grace, retention_ms=retention))
+
+
+def _before_state(plan: QueryPlan) -> Sequence[Step]:
+    steps = plan.steps[: last_select(plan.steps)]
+    return steps if any(isinstance(step, Keep | Aggregate | Join) for step in steps) else ()
 
 
 def _moves_keys(plan: QueryPlan) -> bool:

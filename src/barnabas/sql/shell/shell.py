@@ -100,7 +100,7 @@ class Shell:
         words = [word.text.upper() for word in scan(piece.text) if word.kind != "SPACE"]
         # With this margin, the places in the backend's errors are places in the script.
         text = "\n" * (piece.line - 1) + " " * (piece.column - 1) + piece.text + ("" if words[-1] == ";" else ";")
-        if words[0] in ("SELECT", "PRINT"):
+        if words[0] in ("SELECT", "WITH", "PRINT"):
             async with self.backend.query(text, self._properties, self._variables) as rows:
                 if "EMIT" in words and not any(name.endswith("auto.offset.reset") for name in self._properties):
                     self.output.tell("Ctrl-C ends the query. For old records: SET 'auto.offset.reset' = 'earliest';")

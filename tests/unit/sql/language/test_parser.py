@@ -32,6 +32,7 @@ SELECT A FROM S WINDOW TUMBLING (SIZE 1 HOURS, GRACE PERIOD 1 DAYS);
 SELECT A FROM S WINDOW SESSION (1 HOURS, RETENTION 1 DAYS);
 SELECT CASE A WHEN 1 THEN 1.0E0 ELSE CAST(B AS MAP<STRING, INT>) END, A NOT LIKE 'x' ESCAPE '!' FROM S;
 SELECT EXTRACT(DAY FROM A - INTERVAL '2 HOURS'), COUNT(DISTINCT A) FILTER (WHERE B) FROM S;
+SELECT DISTINCT A FROM (SELECT A FROM S EMIT FINAL) INNER JOIN (SELECT B FROM T) AS U ON A;
 ALTER TABLE T ADD COLUMN A INT, ADD COLUMN `COLUMN` STRUCT<>;
 DROP STREAM IF EXISTS S DELETE TOPIC;
 CREATE TYPE IF NOT EXISTS PLACE AS ARRAY<ARRAY<DOUBLE>>;
@@ -152,6 +153,12 @@ def test_a_word_of_standard_sql_is_still_a_name(text, word):
     assert parse(text.format(word.upper())) == parse(text.format(f"`{word.upper()}`"))
 
 
+def test_a_name_from_with_is_known_to_the_later_queries_and_hides_a_source():
+    written = "WITH s AS (SELECT a FROM s JOIN t ON a), t AS (WITH u AS (SELECT b FROM s) SELECT c FROM u) "
+    meant = "(SELECT c FROM (SELECT b FROM (SELECT a FROM s JOIN t ON a) s) u)"
+    assert parse(f"INSERT INTO x {written} SELECT d FROM t y") == parse(f"INSERT INTO x SELECT d FROM {meant} y")
+
+
 def test_an_alias_may_follow_an_interval():
     first, second = parse("SELECT a + INTERVAL '1' DAY day, a + INTERVAL '1 day' day FROM s").select
     assert first == second
@@ -165,7 +172,7 @@ def test_an_alias_may_follow_an_interval():
         ("SELECT a\n  FROM s\n  WHERE;", r"line 3, column 8: Expected an expression, but found ';'\."),
         ("SELECT a FORM s", r"line 1, column 15: Expected FROM or ',', but found s\. Did you mean FROM for FORM\?"),
         ("SELECT a FROM s EMIT CHANGE", r".*column 22: Expected CHANGES or FINAL, .* Did you mean CHANGES\?"),
-        ("SELECT a FROM", r".*column 14: Expected a name, but the statement ends\."),
+        ("SELECT a FROM", r".*column 14: Expected a name or '\(', but the statement ends\."),
         ("CREATE STREAM s (end INT)", r".*column 18: .* If END is meant as a name, put it in backticks\."),
         ("SELECT INTERVAL '1' DAY FROM s", r".*An INTERVAL can only follow \+ or -, .*"),
         ("SELECT a ILIKE 'b' ESCAPE 'x' FROM s", r".*The ESCAPE of ILIKE cannot be a letter\."),

@@ -20,6 +20,7 @@ CREATE STREAM hops (page VARCHAR KEY, n INT)
 """
 OVER = "WITH (kafka_topic='x', format='JSON'"
 STREAM, TABLE = "CREATE STREAM x AS SELECT", "CREATE TABLE x AS SELECT"
+DOUBLING = [f", a{n + 1} AS (SELECT * FROM a{n} JOIN a{n} b ON 1 = 1)" for n in range(99)]
 REFUSALS = {
     f"CREATE STREAM clicks (a INT) {OVER})": "The stream CLICKS already exists",
     f"CREATE STREAM x (a INT, a INT) {OVER})": "Two columns have the name A",
@@ -108,11 +109,20 @@ REFUSALS = {
     "GRACE PERIOD 7 MINUTES) GROUP BY page": "the grace",
     "SELECT * FROM clicks ORDER BY ms": "There is no ORDER BY",
     "SELECT * FROM clicks WHERE ms > 1 ORDER BY ms": "There is no ORDER BY",
-    "SELECT * FROM (SELECT * FROM clicks)": "no subqueries",
+    f"{STREAM} * FROM (SELECT page, ms FROM clicks) c": "the key of C, which it must select",
+    f"{STREAM} visitor, ROWTIME AS t FROM (SELECT * FROM clicks)": "only the columns that it selects",
+    f"{STREAM} * FROM (SELECT * FROM clicks LIMIT 1)": "A subquery never ends",
+    f"{TABLE} * FROM (SELECT * FROM hourly)": "cannot read the windowed table",
+    f"{TABLE} SUM(n) FROM (SELECT COUNT(*) AS n FROM clicks WINDOW SESSION (1 DAY))": "end it with EMIT FINAL",
+    "CREATE STREAM x WITH (kafka_topic='buys') AS SELECT * FROM (SELECT * FROM buys)": "cannot write there",
+    "WITH a AS (SELECT * FROM buys), a AS (SELECT * FROM a) SELECT * FROM a": "the name A twice",
+    "WITH a AS (SELECT * FROM buys) SELECT * FROM a JOIN a b WITHIN 1 DAY ON 1 = 1 EMIT CHANGES": "only once",
+    f"WITH a0 AS (SELECT * FROM buys){''.join(DOUBLING)} SELECT * FROM a99": "at most 16 subqueries",
+    "CREATE OR REPLACE TABLE totals AS SELECT page, SUM(ms) AS ms FROM (SELECT * FROM clicks) GROUP BY page": "last",
     "SELECT * FROM web-clicks": "in backticks",
     "SELECT * FROM 'clicks'": "in backticks",
     f"SELECT {'TRANSFORM(' * 30}tags{', x => STRUCT(a := x, b := x))' * 30} FROM clicks": "fewer than 10000 parts",
-    f"SELECT * FROM clicks{' JOIN people ON visitor = name' * 33}": "at most 32 joins",
+    f"SELECT * FROM clicks{' JOIN people ON visitor = name' * 33} EMIT CHANGES": "at most 32 joins",
     "SELECT * FROM people": "No query keeps the rows",
     "SELECT ROWOFFSET FROM totals": "cannot use ROWPARTITION or ROWOFFSET",
     "SELECT page, COUNT(*) FROM clicks GROUP BY page": "Add EMIT CHANGES",
@@ -130,6 +140,39 @@ def test_a_refusal_gives_its_reason_and_a_place(session, statement, reason):
         session.plan(statement + ";")
     assert reason in refusal.value.message
     assert refusal.value.position is not None
+
+
+QUESTIONS = {
+    "SELECT COUNT(*) FROM clicks": "cannot aggregate",
+    "SELECT page, COUNT(*) FROM totals": "cannot aggregate",
+    "SELECT page FROM clicks GROUP BY ALL": "cannot have GROUP BY",
+    "SELECT DISTINCT page FROM totals": "cannot have DISTINCT",
+    "SELECT * FROM clicks a JOIN clicks b ON a.ms < b.ms": "cannot have JOIN",
+    "SELECT * FROM (SELECT * FROM clicks)": "cannot have a subquery",
+    "WITH totals AS (SELECT * FROM people) SELECT * FROM totals": "cannot have a subquery or WITH",
+    "SELECT * FROM people": "No query keeps the rows",
+    "SELECT * FROM totals ORDER BY ms DESC LIMIT 3": "no ORDER BY",
+    "SELECT * FROM totals LIMIT 3 OFFSET 3": "no OFFSET",
+    "SELECT * FROM (SELECT *, ROW_NUMBER() OVER (ORDER BY ms) AS n FROM clicks) WHERE n < 3": "no OVER",
+    "SELECT ms - LAG(ms) OVER w FROM clicks": "no OVER",
+    "SELECT visitor FROM clicks UNION ALL SELECT visitor FROM buys": "no UNION",
+    "SELECT visitor FROM clicks WHERE ms > 1 EXCEPT SELECT visitor FROM buys": "no EXCEPT",
+    "SELECT * FROM clicks WHERE visitor IN (SELECT visitor FROM buys)": "only after FROM or JOIN",
+    "SELECT * FROM clicks WHERE NOT EXISTS (SELECT 1 FROM buys)": "only after FROM or JOIN",
+    "SELECT * FROM clicks, buys": "needs JOIN and ON",
+    "SELECT * FROM clicks JOIN buys USING (visitor)": "needs JOIN and ON",
+    "WITH RECURSIVE a AS (SELECT * FROM a) SELECT * FROM a": "no WITH RECURSIVE",
+}
+
+
+@pytest.mark.parametrize(("question", "reason"), QUESTIONS.items())
+def test_only_a_question_that_is_meant_to_end_is_sent_to_barnabas_query(session, question, reason):
+    with pytest.raises(SqlError, match=f"{reason}.*`barnabas query`"):
+        session.plan(question)
+    if reason.startswith("no "):
+        for endless in (f"{question} EMIT CHANGES", f"CREATE STREAM x AS {question}"):
+            with pytest.raises(SqlError, match=f"{reason}[^`]*$"):
+                session.plan(endless)
 
 
 def test_the_place_is_that_of_the_unknown_column(session):

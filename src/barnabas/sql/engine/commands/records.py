@@ -115,8 +115,10 @@ def _needs_0_5(plan: QueryPlan) -> bool:
     """Whether its results depend on a field that release 0.4 skips. That release refuses an unknown function itself."""
     steps = list(all_steps(plan.steps))
     calls = [it.expression for step in steps if isinstance(step, Aggregate) for it in step.calls]
-    return any(isinstance(it, Call) and (it.is_distinct or it.where is not None) for it in calls) or any(
-        isinstance(step, Aggregate) and step.is_distinct for step in steps
+    return (
+        plan.has_subqueries
+        or any(isinstance(it, Call) and (it.is_distinct or it.where is not None) for it in calls)
+        or any(isinstance(step, Aggregate) and step.is_distinct for step in steps)
     )
 
 
