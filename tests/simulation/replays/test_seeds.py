@@ -7,6 +7,7 @@ import pytest
 from tests.simulation.replays.drawing import drawn
 from tests.simulation.replays.run import run_case
 from tests.simulation.replays.shapes import shaped
+from tests.simulation.replays.standard import standard
 
 
 @pytest.mark.costly
@@ -25,6 +26,12 @@ def test_so_it_is_with_one_partition_and_no_faults(seed):
 @pytest.mark.parametrize("seed", [3, 4, 13, 14, 21, 29, 35, 55, 87])
 def test_so_it_is_for_input_that_is_out_of_order_unless_rows_are_counted_as_late(seed):
     run_case(shaped(seed))
+
+
+@pytest.mark.costly
+@pytest.mark.parametrize("seed", [0, 4, 5, 6, 8, 16, 19])
+def test_so_it_is_for_subqueries_and_distinct(seed):
+    run_case(standard(seed))
 
 
 @pytest.mark.costly

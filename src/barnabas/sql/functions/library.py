@@ -24,11 +24,18 @@ _MODULES = (numbers, strings, regexes, binary, json_text, urls, times, collectio
 CATEGORIES: tuple[Category, ...] = tuple(module.define for module in (*_MODULES, numeric, collecting, table))
 
 
-def _find(name: str) -> Function | None:
-    name = name.upper()
+def built_in(name: str) -> Function | None:
+    """The built-in function that a call with this name means. It loads no installed one."""
     for category in (*CATEGORIES, standard.operators):
         if name in category and not (category is standard.define and name in installed.entry_points()):
             return category.function(name)
+    return None
+
+
+def _find(name: str) -> Function | None:
+    name = name.upper()
+    if function := built_in(name):
+        return function
     return installed.load(name) if name in installed.entry_points() else None
 
 

@@ -27,7 +27,7 @@ from barnabas.sql.planning.pipeline import KeyPart, Pipeline
 from barnabas.sql.planning.projection import Projection
 from barnabas.sql.planning.scope import Scope, calls_in, columns_in
 
-_MOST_REPEATED: Final = 10_000
+_MOST_TERMS: Final = 10_000
 
 
 def plan_query(query: Query, scope: Scope, facts: Facts, *, is_persistent: bool) -> tuple[Pipeline, list[Computed]]:
@@ -40,9 +40,11 @@ def plan_query(query: Query, scope: Scope, facts: Facts, *, is_persistent: bool)
     if query.where is not None:
         pipeline.steps.append(Filter(_condition(query.where, scope, "WHERE")))
     partition_by = [scope.resolve(one, "PARTITION BY") for one in query.partition_by]
-    group_by = [scope.resolve(_without_aliases(one, query, scope), "GROUP BY") for one in query.group_by]
+    group_by = [scope.resolve(one, "GROUP BY") for one in _without_aliases(query.group_by, query, scope)]
     bounds = scope.add_window_bounds() if query.window else None  # only SELECT and HAVING see them
-    having = query.having and _condition(_without_aliases(query.having, query, scope), scope, "HAVING", ("aggregate",))
+    having = None
+    if query.having is not None:
+        having = _condition(_without_aliases([query.having], query, scope)[0], scope, "HAVING", ("aggregate",))
     columns = Projection(scope, made_up_key, partition_by, is_persistent=is_persistent).columns(query.select)
 
     exploded = _explode(pipeline, scope, columns)
@@ -85,7 +87,7 @@ def _check_clauses(query: Query, pipeline: Pipeline) -> None:
         raise SqlError("EMIT FINAL needs a WINDOW, because no other result is ever final.")
 
 
-def _without_aliases(written: Expression, query: Query, scope: Scope) -> Expression:
+def _without_aliases(clause: Sequence[Expression], query: Query, scope: Scope) -> list[Expression]:
     """An alias of the SELECT list stands for its expression, unless a column has that name."""
     aliases: dict[Expression, Expression] = {
         ColumnReference(it.alias): it.expression
@@ -93,9 +95,9 @@ def _without_aliases(written: Expression, query: Query, scope: Scope) -> Express
         if isinstance(it, SelectColumn) and it.alias and not scope.has(it.alias)
     }
     sizes = {alias: sum(1 for _ in walk(expression)) for alias, expression in aliases.items()}
-    if sum(sizes.get(it, 0) for it in walk(written) if isinstance(it, ColumnReference)) > _MOST_REPEATED:
-        raise SqlError(f"The aliases here stand for more than {_MOST_REPEATED:,} terms.", written.position)
-    return rewrite(written, lambda node: aliases.get(node) if isinstance(node, ColumnReference) else None)
+    if sum(sizes.get(node, 0) for it in clause for node in walk(it) if isinstance(node, ColumnReference)) > _MOST_TERMS:
+        raise SqlError(f"The aliases here stand for more than {_MOST_TERMS:,} terms.", clause[0].position)
+    return [rewrite(it, lambda node: aliases.get(node) if isinstance(node, ColumnReference) else None) for it in clause]
 
 
 def _condition(written: Expression, scope: Scope, clause: str, allows: tuple[str, ...] = ()) -> Expression:

@@ -14,7 +14,7 @@ from typing import Any, Final
 from barnabas.operations.records.where import Decoded, Findings
 from barnabas.sql.errors import EvaluationError, SqlError, did_you_mean
 from barnabas.sql.expressions import Source, Variable
-from barnabas.sql.functions.library import CATEGORIES
+from barnabas.sql.functions.library import CATEGORIES, built_in
 from barnabas.sql.language import expressions as tree
 from barnabas.sql.language.expressions import Expression
 from barnabas.sql.language.parser import parse_expression
@@ -168,6 +168,6 @@ def _check(node: Expression) -> None:
         case tree.Subscript(_, tree.IntegerLiteral(0) as index):
             raise SqlError("SQL counts the items of a list from 1.", index.position)
         case tree.Call(name):  # even looking up an installed function would run its module
-            known = [each for category in CATEGORIES if category.kind == "scalar" for each in category.names()]
-            if name not in known:
+            if (function := built_in(name)) is None or function.kind != "scalar":
+                known = {each for it in CATEGORIES if it.kind == "scalar" for each in it.names()} - {name}
                 raise SqlError(f"{name} is not a built-in scalar function.{did_you_mean(name, known)}", node.position)

@@ -40,6 +40,7 @@ FORBIDDEN = [
     "DROP STREAM open;",
     "ALTER STREAM open ADD COLUMN more INT;",
     "DROP TABLE totals;",
+    "CREATE TABLE peek WITH (kafka_topic='mine') AS WITH open AS (SELECT * FROM totals) SELECT * FROM open;",
     "SHOW CONNECTORS;",
 ]
 UNSEEN = [
@@ -49,12 +50,16 @@ UNSEEN = [
     "ALTER STREAM orders ADD COLUMN qty INT;",
     "DROP STREAM orders;",
     "EXPLAIN SELECT * FROM orders;",
+    "EXPLAIN WITH open AS (SELECT * FROM orders) SELECT * FROM open EMIT CHANGES;",
+    "CREATE STREAM peek WITH (kafka_topic='mine') AS SELECT nothing FROM (SELECT * FROM (SELECT * FROM orders));",
 ]
 FORBIDDEN_QUERIES = [
     "SELECT * FROM totals WHERE product = 'tea';",
     "SELECT nothing FROM totals;",
     "SELECT * FROM totals EMIT CHANGES;",
     "SELECT * FROM open o JOIN totals t ON o.product = t.product EMIT CHANGES;",
+    "SELECT nothing FROM (SELECT * FROM totals) EMIT CHANGES;",
+    "SELECT * FROM open o JOIN (SELECT * FROM totals) t ON o.product = t.product EMIT CHANGES;",
     "PRINT 'TOTALS';",
 ]
 
@@ -114,6 +119,7 @@ async def test_a_user_gets_no_more_than_the_acls_allow(kafka, tmp_path):
         assert await refusal(anna.engine.terminate_cluster(anna.session)) == 403
         for text in (f"SELECT * FROM `{SERVICE}_command_topic`;", f"PRINT '{SERVICE}_command_topic';"):
             assert await refusal(boss.rows(text)) == 403
+        assert await refusal(boss.rows(f"SELECT * FROM (SELECT * FROM `{SERVICE}_command_topic`) EMIT CHANGES;")) == 403
         assert await refusal(boss.run(FORBIDDEN[0].replace("orders", f"{SERVICE}_command_topic"))) == 403
         assert (await anna.run("DESCRIBE totals;"))["sourceDescription"]["statement"] == ""
         assert await anna.topics() == {"open", "TOTALS"}

@@ -27,6 +27,14 @@ async def test_a_push_query_sees_what_follows_its_start_and_leaves_nothing(serve
     eventually(lambda: [name for _, _, names in os.walk(tmp_path) for name in names] == ["lock"])
 
 
+async def test_a_push_query_runs_its_subqueries_over_all_partitions(server):
+    async with server(is_server=False) as sql:
+        await sql.run(ORDERS + EARLIEST)
+        await sql.order(tea=5, jam=5, gin=7, rum=8, oil=7)
+        text = "WITH d AS (SELECT DISTINCT qty FROM orders) SELECT COUNT(*), COUNT(DISTINCT qty % 2) FROM d"
+        assert (await sql.rows(f"{text} EMIT CHANGES LIMIT 3;"))[-1] == (3, 2)
+
+
 async def test_a_push_query_joins_new_records_with_the_whole_table(server):
     async with server(is_server=False) as sql:
         await sql.run(

@@ -34,6 +34,7 @@ def test_a_query_and_a_question_run_at_once(pages):
     scan = "SET 'ksql.query.pull.table.scan.enabled' = '{}'; -- why\n SELECT * FROM sold"
     assert "rows" in dict(events(pages, scan.format("true")))
     assert dict(events(pages, scan.format("false")))["failed"].startswith("line 2, column 2: ")
+    assert "rows" in dict(events(pages, "WITH s AS (SELECT * FROM sold) SELECT * FROM s EMIT CHANGES LIMIT 1"))
     assert "runs alone" in dict(events(pages, "SHOW TABLES; SELECT * FROM sold;"))["failed"]
 
 

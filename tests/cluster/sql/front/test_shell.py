@@ -40,6 +40,16 @@ def test_a_script_with_cr_line_ends_runs_and_shows_its_warning_once(place, kafka
     assert done.stderr.count("Warning: NOT IN is true if WORD is NULL") == 1
 
 
+def test_a_query_may_begin_with_with(place, kafka, request):
+    topic = f"named{request.node.callspec.indices['place']}"
+    kafka.create_topic(topic)
+    produce(kafka, topic, b'{"word": "Tea"}')
+    query = f"WITH w AS (SELECT LOWER(word) AS word FROM {topic}) SELECT * FROM w"
+    done = run_here("sql", *place, "-e", f"SET 'auto.offset.reset'='earliest'; {query} EMIT CHANGES LIMIT 1;")
+    assert (done.returncode, done.stdout.split()[-1]) == (0, "tea")
+    assert "use `barnabas query`" in run_here("sql", *place, "-e", query).stderr
+
+
 def test_a_topic_that_nobody_declared_is_a_table_of_harmless_text(place, kafka, request):
     topic = f"raw{request.node.callspec.indices['place']}"
     kafka.create_topic(topic)

@@ -1,4 +1,4 @@
-"""Release 0.3 skips the fields of a plan that it does not know. It must not run a query that depends on one."""
+"""An earlier release skips the fields of a plan that it does not know. It must not run a query that depends on one."""
 
 import pytest
 from msgspec.structs import replace
@@ -12,12 +12,12 @@ STREAM = "CREATE STREAM s (k STRING KEY, t BIGINT) WITH (kafka_topic='s', value_
 COUNTS = "CREATE TABLE c AS SELECT k, COUNT(*) AS n FROM s GROUP BY k;"
 
 
-def is_fenced(change):
+def is_fenced(change, release="0.4"):
     launch = Launch("app", {"ksql.streams.commit.interval.ms": "5"})
     command = Command(version=VERSION, number=0, id="", token="", sql="", change=change, launch=launch)
     _, stored = encode(command)
     assert decode(stored) == command
-    return b'"this.query.needs.barnabas.0.4"' in stored
+    return f'"this.query.needs.barnabas.{release}"'.encode() in stored
 
 
 @pytest.mark.parametrize(
@@ -25,6 +25,20 @@ def is_fenced(change):
 )
 def test_a_plan_that_a_new_setting_has_shaped_is_fenced(properties):
     assert is_fenced(Session(STREAM, properties=properties).plan(COUNTS)) == bool(properties)
+
+
+@pytest.mark.parametrize(
+    ("select", "wanted"),
+    [
+        ("TABLE c AS SELECT COUNT(*) AS n FROM s WHERE k ILIKE t::STRING", False),
+        ("TABLE c AS SELECT COUNT(DISTINCT t) AS n FROM s", True),
+        ("TABLE c AS SELECT COUNT(*) FILTER (WHERE t > 1) AS n FROM s", True),
+        ("STREAM c AS SELECT DISTINCT t FROM s", True),
+        ("STREAM c AS SELECT * FROM (SELECT * FROM s)", True),
+    ],
+)
+def test_a_plan_that_release_0_4_would_misread_is_fenced(select, wanted):
+    assert is_fenced(Session(STREAM).plan(f"CREATE {select};"), "0.5") == wanted
 
 
 def test_a_table_whose_structs_have_grown_is_fenced():

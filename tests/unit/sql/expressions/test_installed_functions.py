@@ -2,6 +2,7 @@
 
 import re
 import sys
+from datetime import UTC
 from decimal import Decimal
 from pathlib import Path
 
@@ -11,6 +12,7 @@ from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions import compile_table_functions
 from barnabas.sql.functions import LIMITS, all_functions, find_function, function_kind, installed
 from barnabas.sql.language.parser import parse_expression
+from barnabas.sql.search.condition import RecordCondition
 from tests.unit.sql.expressions.evaluating import aggregates, columns_of, failure, typed, value
 
 MANUAL = Path(__file__).parents[4] / "docs" / "sql" / "own-functions.md"
@@ -119,4 +121,6 @@ def test_a_function_that_cannot_be_loaded_harms_no_other():
 
 def test_an_own_function_keeps_a_name_of_standard_sql_and_changes_no_operator():
     assert [value(f"{name}('A')") for name in ("lower", "mod", "extract", "interval", "date_part")] == ["own"] * 5
+    with pytest.raises(SqlError, match="not a built-in"):  # a search runs no code of a user
+        RecordCondition("lower(a) = 'b'", UTC)
     assert value("'A' || 'b' ILIKE 'a' || 'B' AND EXTRACT(DAY FROM DATE '2024-02-28' + INTERVAL '1' DAY) = 29")

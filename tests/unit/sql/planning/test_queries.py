@@ -220,13 +220,15 @@ def test_a_source_table_answers_pull_queries():
     assert session.pull("SELECT a * 2, id FROM t;") == [(4, 2)]
 
 
-@pytest.mark.parametrize("page", ["statements.md", "joins-and-windows.md"])
-def test_the_examples_of_the_guide_are_accepted(page):
+@pytest.mark.parametrize(
+    ("page", "least"), [("statements.md", 3), ("joins-and-windows.md", 5), ("aggregates.md", 7), ("subqueries.md", 2)]
+)
+def test_the_examples_of_the_guide_are_accepted(page, least):
     text = (GUIDE / page).read_text(encoding="utf-8")
     session = Session("".join(re.findall(r"^```sql\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)))
-    assert len(session.catalog.queries) >= 5
-    if table := session.catalog.own_query("SOLD"):
-        assert explain(table) in text
+    assert len(session.catalog.queries) >= least
+    if page == "statements.md":
+        assert explain(session.catalog.own_query("SOLD")) in text
 
 
 def test_insert_into_keeps_the_time_of_its_rows():

@@ -12,6 +12,7 @@ from barnabas.streams import App
 from tests.support.sql.session import Session
 
 STORED = Path(__file__).with_name("plans-1.jsonl").read_bytes().splitlines()
+STORES = ("q1-aggregate", "aggregate", "aggregate-values")
 
 
 @pytest.fixture
@@ -81,6 +82,24 @@ def test_they_keep_the_bytes_of_their_state(session):
 
     assert stored("CTAS_SPENT_7", "aggregate") == [(b"\x91\xa3ada", b"\x92\x02\xcd\x01\xf4")]
     assert stored("CSAS_PAID_5", "join-2-right-table") == [(b"\x91\xa3ada", b"\x91\xa2de")]
+
+
+def test_plans_with_subqueries_and_distinct_keep_their_rows_and_their_state():
+    session = Session()
+    for line in Path(__file__).with_name("plans-2.jsonl").read_bytes().splitlines():
+        session.apply(decode_change(line))
+    for name, item in ("Ada", "tea"), ("ADA", "tea"), ("ada", "jam"):
+        session.send("ORDERS", 1, (name, item), 90_000_000)
+    assert session.table("KINDS") == [("ada", 2, 1)]
+    driver = session.drivers["CTAS_KINDS_1"]
+    assert [[it[:2] for it in driver.store(name).committed_view().range()] for name in STORES] == [
+        [
+            (b"\x91\x83\xa4NAME\xa3ada\xa4ITEM\xa3%s\xa3DAY\x03" % it, b"\x91%c" % n)
+            for it, n in ((b"jam", 1), (b"tea", 2))
+        ],
+        [(b"\x91\xa3ada", b"\x92\x02\x01")],
+        [(b"\0\0\0\0\x92\xa3ada\xa3%s" % it, b"1") for it in (b"jam", b"tea")],
+    ]
 
 
 def test_the_plan_of_a_later_release_is_refused():

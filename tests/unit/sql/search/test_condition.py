@@ -44,6 +44,8 @@ def search(text, value=ORDER):
         "ROWHEADERS['trace'] = '4f' AND ROWHEADERS['raw'] = TO_BYTES('ff', 'hex')",
         "ROWTIME = '2026-01-31 13:00' AND ROWTIME = '2026-01-31 12:00:00.000 UTC' AND ROWTIME > '2026'",
         "CAST(at AS TIMESTAMP) = '2026-01-31T13:00' AND UNIX_TIMESTAMP(CAST('1969-01-01' AS TIMESTAMP)) < 0",
+        "LOWER(city) = 'oslo' AND city ILIKE 'OS%' AND MOD(n, 2) = 0 AND MOD(least, 2) = 1 AND least::INT = 9",
+        "EXTRACT(HOUR FROM at) = 12 AND at < NOW() + INTERVAL '100' YEAR AND ROWTIME - INTERVAL '1' DAY > 0",
         "ARRAY_LENGTH(FILTER(items, i => i->cost > 7)) = 1",
         "mixed IS NOT NULL AND mixed[-1] = 'a' AND items[n]->n = 5.5",
         "at <> '2026-01-31T12:00:01Z' AND ROWTIME = '2026-01-31 13:00:00.000 +01:00'",

@@ -1,4 +1,4 @@
-"""Bugs of SQL's servers, in the command topic, the start of queries and their clean-up."""
+"""Bugs of SQL's servers, in the command topic, the start of queries and their clean-up, and of its plans."""
 
 from __future__ import annotations
 
@@ -10,8 +10,15 @@ from barnabas.sql.engine.commands.log import CommandLog
 from barnabas.sql.engine.persistent import supervisor
 from barnabas.sql.engine.persistent.supervisor import Supervisor
 from barnabas.sql.engine.transient import routing
+from barnabas.sql.execution import distinct
+from barnabas.sql.planning.pipeline import Pipeline
 from barnabas.streams.runtime.roster import Roster
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
+from tests.simulation.replays.case import Case
+from tests.simulation.replays.run import run_case
+from tests.simulation.replays.standard import Distinct, RegroupDistinct
+from tests.simulation.replays.steps import Read, Rekey, Topic
+from tests.simulation.replays.summaries import Summarise
 from tests.simulation.sql import story
 
 
@@ -40,6 +47,23 @@ async def _finds_nothing(*_):
 
 def _only_here(local, count, guess):
     yield local or [0]
+
+
+def _believes_it_is_placed(original, *arguments):
+    pipeline = original(*arguments)
+    pipeline.is_placed = True
+    return pipeline
+
+
+def _never_takes_out(original, step, key, row, change, counts):
+    return original(step, key, row, change, counts if change > 0 else {})
+
+
+def _in_a_replay(name, patch, *steps):
+    def alone(seed):
+        run_case(Case("sql", steps, seed, rows=60, is_nested=True))
+
+    return Mutant(f"sql: {name}", (patch,), 1, promise="rows are right", alone=alone)
 
 
 _bug = partial(Mutant, alone=story.run_servers)
@@ -84,5 +108,24 @@ MUTANTS: Final = (
         1,
         promise="pull queries got",
         alone=story.a_standby_answers_for_a_dead_owner,
+    ),
+    _in_a_replay(
+        "a subquery's new keys stay in their old partitions",
+        wrapped(Pipeline, "reading", _believes_it_is_placed),
+        Read(Topic("stream", 3)),
+        Rekey("a", 3),
+        Summarise("k", ("COUNT(*)",)),
+    ),
+    _in_a_replay(
+        "COUNT(DISTINCT) keeps the value of a row that has left its table",
+        wrapped(distinct._OfTable, "_counted", _never_takes_out),
+        Read(Topic("table", 2)),
+        RegroupDistinct("a"),
+    ),
+    _in_a_replay(
+        "SELECT DISTINCT passes repeated rows",
+        Patch(distinct.FirstAndLast, "process", lambda step, batch: step.forward(batch)),
+        Read(Topic("stream", 2)),
+        Distinct(),
     ),
 )
