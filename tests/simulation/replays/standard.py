@@ -53,6 +53,17 @@ class RollUp(steps.RollUp):
 
 
 @dataclass(frozen=True)
+class JoinFolded(steps.JoinTables):
+    """The right side is a subquery, which groups the stream `other`."""
+
+    other_by: str
+
+    def _select(self, key):
+        right = steps.Fold(self.other_by).batch().replace("$rows", "$other")
+        return super()._select(key).replace("$other", f"({right})")
+
+
+@dataclass(frozen=True)
 class SummariseAll(Summarise):
     """The key is the INT 1."""
 
@@ -121,6 +132,12 @@ class _Chain(Chain):
         if self._is_in_order():
             choices += [lambda: Distinct(self.ticks(50, 100), self.grace())] * 2
         return choices
+
+    def join_tables(self):
+        join = super().join_tables()
+        if self.rng.random() < 0.4:
+            return join
+        return JoinFolded(replace(join.other, kind="stream"), join.how, join.by, self.column())
 
     def summary(self):
         rng, plain = self.rng, super().summary()

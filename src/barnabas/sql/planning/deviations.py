@@ -9,10 +9,13 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from barnabas.sql.catalog import plans
 from barnabas.sql.catalog.sources import WINDOW_BOUNDS
 from barnabas.sql.language import expressions as tree
 from barnabas.sql.language.expressions import Call, ColumnReference, Expression
+from barnabas.sql.language.parser import parse_type
 from barnabas.sql.language.printing import to_sql
 from barnabas.sql.planning.pipeline import expressions_of
 from barnabas.sql.types import BOOLEAN, INTEGER, DecimalType, SqlType
@@ -94,37 +97,37 @@ class _Query:
         }
         for column in step.calls:
             match call := self._origins[column.name]:
-                case Call("STDDEV_SAMP", (value,)):
-                    x = to_sql(value)
+                case Call("STDDEV_SAMP"):
+                    count, sample = (to_sql(replace(call, name=it)) for it in ("COUNT", "STDDEV_SAMPLE"))
                     yield (
-                        f"STDDEV_SAMP({x}) is the variance, as in ksqlDB. For the standard deviation, write "
-                        f"CASE WHEN COUNT({x}) > 1 THEN STDDEV_SAMPLE({x}) END."
+                        f"{to_sql(call)} is the variance, as in ksqlDB. For the standard deviation, write "
+                        f"CASE WHEN {count} > 1 THEN {sample} END."
                     )
-                case Call("AVG", (value,), where=where) if where is not None:
-                    if (count := Call("COUNT", (value,), where=where)) not in tested:
+                case Call("AVG", where=where) if where is not None:
+                    if (count := replace(call, name="COUNT")) not in tested:
                         yield (
                             "AVG is 0 for a group in which no value passes its FILTER. For standard SQL's NULL, "
                             f"write CASE WHEN {to_sql(count)} > 0 THEN {to_sql(call)} END."
                         )
                 case Call("AVG", (value,)) if _may_be_null(value, self._present):
                     if Call("COUNT", (value,)) not in tested:
-                        x = to_sql(value)
+                        mean = to_sql(call)
                         yield (
-                            f"AVG({x}) is 0 for a group that has only NULLs, as in ksqlDB. For standard SQL's NULL, "
-                            f"write CASE WHEN COUNT({x}) > 0 THEN AVG({x}) END."
+                            f"{mean} is 0 for a group that has only NULLs, as in ksqlDB. For standard SQL's NULL, "
+                            f"write CASE WHEN COUNT({to_sql(value)}) > 0 THEN {mean} END."
                         )
                 case Call("SUM" | "SUM_LIST", (value,)) if (wider := _wider(column.type)) and not _only_counts(value):
-                    cast = wider if call.name == "SUM" else f"ARRAY<{wider}>"
+                    cast = tree.Cast(value, parse_type(wider if call.name == "SUM" else f"ARRAY<{wider}>"))
                     yield (
                         f"{to_sql(call)} keeps the type {column.type}, as in ksqlDB, and is NULL if the sum outgrows "
-                        f"it. For standard SQL's wider sum, write {call.name}(CAST({to_sql(value)} AS {cast}))."
+                        f"it. For standard SQL's wider sum, write {to_sql(replace(call, arguments=(cast,)))}."
                     )
                 case Call("COUNT_DISTINCT", (value,)) if value not in booleans and not _has_few_values(value):
                     x = to_sql(value)
                     exact = (
                         f"write ARRAY_LENGTH(ARRAY_REMOVE(COLLECT_SET({x}), NULL)), which stops at COLLECT_SET's limit"
                         if step.windows and step.windows.kind == "SESSION"
-                        else f"write COUNT(DISTINCT {x})"
+                        else f"write {to_sql(replace(call, name='COUNT', is_distinct=True))}"
                     )
                     yield f"COUNT_DISTINCT({x}) is an estimate above 256 values. For an exact count, {exact}."
 

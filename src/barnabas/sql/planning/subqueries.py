@@ -28,7 +28,7 @@ def scope_of(query: Query, catalog: Catalog, facts: Facts) -> Scope:
 
 
 def _scope(query: Query, catalog: Catalog, facts: Facts, number: int, numbers: Iterator[int]) -> Scope:
-    inner = [it.query and _planned(it.query, catalog, facts, numbers) for it in query.relations]
+    inner = [_planned(it.query, catalog, facts, numbers) if it.query else None for it in query.relations]
     return Scope(query, catalog, facts, inner, number)
 
 

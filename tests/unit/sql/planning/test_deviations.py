@@ -38,6 +38,7 @@ def filtered(condition):
         (grouped, "STDDEV_SAMP(weight)", 10),
         (grouped, "SUM(price)", 12_000),
         (grouped, "SUM(qty)", 6_000_000_000),
+        (grouped, "SUM(qty) FILTER (WHERE weight > 10)", 4_000_000_000),
         (grouped, "SUM_LIST(parts)", 6_000_000_000),
         (grouped, "AVG(big)", None),
         (grouped, "AVG(big + 1)", None),

@@ -93,10 +93,7 @@ def test_plans_with_subqueries_and_distinct_keep_their_rows_and_their_state():
     assert session.table("KINDS") == [("ada", 2, 1)]
     driver = session.drivers["CTAS_KINDS_1"]
     assert [[it[:2] for it in driver.store(name).committed_view().range()] for name in STORES] == [
-        [
-            (b"\x91\x83\xa4NAME\xa3ada\xa4ITEM\xa3%s\xa3DAY\x03" % it, b"\x91%c" % n)
-            for it, n in ((b"jam", 1), (b"tea", 2))
-        ],
+        [(b"\x91\x83\xa4NAME\xa3ada\xa4ITEM\xa3%s\xa3DAY\x03" % it, b"%c" % n) for it, n in ((b"jam", 1), (b"tea", 2))],
         [(b"\x91\xa3ada", b"\x92\x02\x01")],
         [(b"\0\0\0\0\x92\xa3ada\xa3%s" % it, b"1") for it in (b"jam", b"tea")],
     ]
