@@ -10,8 +10,8 @@ from barnabas.sql.catalog.plans import Aggregate, Expose, Keep, Step
 from barnabas.sql.execution.fusion import Check, Failures, Program, Shape, Stateless, fuse
 from barnabas.sql.execution.review import placeholder_check
 from barnabas.sql.execution.uses import Uses
+from barnabas.sql.language.expressions import columns_in
 from barnabas.sql.planning.pipeline import expressions_of
-from barnabas.sql.planning.scope import columns_in
 from barnabas.sql.types.inexact import null_key_check
 
 

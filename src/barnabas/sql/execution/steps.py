@@ -89,7 +89,7 @@ class Deliver(Step):
         self._receiver(rows, [row is None for row in batch.values])
 
     def _deleted(self, key: Any) -> Sequence[Any]:
-        parts = (*key.key, key.start, key.end) if isinstance(key, Windowed) else key
+        parts: Any = (*key.key, key.start, key.end) if isinstance(key, Windowed) else key
         if self._has_row_in_key:
-            parts = (*key, *key[0].values())
+            parts = (*parts, *parts[0].values())
         return [None if position is None else parts[position] for position in self._key_positions]

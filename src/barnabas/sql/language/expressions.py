@@ -288,6 +288,10 @@ def walk(expression: Expression) -> Iterator[Expression]:
         waiting.extend(reversed(children(node)))
 
 
+def columns_in(expression: Expression) -> list[str]:
+    return list(dict.fromkeys(node.name for node in walk(expression) if isinstance(node, ColumnReference)))
+
+
 def rewrite(expression: Expression, replace: Callable[[Expression], Expression | None]) -> Expression:
     """A copy in which `replace` has seen each node from the top down. Where it returns None, its children come next."""
     replacement = replace(expression)

@@ -104,10 +104,10 @@ class _Query:
                         f"CASE WHEN {count} > 1 THEN {sample} END."
                     )
                 case Call("AVG", where=where) if where is not None:
-                    if (count := replace(call, name="COUNT")) not in tested:
+                    if (passed := replace(call, name="COUNT")) not in tested:
                         yield (
                             "AVG is 0 for a group in which no value passes its FILTER. For standard SQL's NULL, "
-                            f"write CASE WHEN {to_sql(count)} > 0 THEN {to_sql(call)} END."
+                            f"write CASE WHEN {to_sql(passed)} > 0 THEN {to_sql(call)} END."
                         )
                 case Call("AVG", (value,)) if _may_be_null(value, self._present):
                     if Call("COUNT", (value,)) not in tested:

@@ -35,13 +35,14 @@ from barnabas.sql.language.expressions import (
     Literal,
     StructConstructor,
     When,
+    columns_in,
     map_children,
     rewrite,
 )
 from barnabas.sql.language.statements import Query
 from barnabas.sql.planning.joins import check_key_type, refuse_kafka_values, refuse_open_windows
 from barnabas.sql.planning.pipeline import KeyPart, Pipeline
-from barnabas.sql.planning.scope import Scope, calls_in, columns_in
+from barnabas.sql.planning.scope import Scope, calls_in
 from barnabas.sql.planning.windows import windows_of
 from barnabas.sql.types import MapType, contains
 

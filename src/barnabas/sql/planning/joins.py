@@ -17,6 +17,7 @@ from barnabas.sql.formats import Format
 from barnabas.sql.language import statements as tree
 from barnabas.sql.language.expressions import ColumnReference, Comparison, Expression
 from barnabas.sql.planning.facts import LOADS_FIRST, Facts, flag_property, silence_of
+from barnabas.sql.planning.inputs import reading
 from barnabas.sql.planning.pipeline import KeyPart, Pipeline
 from barnabas.sql.planning.scope import Scope
 from barnabas.sql.planning.windows import checked_duration, default_grace
@@ -28,7 +29,7 @@ def joined(query: tree.Query, scope: Scope, facts: Facts) -> tuple[Pipeline, Com
     refuse_kafka_values(scope, "JOIN")
     refuse_open_windows(scope)
     aliases = list(scope.sources)
-    left = Pipeline.reading(aliases[0], scope)
+    left = reading(aliases[0], scope)
     for number, join in enumerate(query.joins, 1):
         try:
             _Joining(left, join, scope, aliases[:number], aliases[number]).plan(facts)
@@ -75,7 +76,7 @@ class _Joining:
 
     def __init__(self, left: Pipeline, join: tree.Join, scope: Scope, earlier: list[str], alias: str) -> None:
         self._left: Final = left
-        self._right: Final = Pipeline.reading(alias, scope)
+        self._right: Final = reading(alias, scope)
         self._join: Final = join
         self._scope: Final = scope
         self._earlier: Final = earlier

@@ -16,8 +16,8 @@ from barnabas.sql.language.expressions import (
     In,
     IntegerLiteral,
     Logical,
+    columns_in,
 )
-from barnabas.sql.planning.scope import columns_in
 from barnabas.sql.types import Field
 
 Choices = list[dict[str, Any]]

@@ -23,11 +23,9 @@ from barnabas.sql.catalog.plans import (
     Step,
     all_steps,
 )
-from barnabas.sql.catalog.sources import WINDOW_BOUNDS
 from barnabas.sql.formats import Format
-from barnabas.sql.language.expressions import ColumnReference, Expression
+from barnabas.sql.language.expressions import Expression, columns_in
 from barnabas.sql.planning.facts import Facts, text_property
-from barnabas.sql.planning.scope import Scope, columns_in
 from barnabas.sql.types import Field
 
 
@@ -54,40 +52,6 @@ class Pipeline(msgspec.Struct):
     """The expressions for what else the key tells: each bound of its window, or each column of SELECT DISTINCT."""
     is_placed: bool = True
     """Not after a new key, until the records have moved."""
-
-    @classmethod
-    def reading(cls, alias: str, scope: Scope) -> Pipeline:
-        if alias in scope.subqueries:
-            return cls._reading_subquery(alias, scope)
-        source = scope.sources[alias]
-        columns = tuple((field.name, scope.origins[field.name][1]) for field in scope.fields_of(alias))
-        references = [scope.column(alias, field.name) for field in source.key_columns]
-        key = tuple(
-            KeyPart(field, (reference,), f"the key column {scope.text(reference)}")
-            for field, reference in zip(source.key_columns, references, strict=True)
-        )
-        bounds = tuple((scope.column(alias, name),) for name in WINDOW_BOUNDS if source.window)
-        return cls([Read(source, columns)], key, source.kind == "TABLE", source.window, source.key_format, bounds)
-
-    @staticmethod
-    def _reading_subquery(alias: str, scope: Scope) -> Pipeline:
-        inner = scope.subqueries[alias].pipeline
-        columns = tuple(replace(it, name=scope.column(alias, it.name).name) for it in scope.subqueries[alias].columns)
-
-        def outside(equals: tuple[Expression, ...]) -> tuple[Expression, ...]:
-            return tuple(ColumnReference(it.name) for it in columns if it.expression in equals)
-
-        def part_outside(part: KeyPart) -> KeyPart:
-            equals = outside(part.equals)
-            text = f"the key column {scope.text(equals[0])}" if equals else f"the key of {alias}, which it must select"
-            return replace(part, equals=equals, text=text)
-
-        return replace(
-            inner,
-            steps=[*inner.steps, Select(columns, ends_subquery=True)],
-            key=tuple(map(part_outside, inner.key)),
-            details=tuple(map(outside, inner.details)),
-        )
 
     @property
     def has_state(self) -> bool:

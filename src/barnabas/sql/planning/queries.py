@@ -16,16 +16,18 @@ from barnabas.sql.language.expressions import (
     Expression,
     NullLiteral,
     children,
+    columns_in,
     rewrite,
     walk,
 )
 from barnabas.sql.language.statements import Query, SelectColumn
 from barnabas.sql.planning.facts import Facts, silence_of
 from barnabas.sql.planning.grouping import Grouping, distinct_rows
+from barnabas.sql.planning.inputs import reading
 from barnabas.sql.planning.joins import check_key_type, joined
 from barnabas.sql.planning.pipeline import KeyPart, Pipeline
 from barnabas.sql.planning.projection import Projection
-from barnabas.sql.planning.scope import Scope, calls_in, columns_in
+from barnabas.sql.planning.scope import Scope, calls_in
 
 _MOST_TERMS: Final = 10_000
 
@@ -35,7 +37,7 @@ def plan_query(query: Query, scope: Scope, facts: Facts, *, is_persistent: bool)
     if query.joins:
         pipeline, made_up_key = joined(query, scope, facts)
     else:
-        pipeline, made_up_key = Pipeline.reading(next(iter(scope.sources)), scope), None
+        pipeline, made_up_key = reading(next(iter(scope.sources)), scope), None
     _check_clauses(query, pipeline)
     if query.where is not None:
         pipeline.steps.append(Filter(_condition(query.where, scope, "WHERE")))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import starmap
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
@@ -28,6 +28,7 @@ from barnabas.sql.language.expressions import (
     IntegerLiteral,
     Lambda,
     StringLiteral,
+    columns_in,
     map_children,
     rewrite,
     walk,
@@ -36,11 +37,9 @@ from barnabas.sql.language.printing import to_sql
 from barnabas.sql.language.statements import Query
 from barnabas.sql.planning.facts import Facts
 from barnabas.sql.planning.names import Names, source_of, with_plain_casts
+from barnabas.sql.planning.pipeline import Pipeline
 from barnabas.sql.types import BIGINT, BOOLEAN, Field, SqlType
 from barnabas.sql.types.text import parse_timestamp
-
-if TYPE_CHECKING:
-    from barnabas.sql.planning.pipeline import Pipeline
 
 _TIMES: Final = ("ROWTIME", *WINDOW_BOUNDS)
 
@@ -237,10 +236,6 @@ def _as_time(node: Expression) -> Expression:
         return IntegerLiteral(parse_timestamp(node.value), at=node.at)
     except ValueError:
         raise SqlError(f"{to_sql(node)} is not a time such as '2031-05-17T09:30:00'.", node.position) from None
-
-
-def columns_in(expression: Expression) -> list[str]:
-    return list(dict.fromkeys(node.name for node in walk(expression) if isinstance(node, ColumnReference)))
 
 
 def calls_in(expression: Expression, kind: str) -> Iterator[Call]:

@@ -10,7 +10,7 @@ from barnabas.sql.catalog import Catalog, QueryPlan, Source
 from barnabas.sql.catalog.plans import Aggregate, Expose, Filter, Keep, Select, Step, Write
 from barnabas.sql.catalog.sources import WINDOW_BOUNDS
 from barnabas.sql.errors import AD_HOC, SqlError
-from barnabas.sql.language.expressions import Logical
+from barnabas.sql.language.expressions import Logical, columns_in
 from barnabas.sql.language.statements import AllFields, Query, SelectColumn
 from barnabas.sql.planning.definitions import TABLE_STORE
 from barnabas.sql.planning.facts import Facts, flag_property
@@ -19,7 +19,7 @@ from barnabas.sql.planning.outcomes import PullQuery, PushQuery
 from barnabas.sql.planning.pipeline import with_keys_placed, without_unused_columns
 from barnabas.sql.planning.projection import Projection
 from barnabas.sql.planning.queries import plan_query
-from barnabas.sql.planning.scope import Scope, calls_in, columns_in
+from barnabas.sql.planning.scope import Scope, calls_in
 from barnabas.sql.planning.subqueries import scope_of
 
 

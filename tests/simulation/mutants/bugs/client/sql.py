@@ -11,7 +11,7 @@ from barnabas.sql.engine.persistent import supervisor
 from barnabas.sql.engine.persistent.supervisor import Supervisor
 from barnabas.sql.engine.transient import routing
 from barnabas.sql.execution import distinct
-from barnabas.sql.planning.pipeline import Pipeline
+from barnabas.sql.planning import queries
 from barnabas.streams.runtime.roster import Roster
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 from tests.simulation.replays.case import Case
@@ -111,7 +111,7 @@ MUTANTS: Final = (
     ),
     _in_a_replay(
         "a subquery's new keys stay in their old partitions",
-        wrapped(Pipeline, "reading", _believes_it_is_placed),
+        wrapped(queries, "reading", _believes_it_is_placed),
         Read(Topic("stream", 3)),
         Rekey("a", 3),
         Summarise("k", ("COUNT(*)",)),
