@@ -58,6 +58,7 @@ class Select(_Step, frozen=True):
     """Replaces the row."""
 
     columns: tuple[Computed, ...]
+    ends_subquery: bool = False
 
 
 class Explode(_Step, frozen=True):
@@ -127,6 +128,8 @@ class Aggregate(_Step, frozen=True):
     """Folds each key's rows, which have the columns `inputs`. The new row has a column for each call.
 
     With `is_total`, the only call is a COUNT or a SUM, and the store holds a bare number.
+    With `is_distinct`, the only call is COUNT(*), and a group's row comes only once. A stream then stays a stream, and
+    a table deletes a group that has lost its last row.
     """
 
     store: str
@@ -136,6 +139,7 @@ class Aggregate(_Step, frozen=True):
     windows: Windows | None = None
     is_final: bool = False
     is_total: bool = False
+    is_distinct: bool = False
 
 
 class Within(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -198,6 +202,11 @@ class QueryPlan(msgspec.Struct, frozen=True):
         """What it writes. The query of a source table, and one that answers a client, write nothing."""
         last = self.steps[-1]
         return last.target if isinstance(last, Write) else None
+
+    @property
+    def has_subqueries(self) -> bool:
+        """The steps of each stand before those that read it."""
+        return any(isinstance(step, Select) and step.ends_subquery for step in all_steps(self.steps))
 
     @property
     def keeps_versions(self) -> bool:

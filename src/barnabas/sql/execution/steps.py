@@ -74,10 +74,13 @@ class DropEmpty(Step):
 class Deliver(Step):
     """Hands rows to a client. A deleted row has only the columns that come from its key."""
 
-    def __init__(self, context: Context, receiver: Receiver, key_positions: Sequence[int | None]) -> None:
+    def __init__(
+        self, context: Context, receiver: Receiver, key_positions: Sequence[int | None], *, has_row_in_key: bool
+    ) -> None:
         super().__init__(context)
         self._receiver: Final = receiver
         self._key_positions: Final = key_positions
+        self._has_row_in_key: Final = has_row_in_key
 
     def process(self, batch: Batch) -> None:
         rows: list[Sequence[Any]] = [
@@ -86,5 +89,7 @@ class Deliver(Step):
         self._receiver(rows, [row is None for row in batch.values])
 
     def _deleted(self, key: Any) -> Sequence[Any]:
-        parts = (*key.key, key.start, key.end) if isinstance(key, Windowed) else key
+        parts: Any = (*key.key, key.start, key.end) if isinstance(key, Windowed) else key
+        if self._has_row_in_key:
+            parts = (*parts, *parts[0].values())
         return [None if position is None else parts[position] for position in self._key_positions]

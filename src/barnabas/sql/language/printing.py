@@ -85,6 +85,8 @@ def _operation(node: Expression) -> tuple[str, int] | None:
         case e.Arithmetic(symbol, left, right):
             binding = _SUM if symbol in "+-" else _PRODUCT
             return f"{_expression(left, binding)} {symbol} {_expression(right, binding + 1)}", binding
+        case e.Call("+ INTERVAL" | "- INTERVAL" as shift, (time, e.StringLiteral(text))):
+            return f"{_expression(time, _SUM)} {shift} {string(text)}", _SUM
         case e.Sign(sign, operand):
             return sign + _expression(operand, _PRIMARY), _SIGN
         case e.IntegerLiteral() | e.DecimalLiteral() | e.DoubleLiteral():
@@ -122,8 +124,11 @@ def _primary(node: Expression) -> str:
             return _joined("CASE", _clause("", operand), *branches, _clause("ELSE ", default), "END")
         case e.Cast(operand, type):
             return f"CAST({_expression(operand)} AS {_type(type)})"
-        case e.Call(name, arguments, star):
-            return f"{quote(name)}({'*' if star else _list(arguments)})"
+        case e.Call("EXTRACT FROM", (e.StringLiteral(field), time)):
+            return f"EXTRACT({quote(field)} FROM {_expression(time)})"
+        case e.Call(name, arguments, star, is_distinct, where):
+            call = f"{quote(name)}({_joined(is_distinct and 'DISTINCT', '*' if star else _list(arguments))})"
+            return call if where is None else f"{call} FILTER (WHERE {_expression(where)})"
         case e.Lambda(parameters, body):
             return f"({', '.join(map(quote, parameters))}) => {_expression(body)}"
         case e.ArrayConstructor(items):
@@ -155,7 +160,8 @@ def _count(head: str, count: int | None) -> str:
 
 def _query(node: s.Query) -> str:
     return _joined(
-        f"SELECT {', '.join(map(_select_item, node.select))} FROM {_relation(node.source)}",
+        "SELECT DISTINCT" if node.is_distinct else "SELECT",
+        f"{', '.join(map(_select_item, node.select))} FROM {_relation(node.source)}",
         *map(_join, node.joins),
         node.window is not None and _window(node.window),
         _clause("WHERE ", node.where),
@@ -178,6 +184,8 @@ def _select_item(node: s.SelectItem) -> str:
 
 
 def _relation(node: s.Relation) -> str:
+    if node.query is not None:
+        return _joined(f"({_query(node.query)})", node.alias and f"AS {quote(node.alias)}")
     is_plain = quote(node.name) == node.name == node.written.upper()
     return _joined(node.written if is_plain else quote(node.name), node.alias and f"AS {quote(node.alias)}")
 

@@ -13,12 +13,14 @@ from typing import Any, Final, TypeAlias
 
 import lark
 from lark import Token
+from msgspec.structs import replace
 
 from barnabas.sql.errors import Position, SqlError, did_you_mean
 from barnabas.sql.language import expressions as e
 from barnabas.sql.language import statements as s
 from barnabas.sql.language.expressions import Expression, Place, TypeName
 from barnabas.sql.language.keywords import MILLISECONDS, TIME_UNITS
+from barnabas.sql.language.named_queries import inlined
 from barnabas.sql.language.tokens import unquoted
 
 Pairs: TypeAlias = Sequence[tuple[Token, Token, Any]] | None
@@ -79,6 +81,13 @@ def _chain(operator: Any, operands: Sequence[Expression]) -> Expression:
     return e.Logical(
         operator, _chain(operator, operands[:middle]), _chain(operator, operands[middle:]), at=operands[0].at
     )
+
+
+def _in_lower_case(text: Expression) -> Expression:
+    """A literal stays one, so that its pattern is compiled once."""
+    if isinstance(text, e.StringLiteral):
+        return replace(text, value=text.value.lower())
+    return e.Call("LCASE", (text,), at=text.at)
 
 
 def _properties(pairs: Pairs, *, fold: bool = True) -> s.Properties:
@@ -144,6 +153,9 @@ class _Expressions:
         digits = format(Decimal(unquoted(token)), "f")
         return e.DecimalLiteral(digits if "." in digits else f"{digits}.", at=at)
 
+    def quoted_time(self, at: Place, type: Token, text: Token) -> Expression:
+        return e.Cast(e.StringLiteral(unquoted(text), at=at), e.NamedType(type.upper(), at=at), at=at)
+
     def string(self, at: Place, token: Token) -> Expression:
         return e.StringLiteral(unquoted(token), at=at)
 
@@ -176,6 +188,18 @@ class _Expressions:
             raise _error("ESCAPE takes exactly one character.", escape)
         return e.Like(operand, pattern, escape and unquoted(escape), bool(negated), at=at)
 
+    def ilike(self, at: Place, operand: Expression, negated: Any, pattern: Expression, escape: Any) -> Expression:
+        if escape and escape.lower() != escape.upper():
+            raise _error("The ESCAPE of ILIKE cannot be a letter.", escape)
+        return self.like(at, _in_lower_case(operand), negated, _in_lower_case(pattern), escape)
+
+    def shifted(self, at: Place, time: Expression, sign: Token, amount: Token, unit: Token | None) -> Expression:
+        text = f"{unquoted(amount) if amount.type == 'STRING' else amount} {unit or ''}"
+        return e.Call(f"{sign} INTERVAL", (time, e.StringLiteral(" ".join(text.upper().split()), at=at)), at=at)
+
+    def extract(self, at: Place, field: Token, time: Expression) -> Expression:
+        return e.Call("EXTRACT FROM", (e.StringLiteral(_written(field).upper(), at=at), time), at=at)
+
     def concatenation(self, at: Place, left: Expression, right: Expression) -> Expression:
         return e.Call("CONCAT", (left, right), at=at)
 
@@ -207,6 +231,12 @@ class _Expressions:
 
     def call_with_star(self, at: Place, name: str, _: Token) -> Expression:
         return e.Call(name.upper(), star=True, at=at)
+
+    def call_with_distinct(self, at: Place, name: str, arguments: tuple[Expression, ...]) -> Expression:
+        return e.Call(name.upper(), arguments, is_distinct=True, at=at)
+
+    def filtered(self, at: Place, call: e.Call, condition: Expression) -> Expression:
+        return replace(call, where=condition)
 
     def function(self, at: Place, *parts: Any) -> Expression:
         *parameters, body = parts
@@ -259,10 +289,10 @@ class _Queries(_Expressions):
         return milliseconds
 
     def query(self, at: Place, *parts: Any) -> s.Query:
-        select, source, joins, window, where, group_by, partition_by, having, emit, limit = parts
-        return s.Query(
-            select, source, joins, window, where, group_by or (), partition_by or (), having, emit, limit, at=at
-        )
+        named, distinct, select, source, joins, window, where, group_by, partition_by, having, emit, limit = parts
+        keys = group_by or (), partition_by or ()
+        query = s.Query(select, source, joins, window, where, *keys, having, emit, limit, bool(distinct), at=at)
+        return inlined(query, named or ())
 
     def select_column(self, at: Place, expression: Expression, alias: str | None) -> s.SelectItem:
         return s.SelectColumn(expression, alias, at=at)
@@ -278,6 +308,9 @@ class _Queries(_Expressions):
 
     def relation(self, at: Place, name: Token, alias: str | None) -> s.Relation:
         return s.Relation(_folded(name), alias, _written(name), at=at)
+
+    def subquery(self, at: Place, query: s.Query, alias: str | None) -> s.Relation:
+        return s.Relation("", alias, query=query, at=at)
 
     def join(self, at: Place, kind: Any, right: s.Relation, within: s.Within | None, on: Expression) -> s.Join:
         return s.Join("OUTER" if kind == "FULL" else kind or "INNER", right, on, within, at=at)

@@ -5,18 +5,23 @@ There is no warning if the query shows that the case cannot arise, or that its a
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from typing import Final
+
+from msgspec.structs import replace
 
 from barnabas.sql.catalog import plans
 from barnabas.sql.catalog.sources import WINDOW_BOUNDS
 from barnabas.sql.language import expressions as tree
 from barnabas.sql.language.expressions import Call, ColumnReference, Expression
+from barnabas.sql.language.parser import parse_type
 from barnabas.sql.language.printing import to_sql
 from barnabas.sql.planning.pipeline import expressions_of
 from barnabas.sql.types import BOOLEAN, INTEGER, DecimalType, SqlType
 
 _NEVER_NULL: Final = ("ROWTIME", "ROWPARTITION", "ROWOFFSET", *WINDOW_BOUNDS)
+_IN_SUBQUERY: Final = re.compile(r"^q\d+:")
 _AMPLE_DIGITS: Final = 13
 """Digits before the point that hold trillions. An INT times a price has that many."""
 
@@ -28,26 +33,28 @@ def deviations(steps: Sequence[plans.Step]) -> list[str]:
 
 class _Query:
     def __init__(self, steps: Sequence[plans.Step]) -> None:
-        self._steps: Final = steps
+        self._steps: Final = list(plans.all_steps(tuple(steps)))
         self._origins: Final[dict[str, Expression]] = {}
         """What the user wrote, for each column that planning has named."""
         self._present: Final[set[Expression]] = set()
         """What is not NULL in the rows that have passed the steps so far."""
-        reads = [step for step in plans.all_steps(tuple(steps)) if isinstance(step, plans.Read)]
-        for name, own in (pair for read in reads for pair in read.columns if len(reads) > 1):
-            self._origins[name] = ColumnReference(own, name.removesuffix(f".{own}"))
+        for name, own in (pair for it in self._steps if isinstance(it, plans.Read) for pair in it.columns):
+            self._origins[name] = ColumnReference(own, _IN_SUBQUERY.sub("", name).removesuffix(own)[:-1] or None)
 
     def warnings(self) -> Iterator[str]:
         for number, step in enumerate(self._steps):
             for expression in map(self._written, expressions_of(step)):
                 yield from _about_negations(expression, self._present)
+                yield from _about_patterns(expression)
                 if isinstance(step, plans.Filter):
                     self._present.update(_present_if(expression))
             if isinstance(step, plans.Aggregate):
                 self._learn(step.calls)
-                self._learn_key(step)
+                self._learn_key(step, self._steps[:number])
                 later = [self._written(it) for after in self._steps[number:] for it in expressions_of(after)]
                 yield from self._about_calls(step, later)
+            elif isinstance(step, plans.Select) and step.ends_subquery:
+                self._learn_subquery(step.columns)
             elif isinstance(step, plans.Select):
                 self._learn(step.columns)
             elif isinstance(step, plans.Explode):
@@ -58,10 +65,17 @@ class _Query:
     def _learn(self, columns: Sequence[plans.Computed]) -> None:
         self._origins.update({column.name: self._written(column.expression) for column in columns})
 
-    def _learn_key(self, step: plans.Aggregate) -> None:
+    def _learn_subquery(self, columns: Sequence[plans.Computed]) -> None:
+        """Its reader knows the columns by their names, as it would those of a stream."""
+        present = {it.name for it in columns if not _may_be_null(self._written(it.expression), self._present)}
+        for column in columns:
+            source, _, name = _IN_SUBQUERY.sub("", column.name).rpartition(".")
+            self._origins[column.name] = outside = ColumnReference(name, source or None)
+            (self._present.add if column.name in present else self._present.discard)(outside)
+
+    def _learn_key(self, step: plans.Aggregate, before: Sequence[plans.Step]) -> None:
         """A row with a NULL key is in no group. No step computes a key that the source already has."""
-        read = self._steps[0]
-        assert isinstance(read, plans.Read)
+        read = next(it for it in reversed(before) if isinstance(it, plans.Read))
         for part in step.key:
             if part.name not in self._origins:
                 self._origins[part.name] = ColumnReference(read.source.key_columns[0].name)
@@ -83,33 +97,49 @@ class _Query:
         }
         for column in step.calls:
             match call := self._origins[column.name]:
-                case Call("STDDEV_SAMP", (value,)):
-                    x = to_sql(value)
+                case Call("STDDEV_SAMP"):
+                    count, sample = (to_sql(replace(call, name=it)) for it in ("COUNT", "STDDEV_SAMPLE"))
                     yield (
-                        f"STDDEV_SAMP({x}) is the variance, as in ksqlDB. For the standard deviation, write "
-                        f"CASE WHEN COUNT({x}) > 1 THEN STDDEV_SAMPLE({x}) END."
+                        f"{to_sql(call)} is the variance, as in ksqlDB. For the standard deviation, write "
+                        f"CASE WHEN {count} > 1 THEN {sample} END."
                     )
+                case Call("AVG", where=where) if where is not None:
+                    if (passed := replace(call, name="COUNT")) not in tested:
+                        yield (
+                            "AVG is 0 for a group in which no value passes its FILTER. For standard SQL's NULL, "
+                            f"write CASE WHEN {to_sql(passed)} > 0 THEN {to_sql(call)} END."
+                        )
                 case Call("AVG", (value,)) if _may_be_null(value, self._present):
                     if Call("COUNT", (value,)) not in tested:
-                        x = to_sql(value)
+                        mean = to_sql(call)
                         yield (
-                            f"AVG({x}) is 0 for a group that has only NULLs, as in ksqlDB. For standard SQL's NULL, "
-                            f"write CASE WHEN COUNT({x}) > 0 THEN AVG({x}) END."
+                            f"{mean} is 0 for a group that has only NULLs, as in ksqlDB. For standard SQL's NULL, "
+                            f"write CASE WHEN COUNT({to_sql(value)}) > 0 THEN {mean} END."
                         )
                 case Call("SUM" | "SUM_LIST", (value,)) if (wider := _wider(column.type)) and not _only_counts(value):
-                    cast = wider if call.name == "SUM" else f"ARRAY<{wider}>"
+                    cast = tree.Cast(value, parse_type(wider if call.name == "SUM" else f"ARRAY<{wider}>"))
                     yield (
                         f"{to_sql(call)} keeps the type {column.type}, as in ksqlDB, and is NULL if the sum outgrows "
-                        f"it. For standard SQL's wider sum, write {call.name}(CAST({to_sql(value)} AS {cast}))."
+                        f"it. For standard SQL's wider sum, write {to_sql(replace(call, arguments=(cast,)))}."
                     )
                 case Call("COUNT_DISTINCT", (value,)) if value not in booleans and not _has_few_values(value):
                     x = to_sql(value)
                     exact = (
                         f"write ARRAY_LENGTH(ARRAY_REMOVE(COLLECT_SET({x}), NULL)), which stops at COLLECT_SET's limit"
-                        if step.windows
-                        else f"add {x} to GROUP BY in a table with KEY_FORMAT='JSON', and then COUNT(*) its rows"
+                        if step.windows and step.windows.kind == "SESSION"
+                        else f"write {to_sql(replace(call, name='COUNT', is_distinct=True))}"
                     )
                     yield f"COUNT_DISTINCT({x}) is an estimate above 256 values. For an exact count, {exact}."
+
+
+def _about_patterns(expression: Expression) -> Iterator[str]:
+    for node in tree.walk(expression):
+        match node:
+            case Call("REGEXP_EXTRACT" | "REGEXP_EXTRACT_ALL" as name, (first, tree.StringLiteral(), *_)):
+                if not isinstance(first, tree.Literal):
+                    yield f"{name} takes the pattern first, as in ksqlDB. This call seems to have it second."
+            case _:
+                pass
 
 
 def _about_negations(node: Expression, present: set[Expression]) -> Iterator[str]:

@@ -25,18 +25,35 @@ from barnabas.sql.catalog.plans import (
 )
 from barnabas.sql.errors import SqlError
 from barnabas.sql.expressions import compile_aggregates, function_kind
-from barnabas.sql.language.expressions import Call, ColumnReference, Expression, Literal, rewrite
+from barnabas.sql.language.expressions import (
+    Call,
+    Case,
+    ColumnReference,
+    Expression,
+    FieldAccess,
+    IntegerLiteral,
+    Literal,
+    StructConstructor,
+    When,
+    columns_in,
+    map_children,
+    rewrite,
+)
 from barnabas.sql.language.statements import Query
-from barnabas.sql.planning.joins import check_key_type, refuse_kafka_values
+from barnabas.sql.planning.joins import check_key_type, refuse_kafka_values, refuse_open_windows
 from barnabas.sql.planning.pipeline import KeyPart, Pipeline
 from barnabas.sql.planning.scope import Scope, calls_in
 from barnabas.sql.planning.windows import windows_of
+from barnabas.sql.types import MapType, contains
 
 STORE: Final = "aggregate"
 
 
 class Grouping:
-    """`keys` are the resolved expressions of GROUP BY, and `bounds` the names of the window's start and end."""
+    """`keys` are the resolved expressions of GROUP BY, and `bounds` the names of the window's start and end.
+
+    Without keys, all rows are one group, whose key is the number 1.
+    """
 
     def __init__(self, scope: Scope, keys: Sequence[Expression], bounds: tuple[str, str] | None) -> None:
         self._scope: Final = scope
@@ -44,8 +61,10 @@ class Grouping:
         self._keys: Final[dict[Expression, ColumnReference]] = {}
         self._arguments: Final[dict[Expression, ColumnReference]] = {}
         self._calls: Final[dict[Expression, ColumnReference]] = {}
+        self._is_one_group: Final = not keys
         refuse_kafka_values(scope, "GROUP BY")
-        for key in keys:
+        refuse_open_windows(scope)
+        for key in keys or [IntegerLiteral(1)]:
             if key in self._keys:
                 raise SqlError(f"GROUP BY has {scope.text(key)} twice.", key.position)
             check_key_type(scope.type_of(key), scope.text(key))
@@ -60,11 +79,14 @@ class Grouping:
         """The expression in terms of the aggregate's row."""
 
         def replaced(node: Expression) -> Expression | None:
-            if node in self._keys:
+            if node in self._keys and not self._is_one_group:
                 return self._keys[node]
             if isinstance(node, Call) and function_kind(node.name) == "aggregate":
-                arguments = tuple(self._argument(argument, node) for argument in node.arguments)
-                return self._column_for(replace(node, arguments=arguments), self._calls, "result")
+                for argument in node.arguments if node.is_distinct else ():
+                    _check_comparable(self._scope, argument)
+                guarded = replace(node, arguments=tuple(_only_if(node.where, it) for it in node.arguments))
+                call = map_children(guarded, lambda argument: self._argument(argument, node))
+                return self._column_for(call, self._calls, "result")
             if isinstance(node, ColumnReference) and node.name not in (self._bounds or ()):
                 raise SqlError(
                     f"{clause} uses {self._scope.text(node)}, which is neither in GROUP BY "
@@ -94,6 +116,10 @@ class Grouping:
         keys, arguments, calls = map(self._computed, (self._keys, self._arguments, self._calls))
         is_final = query.emit == "FINAL"
         windows = windows_of(query.window, silence, is_final=is_final) if query.window else None
+        if windows and windows.kind == "SESSION" and any(isinstance(it, Call) and it.is_distinct for it in self._calls):
+            raise SqlError(
+                "DISTINCT does not work in sessions. COUNT_DISTINCT(x) does, and estimates above 256 values."
+            )
         if pipeline.is_table:
             inputs = self._regroup(pipeline, keys, arguments, calls)
         else:
@@ -101,15 +127,25 @@ class Grouping:
         key = tuple(column.field for column in keys)
         is_total = len(calls) == 1 and not pipeline.is_table and _is_total(calls[0])
         pipeline.steps += [
-            Aggregate(STORE, key, tuple(column.field for column in inputs), calls, windows, is_final, is_total),
+            Aggregate(
+                self._scope.named(STORE),
+                key,
+                tuple(column.field for column in inputs),
+                calls,
+                windows,
+                is_final,
+                is_total,
+                query.is_distinct,
+            ),
             Expose(tuple(field.name for field in key), self._bounds),
             *([] if having is None else [Filter(having)]),
         ]
         pipeline.key = tuple(
-            KeyPart(field, (reference,), f"{self._scope.text(expression)}, by which it groups")
+            KeyPart(field, (reference,), f"{self._scope.text(expression)}, by which it groups", self._is_one_group)
             for field, (expression, reference) in zip(key, self._keys.items(), strict=True)
         )
         pipeline.is_table, pipeline.window = True, windows.in_keys if windows else None
+        pipeline.details = tuple((ColumnReference(name),) for name in self._bounds or ())
 
     def _computed(self, known: dict[Expression, ColumnReference]) -> tuple[Computed, ...]:
         return tuple(Computed(column.name, self._scope.types[column.name], node) for node, column in known.items())
@@ -117,12 +153,13 @@ class Grouping:
     def _group(
         self, pipeline: Pipeline, keys: tuple[Computed, ...], arguments: tuple[Computed, ...]
     ) -> tuple[Computed, ...]:
-        stays = pipeline.is_keyed_by(*self._keys) and not pipeline.window
-        if not stays or len(keys) > 1 or self._scope.is_join:
+        stays = pipeline.is_keyed_by(*self._keys) and not pipeline.window and pipeline.is_placed
+        if not stays or len(keys) > 1 or self._scope.is_join or self._scope.subqueries:
             pipeline.steps.append(Rekey(keys, is_grouping=True))
         pipeline.steps.append(Select(arguments))
         if not stays:
-            pipeline.steps.append(Repartition("groups"))
+            pipeline.steps.append(Repartition(self._scope.named("groups")))
+            pipeline.placed_by, pipeline.is_placed = None, True
         return arguments
 
     def _regroup(
@@ -139,10 +176,61 @@ class Grouping:
             raise SqlError(f"{', '.join(names)} cannot take a changed row out again, so it cannot aggregate a table.")
         pipeline.steps += [
             Select(inputs),
-            Keep("rows", pipeline.key_fields, fields),
-            Regroup("groups", tuple(key.name for key in keys)),
+            Keep(self._scope.named("rows"), pipeline.key_fields, fields),
+            Regroup(self._scope.named("groups"), tuple(key.name for key in keys)),
         ]
+        pipeline.placed_by = None
         return inputs
+
+
+def distinct_rows(
+    pipeline: Pipeline, scope: Scope, query: Query, columns: Sequence[Computed], bounds: tuple[str, str] | None
+) -> list[Computed]:
+    """Adds the steps of SELECT DISTINCT, and returns the columns in terms of their rows.
+
+    It groups by one struct of all columns, because a key cannot be NULL but its fields can.
+    """
+    if query.emit == "FINAL" or (query.window and query.window.kind != "TUMBLING"):
+        raise SqlError(
+            "SELECT DISTINCT gives each row when it first comes. It takes only a TUMBLING window, without FINAL."
+        )
+    compared = {it.name: it.expression for it in columns if set(columns_in(it.expression)).isdisjoint(bounds or ())}
+    for expression in compared.values():
+        _check_comparable(scope, expression)
+    row, is_table, old_key = StructConstructor(tuple(compared.items())), pipeline.is_table, pipeline.key
+    grouping = Grouping(scope, [row], bounds)
+    key = grouping.after(row, "SELECT")
+    fields: dict[Expression, Expression] = {expression: FieldAccess(key, name) for name, expression in compared.items()}
+    results = [
+        replace(
+            it, expression=FieldAccess(key, it.name) if it.name in compared else grouping.after(it.expression, "SELECT")
+        )
+        for it in columns
+    ]
+    grouping.after(Call("COUNT", star=True), "SELECT")
+    grouping.add_steps(pipeline, query, None, None)
+    if is_table:
+        pipeline.key = (replace(pipeline.key[0], is_made_up=True),)
+        pipeline.details = tuple((it.expression,) for it in results)
+        return results
+    kept = [next((fields[it] for it in part.equals if it in fields), None) for part in old_key]
+    parts = [replace(part, equals=(it,)) for part, it in zip(old_key, kept, strict=True) if it is not None]
+    pipeline.key = tuple(parts) if len(parts) == len(old_key) else ()
+    pipeline.is_table = pipeline.is_placed = False
+    pipeline.rekey()
+    return results
+
+
+def _check_comparable(scope: Scope, value: Expression) -> None:
+    if contains(scope.type_of(value), lambda type: isinstance(type, MapType)):
+        raise SqlError(f"DISTINCT cannot compare maps, but {scope.text(value)} holds one.", value.position)
+
+
+def _only_if(condition: Expression | None, argument: Expression) -> Expression:
+    """An argument must not fail for a row that FILTER leaves out."""
+    if condition is None or isinstance(argument, Literal | ColumnReference):
+        return argument
+    return Case((When(condition, argument),), at=argument.at)
 
 
 def _never_called(*_: object) -> None:
@@ -151,9 +239,9 @@ def _never_called(*_: object) -> None:
 
 def _is_total(call: Computed) -> bool:
     match call.expression:
-        case Call("COUNT"):
+        case Call("COUNT", is_distinct=False, where=None):
             return True
-        case Call("SUM"):
+        case Call("SUM", is_distinct=False, where=None):
             return call.type.kind in ("INTEGER", "BIGINT", "DOUBLE")
         case _:
             return False

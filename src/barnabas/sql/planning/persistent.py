@@ -10,7 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from barnabas.sql.catalog import Catalog, Change, Column, QueryPlan, Source
-from barnabas.sql.catalog.plans import Aggregate, Computed, Filter, Keep, Select, Stamp, Step, Write
+from barnabas.sql.catalog.plans import Aggregate, Computed, Filter, Join, Keep, Select, Stamp, Step, Write
 from barnabas.sql.errors import SqlError
 from barnabas.sql.formats import Format, formats_of
 from barnabas.sql.language import statements as tree
@@ -18,10 +18,12 @@ from barnabas.sql.language.expressions import Cast, DecimalLiteral, DoubleLitera
 from barnabas.sql.planning import properties
 from barnabas.sql.planning.definitions import TABLE_STORE, already_there, schema_for
 from barnabas.sql.planning.facts import Facts, SchemaWanted, Topic, text_property
-from barnabas.sql.planning.names import find_source, name_of_type
+from barnabas.sql.planning.grouping import STORE
+from barnabas.sql.planning.names import Names, find_source, name_of_type
 from barnabas.sql.planning.pipeline import Pipeline, with_keys_placed, without_unused_columns
 from barnabas.sql.planning.queries import plan_query
 from barnabas.sql.planning.scope import Scope
+from barnabas.sql.planning.subqueries import scope_of
 from barnabas.sql.planning.upgrades import check_source_upgrade, upgraded
 from barnabas.sql.planning.windows import kept_at_most
 from barnabas.sql.types import DecimalType, Field
@@ -37,8 +39,7 @@ def needs(
     topic = _topic_of(statement, catalog, session)
     if not statement.properties.keys() & {"KEY_SCHEMA_ID", "VALUE_SCHEMA_ID"}:
         return topic, ()
-    query = statement.query
-    names = [relation.name for relation in (query.source, *(join.right for join in query.joins))]
+    names = [relation.name for relation in statement.query.sources]
     formats = _formats(statement, [find_source(name, catalog) for name in names], session, has_key=True)
     return topic, _schemas_by_id(topic, *formats)
 
@@ -56,13 +57,20 @@ def _topic_of(statement: tree.CreateAsSelect, catalog: Catalog, session: Mapping
 
 
 def _formats(
-    statement: tree.CreateAsSelect, sources: Sequence[Source], session: Mapping[str, object], *, has_key: bool
+    statement: tree.CreateAsSelect,
+    sources: Sequence[Source],
+    session: Mapping[str, object],
+    *,
+    has_key: bool,
+    has_row_in_key: bool = False,
 ) -> tuple[Format, Format]:
     """Those of the WITH clause, or else those of the leftmost source."""
     inherited: Format | None = sources[0].key_format
     removes_key = not has_key and bool(statement.query.partition_by)
     if removes_key:
         inherited = Format("NONE")
+    elif has_row_in_key and sources[0].key_format.name in ("NONE", "KAFKA", "DELIMITED"):
+        inherited = Format("JSON")
     elif has_key and sources[0].key_format.name == "NONE":
         inherited = properties.default_format(session, "key")
     key, value = formats_of(statement.properties, key=inherited, value=sources[0].value_format)
@@ -77,7 +85,7 @@ def _result(
     """The steps before the projection, the key's columns, and the value's."""
     if query.limit is not None:
         raise SqlError("A persistent query never ends, so it can have no LIMIT.")
-    for source in scope.sources.values():
+    for source in scope.reads:
         if source.kind == "TABLE" and source.window:
             raise SqlError(
                 f"A persistent query cannot read the windowed {source}. Declare a stream over its topic instead."
@@ -87,6 +95,9 @@ def _result(
     for part in pipeline.key:
         choices = ([column for column in columns if column.expression == one] for one in part.equals)
         chosen = next(filter(None, choices), None)
+        if part.is_made_up:
+            keys.append(Field(Names(it.name for it in columns).near("ROWKEY"), part.field.type))
+            continue
         if chosen is None:
             raise SqlError(f"The SELECT list of {name} must include {part.text}.")
         if len(chosen) > 1:
@@ -105,8 +116,8 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
     if warning := already_there(statement, catalog):
         return warning
     name, topic = statement.name, _topic_of(statement, catalog, facts.properties)
-    scope = Scope(statement.query, catalog, facts)
-    sources = list(scope.sources.values())
+    scope = scope_of(statement.query, catalog, facts)
+    sources = scope.reads
     pipeline, keys, values = _result(statement.query, name, scope, facts)
     if statement.kind != (kind := "TABLE" if pipeline.is_table else "STREAM"):
         raise SqlError(f"The query gives a {kind.lower()}, so write CREATE {kind}.")
@@ -118,7 +129,7 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
         statement.kind,
         topic,
         columns,
-        *_formats(statement, sources, facts.properties, has_key=bool(keys)),
+        *_formats(statement, sources, facts.properties, has_key=bool(keys), has_row_in_key=pipeline.has_row_in_key),
         pipeline.window,
         properties.event_time_of(statement.properties, columns),
         is_derived=True,
@@ -135,7 +146,7 @@ def create_as_select(statement: tree.CreateAsSelect, catalog: Catalog, facts: Fa
         check_source_upgrade(replaced, target)
         if running := catalog.own_query(name):
             query = upgraded(running, query, statement.query.window, facts)
-    windows = next((step.windows for step in query.steps if isinstance(step, Aggregate)), None)
+    windows = next((it.windows for it in query.steps if isinstance(it, Aggregate) and it.store == store), None)
     like = _model_topic(sources, facts)
     new_topic = properties.topic_for(
         target, statement.properties, facts, like, windows.retention_ms if windows else None
@@ -150,7 +161,9 @@ def _within_retention(steps: tuple[Step, ...], statement: tree.CreateAsSelect) -
     if most is None or most < 0 or window is None or window.retention_ms is not None:
         return steps
     return tuple(
-        replace(it, windows=kept_at_most(it.windows, most)) if isinstance(it, Aggregate) and it.windows else it
+        replace(it, windows=kept_at_most(it.windows, most))
+        if isinstance(it, Aggregate) and it.windows and it.store == STORE
+        else it
         for it in steps
     )
 
@@ -176,7 +189,8 @@ def _writing(pipeline: Pipeline, values: tuple[Computed, ...], target: Source) -
     if time := target.timestamp:
         keys = [key.name for key in target.key_columns]
         steps.append(Stamp(time, keys.index(time.column) if time.column in keys else None))
-    store = next((step.store for step in steps if isinstance(step, Aggregate)), None)
+    last = next((step for step in reversed(steps) if isinstance(step, Aggregate | Join)), None)
+    store = last.store if isinstance(last, Aggregate) and pipeline.is_table else None
     if pipeline.is_table and store is None:
         store, is_filtered = TABLE_STORE, any(isinstance(step, Filter) for step in steps)
         steps.append(Keep(store, target.key_columns, target.value_columns, drops_absent=is_filtered))
@@ -196,7 +210,7 @@ def insert_into(statement: tree.InsertInto, catalog: Catalog, facts: Facts) -> C
     if any(column.role in ("HEADERS", "HEADER") for column in target.columns):
         raise SqlError(f"The {target} has header columns, so no query can insert into it.")
     id = _id_of_insert(statement, catalog, facts)
-    pipeline, keys, values = _result(statement.query, target.name, Scope(statement.query, catalog, facts), facts)
+    pipeline, keys, values = _result(statement.query, target.name, scope_of(statement.query, catalog, facts), facts)
     if pipeline.is_table:
         raise SqlError(f"The query gives a table, so it cannot insert into the {target}.")
     types = {column.name: column.type for column in target.value_columns}

@@ -10,11 +10,13 @@ from msgspec.structs import replace
 from barnabas.sql.catalog import KeyWindow
 from barnabas.sql.catalog.plans import (
     Aggregate,
+    Computed,
     Explode,
     Filter,
     Join,
     Keep,
     Read,
+    Regroup,
     Rekey,
     Repartition,
     Select,
@@ -22,18 +24,21 @@ from barnabas.sql.catalog.plans import (
     all_steps,
 )
 from barnabas.sql.formats import Format
-from barnabas.sql.language.expressions import Expression
+from barnabas.sql.language.expressions import Expression, columns_in
 from barnabas.sql.planning.facts import Facts, text_property
-from barnabas.sql.planning.scope import Scope, columns_in
 from barnabas.sql.types import Field
 
 
 class KeyPart(msgspec.Struct, frozen=True):
-    """`equals` holds the expressions that have the value of this part of the key. `text` names it in errors."""
+    """`equals` holds the expressions that have the value of this part of the key. `text` names it in errors.
+
+    A part that `is_made_up` is no column of the statement, so a persistent query adds one for it.
+    """
 
     field: Field
     equals: tuple[Expression, ...]
     text: str
+    is_made_up: bool = False
 
 
 class Pipeline(msgspec.Struct):
@@ -43,21 +48,28 @@ class Pipeline(msgspec.Struct):
     window: KeyWindow | None
     placed_by: Format | None
     """The format whose bytes have chosen each key's partition. None is the format of internal topics."""
+    details: tuple[tuple[Expression, ...], ...] = ()
+    """The expressions for what else the key tells: each bound of its window, or each column of SELECT DISTINCT."""
+    is_placed: bool = True
+    """Not after a new key, until the records have moved."""
 
-    @classmethod
-    def reading(cls, alias: str, scope: Scope) -> Pipeline:
-        source = scope.sources[alias]
-        columns = tuple((field.name, scope.origins[field.name][1]) for field in scope.fields_of(alias))
-        references = [scope.column(alias, field.name) for field in source.key_columns]
-        key = tuple(
-            KeyPart(field, (reference,), f"the key column {scope.text(reference)}")
-            for field, reference in zip(source.key_columns, references, strict=True)
-        )
-        return cls([Read(source, columns)], key, source.kind == "TABLE", source.window, source.key_format)
+    @property
+    def has_state(self) -> bool:
+        return any(isinstance(step, Keep | Aggregate | Join) for step in self.steps)
 
     @property
     def key_fields(self) -> tuple[Field, ...]:
         return tuple(part.field for part in self.key)
+
+    @property
+    def has_row_in_key(self) -> bool:
+        """As in the table of SELECT DISTINCT."""
+        return bool(self.details) and self.window is None
+
+    def rekey(self) -> None:
+        """Gives a stream's records the key that `key` describes, without a window."""
+        self.steps.append(Rekey(tuple(Computed(it.field.name, it.field.type, it.equals[0]) for it in self.key)))
+        self.window, self.details = None, ()
 
     def is_keyed_by(self, *expressions: Expression) -> bool:
         return len(self.key) == len(expressions) and all(
@@ -66,14 +78,15 @@ class Pipeline(msgspec.Struct):
 
 
 def without_unused_columns(steps: Sequence[Step]) -> tuple[Step, ...]:
-    """Reads and keeps only the columns of the sources that some expression names."""
-    expressions = (expression for step in all_steps(tuple(steps)) for expression in expressions_of(step))
-    used = {name for expression in expressions for name in columns_in(expression)}
+    """Reads and keeps only the columns of the sources and subqueries that some expression names."""
+    used = {name for step in all_steps(tuple(steps)) for name in _columns_of(step)}
 
     def pruned(step: Step) -> Step:
         match step:
             case Read():
                 return replace(step, columns=tuple(pair for pair in step.columns if pair[0] in used))
+            case Select(ends_subquery=True):
+                return replace(step, columns=tuple(column for column in step.columns if column.name in used))
             case Keep():
                 return replace(step, columns=tuple(field for field in step.columns if field.name in used))
             case Join():
@@ -81,8 +94,21 @@ def without_unused_columns(steps: Sequence[Step]) -> tuple[Step, ...]:
             case _:
                 return step
 
-    first_select = next(number for number, step in enumerate(steps) if isinstance(step, Select))
-    return (*map(pruned, steps[:first_select]), *steps[first_select:])
+    last = last_select(steps)
+    fewer = (*map(pruned, steps[:last]), *steps[last:])
+    return fewer if fewer == tuple(steps) else without_unused_columns(fewer)
+
+
+def last_select(steps: Sequence[Step]) -> int:
+    """The place of the step that gives the query's own columns."""
+    return max(number for number, step in enumerate(steps) if isinstance(step, Select))
+
+
+def _columns_of(step: Step) -> list[str]:
+    if isinstance(step, Regroup):
+        return list(step.key)
+    expressions = [it.expression for it in step.calls] if isinstance(step, Aggregate) else expressions_of(step)
+    return [name for expression in expressions for name in columns_in(expression)]
 
 
 def with_keys_placed(steps: tuple[Step, ...], facts: Facts) -> tuple[Step, ...]:
@@ -96,7 +122,8 @@ def repartitioned(steps: tuple[Step, ...], name: str = "input") -> tuple[Step, .
     placed, has_moved = list[Step](), False
     for step in steps:
         if isinstance(step, Keep | Aggregate | Join) and not has_moved:
-            placed.append(Repartition(name, gathers=True))
+            is_taken = any(isinstance(it, Repartition) and it.name == name for it in steps)
+            placed.append(Repartition(f"{name}-input" if is_taken else name, gathers=True))
         match step:
             case Repartition():
                 placed.append(Repartition(step.name, gathers=not has_moved))
