@@ -62,7 +62,8 @@ class BrokerParts(BrokerContext):
         self.log_dirs: Final = LogDirs(self)
         self.repairs: Final = Repairs(self, self.log_dirs, None if self.tiering is None else self.tiering.copy_of)
         self.audit: Final = audit_log(settings, self.environment, "broker", self.image)
-        self.forwarder: Final = Forwarder(self.controller, self.applied, lambda: self.rng.randbytes(16))
+        changes = self.channel_to_controller("changes", is_hopeless=lambda: self.relay.is_left_alone)
+        self.forwarder: Final = Forwarder(self.controller, self.applied, lambda: self.rng.randbytes(16), changes)
         self.topic_creation: Final = AutoTopicCreation(
             self.forwarder, self.spawn, settings, self.cache, self.audit, self.refusals
         )

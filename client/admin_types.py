@@ -272,6 +272,18 @@ class QuorumReplica:
 
 
 @dataclass(frozen=True, slots=True)
+class PolicyStatus:
+    """The rule of Open Policy Agent that a Barnabas controller asks. `trouble` says why OPA does not decide.
+
+    `defaults` are the settings that the policy sees for a topic without any of its own.
+    """
+
+    url: str
+    trouble: str | None
+    defaults: Mapping[str, str]
+
+
+@dataclass(frozen=True, slots=True)
 class QuorumDescription:
     """The metadata quorum. `listeners`: the addresses of each voter as host:port, if the cluster reports them.
 
@@ -285,6 +297,7 @@ class QuorumDescription:
     observers: Sequence[QuorumReplica]
     listeners: Mapping[int, Sequence[str]]
     listener_name: str = "CONTROLLER"
+    policy: PolicyStatus | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,7 @@ from typing import Final
 
 from barnabas.controller.partitions.election import changes_after_min_isr
 from barnabas.controller.partitions.topics import check_count
-from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.context import Policy, RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.configs import CLUSTER_DEFAULT, AlterOperation, ConfigsDelta, ResourceKey, changed_list
 from barnabas.metadata.group_configs import validate_group_configs
@@ -55,10 +55,12 @@ Changes = dict[str, str | None]
 
 
 def handle_incremental_alter_configs(
-    state: ControllerState, request: IncrementalAlterConfigsRequest, _: RequestContext, *, by_link: bool = False
+    state: ControllerState, request: IncrementalAlterConfigsRequest, context: RequestContext, *, by_link: bool = False
 ) -> Result[MetadataRecord, IncrementalAlterConfigsResponse]:
     """A resource that is named twice fails, and so does one with a duplicate key."""
-    batch = _Batch(state, ((resource.resource_type, resource.resource_name) for resource in request.resources))
+    batch = _Batch(
+        state, context.policy, ((resource.resource_type, resource.resource_name) for resource in request.resources)
+    )
     response = IncrementalAlterConfigsResponse()
     for resource in request.resources:
         answer = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse(
@@ -77,10 +79,12 @@ def handle_incremental_alter_configs(
 
 
 def handle_alter_configs(
-    state: ControllerState, request: AlterConfigsRequest, _: RequestContext
+    state: ControllerState, request: AlterConfigsRequest, context: RequestContext
 ) -> Result[MetadataRecord, AlterConfigsResponse]:
     """Settings that the request does not name are removed."""
-    batch = _Batch(state, ((resource.resource_type, resource.resource_name) for resource in request.resources))
+    batch = _Batch(
+        state, context.policy, ((resource.resource_type, resource.resource_name) for resource in request.resources)
+    )
     response = AlterConfigsResponse()
     for resource in request.resources:
         answer = AlterConfigsResponse.AlterConfigsResourceResponse(
@@ -100,8 +104,9 @@ def handle_alter_configs(
 class _Batch:
     """The changes of one request, resource by resource."""
 
-    def __init__(self, state: ControllerState, resources: Iterable[ResourceKey]) -> None:
+    def __init__(self, state: ControllerState, policy: Policy, resources: Iterable[ResourceKey]) -> None:
         self._state = state
+        self._policy = policy
         self._times = Counter(resources)
         self._records: list[ConfigRecord] = []
 
@@ -140,12 +145,14 @@ class _Batch:
                 _check_defaults_of_tiers(state, brokers)
             _check_min_isr(state, resource, changes)
         _check_exists(state, resource)
-        for name, value in changes.items():
+        records = [
+            ConfigRecord(resource_type=resource[0], resource_name=resource[1], name=name, value=value)
+            for name, value in changes.items()
             # Brokers get unchanged values too, because this makes them reload a renewed key store.
-            if value != current.get(name) or resource[0] == ResourceType.BROKER:
-                self._records.append(
-                    ConfigRecord(resource_type=resource[0], resource_name=resource[1], name=name, value=value)
-                )
+            if value != current.get(name) or resource[0] == ResourceType.BROKER
+        ]
+        self._policy.check(state, records)
+        self._records += records
 
     def records(self) -> list[MetadataRecord]:
         """The records for all changes and their consequences."""

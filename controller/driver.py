@@ -15,11 +15,13 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 import trio
+from msgspec.structs import replace
 
 from barnabas.controller.controller import Controller, Decision, FellSilent
 from barnabas.controller.events import log_balancer, log_broker_changes, log_unclean_elections
 from barnabas.controller.forwarded import handle_once
 from barnabas.controller.partitions.balancer import BalancerDecision
+from barnabas.controller.policy.verdicts import Verdicts
 from barnabas.controller.record_log import QuorumLog, RecordLog
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.mutation_quota import MutationQuota
@@ -29,16 +31,18 @@ from barnabas.protocol.error_replies import error_reply
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.replicated.runtime import Runtime
+from barnabas.replicated.runtime import Result, Runtime
 from barnabas.runtime.environment import wall_clock_ms
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Histogram
 from barnabas.runtime.principal import ANONYMOUS, Principal
 from barnabas.server.due_decisions import DueDecisions
+from barnabas.server.requests.apis import UNDER_POLICY
 from barnabas.server.requests.throttling import ask_to_pause
 from barnabas.server.settings.unusable_settings import unusable_settings
 
 if TYPE_CHECKING:
+    from barnabas.controller.policy.gate import PolicyGate
     from barnabas.server.quorum.committed_batch import CommittedBatch
     from barnabas.server.quorum.driver import LeaderInfo
     from barnabas.server.timers import TimerSource
@@ -59,6 +63,7 @@ class ControllerDriver:
         formatted: Sequence[bytes] = (),
         clock_ms: Callable[[], int] = wall_clock_ms,
         mutations: MutationQuota | None = None,
+        gate: PolicyGate | None = None,
     ) -> None:
         """`formatted`: the records with which a new cluster was formatted."""
         self._clock_ms: Final = clock_ms
@@ -68,6 +73,7 @@ class ControllerDriver:
         )
         self.latency: Final = Histogram()
         """Seconds from a request to its reply."""
+        self.gate: Final = gate
         self._quorum = quorum
         self._due: Final = DueDecisions(timers, trio.current_time, self._next_deadline, self._decide_what_is_due)
         self._formatted = formatted
@@ -138,7 +144,7 @@ class ControllerDriver:
         mutations = self._mutations.of_request(quotas, principal.name, client_id, request.API_KEY, version, started)
         context = RequestContext(version, started, principal, self._clock_ms(), mutations)
 
-        def decide() -> Decision:
+        def decide(context: RequestContext) -> Decision:
             return handle_once(self.controller, request_id, request, context, self._quorum.end_offset)
 
         def done(outcome: ResponseMessage | WireError) -> None:
@@ -149,7 +155,35 @@ class ControllerDriver:
                 ask_to_pause(outcome, round(1000 * mutations.pause))
             reply(outcome)
 
-        self._decide(decide, done)
+        if self.gate is None or request.API_KEY not in UNDER_POLICY:
+            self._decide(lambda: decide(context), done)
+        else:
+            verdicts = Verdicts(principal)
+            judged = replace(context, policy=verdicts)
+            self.gate.admit(verdicts, lambda: self._attempt(lambda: decide(judged), verdicts, done))
+
+    def _attempt(self, decide: Callable[[], Decision], verdicts: Verdicts, done: Callable[[Any], None]) -> None:
+        """Make the decision, unless it needs more verdicts."""
+
+        def judged() -> Decision:
+            try:
+                decision = decide()
+                # Handlers judge item by item, but the items of a request can add up to something else.
+                verdicts.check(self.controller.state, decision.records)
+            except WireError:
+                if not verdicts.open:
+                    raise
+            else:
+                if not verdicts.open:
+                    return decision
+            return Result([], None, waits=False)
+
+        def ended(outcome: object) -> None:
+            if outcome is not None:
+                verdicts.open.clear()
+                done(outcome)
+
+        self._decide(judged, ended)
 
     def heartbeat_connection_closed(self, broker_id: int, broker_epoch: int) -> None:
         """The connection with this broker's heartbeats has closed."""

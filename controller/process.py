@@ -23,6 +23,8 @@ from barnabas.controller.driver import ControllerDriver
 from barnabas.controller.handlers import broker_heartbeat, decide, envelope, quorum  # noqa: F401 - needed soon
 from barnabas.controller.metrics import ControllerStatus, add_controller_metrics, add_quorum_metrics
 from barnabas.controller.parts import ControllerParts
+from barnabas.controller.policy.gate import PolicyGate
+from barnabas.controller.policy.opa import configured_opa
 from barnabas.controller.self_registration import ControllerIdentity, register
 from barnabas.controller.settings import controller_config
 from barnabas.controller.state.mutation_quota import MutationQuota
@@ -153,6 +155,8 @@ class _ControllerNode:
         self._metrics = metrics
         self._to_controllers = network_to(controller_listener(settings), settings, environment.network)
         self._timers = Timers()
+        opa = configured_opa(settings, environment.network)
+        self._gate = None if opa is None else PolicyGate(opa)
         self._audit = audit_log(settings, environment, "controller", lambda: self._driver.controller.image)
         self._table = ApiTable(self._features, (home.owner.cluster_id, home.owner.node_id))
         self._server = Server(
@@ -205,6 +209,8 @@ class _ControllerNode:
             if http is not None:
                 nursery.start_soon(http.serve)
             nursery.start_soon(self._register)
+            if self._gate is not None:
+                nursery.start_soon(self._gate.run)
             if self._settings.list(VOTERS):
                 nursery.start_soon(watch_voters, self._settings, self._owner.cluster_id, lambda: self._quorum.voters)
             if self._audit is not None:
@@ -260,6 +266,7 @@ class _ControllerNode:
             metadata_log.bootstrap_records,
             environment.clock_ms,
             mutations,
+            self._gate,
         )
         self._status = ControllerStatus(self._driver, self._quorum)
         quorum_handlers = QuorumHandlers(self._quorum, environment.clock_ms)

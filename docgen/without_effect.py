@@ -20,7 +20,8 @@ OF_NODES: Final[Mapping[str, tuple[str, ...]]] = {
         "remote.log.metadata.*",
         "remote.log.storage.manager.*",
     ),
-    _JAVA: ("*.policy.class.name", "*.plugin.class", "client.quota.callback.class", "security.providers"),
+    f"{_JAVA}. Use [a policy in Open Policy Agent](../operate/policies.md)": ("*.policy.class.name",),
+    _JAVA: ("*.plugin.class", "client.quota.callback.class", "security.providers"),
     "a node cannot get tokens with an assertion, so it does not start with another value": (
         "sasl.oauthbearer.assertion.*",
     ),

@@ -20,15 +20,18 @@ import trio
 
 from barnabas.broker.channels.controller_channel import ControllerChannel, ControllerUnavailable
 from barnabas.metadata.image import MetadataImage
+from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.protocol import codec, framing
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.error_replies import errors_of
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages import response_class
+from barnabas.protocol.messages.create_topics import CreateTopicsRequest
 from barnabas.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
 from barnabas.protocol.types import Part
 from barnabas.runtime.principal import ANONYMOUS, BROKER, Principal
+from barnabas.server.requests.apis import UNDER_POLICY
 from barnabas.server.requests.dispatch import Request
 
 _LENGTH_BYTES: Final = 4
@@ -71,9 +74,14 @@ class Forwarder:
         channel: ControllerChannel,
         wait_until: Callable[[Callable[[MetadataImage], bool]], Awaitable[None]],
         new_id: Callable[[], bytes] = lambda: os.urandom(16),
+        for_policy: ControllerChannel | None = None,
     ) -> None:
-        """`wait_until` waits for an image of this broker. `new_id` returns 16 random bytes."""
+        """`wait_until` waits for an image of this broker. `new_id` returns 16 random bytes.
+
+        `for_policy` takes the requests that may wait for Open Policy Agent, so that no others wait behind them.
+        """
         self._channel = channel
+        self._for_policy = for_policy or channel
         self._wait_until = wait_until
         self._new_id = new_id
 
@@ -96,7 +104,8 @@ class Forwarder:
             return not answers or ErrorCode.NOT_CONTROLLER not in set(errors_of(answers[0]))
 
         patience = patience_of(message)
-        response = await self._channel.send(envelope, is_final=is_final, patience=patience)
+        channel = self._for_policy if _may_wait_for_policy(message) else self._channel
+        response = await channel.send(envelope, is_final=is_final, patience=patience)
         assert isinstance(response, EnvelopeResponse)
         if not answers:
             error = ErrorCode.of(response.error_code)
@@ -106,6 +115,12 @@ class Forwarder:
         with trio.move_on_after(min(_CATCHING_UP, patience / 2)):
             await self._wait_until(lambda image: image.offset >= response.metadata_offset)
         return answers[0]
+
+
+def _may_wait_for_policy(message: RequestMessage) -> bool:
+    if isinstance(message, CreateTopicsRequest):
+        return any(topic.name not in INTERNAL_TOPICS for topic in message.topics)
+    return message.API_KEY in UNDER_POLICY
 
 
 def patience_of(message: RequestMessage) -> float:

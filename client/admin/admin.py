@@ -117,10 +117,16 @@ class Admin(TrioClient):
         return await topics_admin.delete_topics(self.cluster, names, self._timeout_ms)
 
     async def create_partitions(
-        self, totals: Mapping[str, int], *, assignments: Mapping[str, Sequence[Sequence[int]]] | None = None
+        self,
+        totals: Mapping[str, int],
+        *,
+        assignments: Mapping[str, Sequence[Sequence[int]]] | None = None,
+        validate_only: bool = False,
     ) -> dict[str, BrokerError | None]:
         """Increase each topic's partition count to the given total. `assignments` places the new partitions."""
-        return await topics_admin.create_partitions(self.cluster, totals, assignments or {}, self._timeout_ms)
+        return await topics_admin.create_partitions(
+            self.cluster, totals, assignments or {}, self._timeout_ms, validate_only=validate_only
+        )
 
     async def describe_configs(self, kind: int, names: Iterable[str]) -> dict[str, list[ConfigValue] | BrokerError]:
         """Describe the settings of these resources.

@@ -10,6 +10,7 @@ from barnabas.client.admin_types import (
     ClusterDescription,
     FeatureLevels,
     PartitionReplicas,
+    PolicyStatus,
     QuorumDescription,
     QuorumReplica,
 )
@@ -200,7 +201,13 @@ def quorum_of(response: DescribeQuorumResponse) -> QuorumDescription:
         [_replica(r) for r in quorum.observers],
         {n.node_id: [host_port_text(x.host, x.port) for x in n.listeners] for n in response.nodes},
         next((x.name for n in response.nodes for x in n.listeners), "CONTROLLER"),
+        _policy(response) if response.policy_url else None,
     )
+
+
+def _policy(response: DescribeQuorumResponse) -> PolicyStatus:
+    defaults = dict(each.partition("=")[::2] for each in response.policy_defaults)
+    return PolicyStatus(response.policy_url, response.policy_trouble or None, defaults)
 
 
 async def add_raft_voter(cluster: Cluster, controller: int, directory_id: str, listeners: Mapping[str, str]) -> None:

@@ -77,11 +77,17 @@ async def delete_topics(cluster: Cluster, names: Iterable[str], timeout_ms: int)
 
 
 async def create_partitions(
-    cluster: Cluster, totals: Mapping[str, int], placed: Mapping[str, Sequence[Sequence[int]]], timeout_ms: int
+    cluster: Cluster,
+    totals: Mapping[str, int],
+    placed: Mapping[str, Sequence[Sequence[int]]],
+    timeout_ms: int,
+    *,
+    validate_only: bool = False,
 ) -> dict[str, BrokerError | None]:
     """See `Admin.create_partitions`."""
     new = CreatePartitionsRequest
     message = new(
+        validate_only=validate_only,
         timeout_ms=timeout_ms,
         topics=[
             new.CreatePartitionsTopic(

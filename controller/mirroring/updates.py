@@ -16,14 +16,19 @@ from barnabas.controller.mirroring.links import link_named
 from barnabas.controller.partitions.create_partitions import add_partitions
 from barnabas.controller.partitions.topics import check_count, create_topic
 from barnabas.controller.security.acls import mistake_in
-from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.context import Policy, RequestContext
 from barnabas.controller.state.state import ControllerState
-from barnabas.metadata.acls import record_of
+from barnabas.metadata.acls import acl_of, record_of
 from barnabas.metadata.configs import AlterOperation
 from barnabas.metadata.features import Release
 from barnabas.metadata.mirror_records import MirrorLinkRecord, MirrorPartitionRecord, MirrorState, MirrorTopicRecord
 from barnabas.metadata.mirrors import acl_prefix
-from barnabas.metadata.records import MetadataRecord, RemoveAccessControlEntryRecord, ResourceType
+from barnabas.metadata.records import (
+    AccessControlEntryRecord,
+    MetadataRecord,
+    RemoveAccessControlEntryRecord,
+    ResourceType,
+)
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.metadata.topics import Topic, squash
 from barnabas.protocol.acls import Acl, AclOperation, AclPattern, AclPermission, AclResource
@@ -49,7 +54,10 @@ def handle_update_mirror_link(
     if request.acls is not None:
         if request.topics or not link.acls:
             raise WireError(ErrorCode.INVALID_REQUEST, "ACLs come alone, and only for a link that copies them.")
-        return Result([*_acls(state, link, request.acls)], response, atomic=False)
+        allowed, response.error_message = _allowed(state, [*_acls(state, link, request.acls)], context.policy)
+        if response.error_message is not None:
+            response.error_code = ErrorCode.POLICY_VIOLATION
+        return Result(allowed, response, atomic=False)
     records: list[MetadataRecord] = []
     times = Counter(squash(wanted.name) for wanted in request.topics)
     for wanted in request.topics:
@@ -59,9 +67,9 @@ def handle_update_mirror_link(
         try:
             if wanted.name in INTERNAL_TOPICS or times[squash(wanted.name)] > 1:
                 raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION, "The name is internal, or collides with another.")
-            records += (
-                _created(state, link, wanted) if topic is None else [*_changed(state, link, topic, wanted, context)]
-            )
+            new = _created(state, link, wanted) if topic is None else [*_changed(state, link, topic, wanted, context)]
+            context.policy.check(state, new)
+            records += new
         except WireError as error:
             answer.error_code, answer.error_message = error.code, error.message
     check_count([each for each in records if not isinstance(each, MirrorPartitionRecord)])
@@ -112,7 +120,8 @@ def _changed(
         for each in wanted.configs
     ]
     resource = new.AlterConfigsResource(resource_type=ResourceType.TOPIC, resource_name=topic.name, configs=configs)
-    decision = handle_incremental_alter_configs(state, new(resources=[resource]), context, by_link=True)
+    unjudged = replace(context, policy=Policy())  # the caller judges partitions and settings together
+    decision = handle_incremental_alter_configs(state, new(resources=[resource]), unjudged, by_link=True)
     [answer] = decision.reply.responses
     if answer.error_code:
         raise WireError(ErrorCode.of(answer.error_code), answer.error_message)
@@ -131,6 +140,23 @@ def _acls(
             if acl.permission == first and acl not in image:
                 yield record_of(prefix + state.new_uuid()[len(prefix) :], acl)
         yield from (RemoveAccessControlEntryRecord(id=id_) for id_ in gone if image.by_id[id_].permission == second)
+
+
+def _allowed(
+    state: ControllerState, records: list[MetadataRecord], policy: Policy
+) -> tuple[list[MetadataRecord], str | None]:
+    """The records that the policy allows, and its first refusal. Without one of the source's DENYs, no access grows."""
+    acls = {each: acl_of(each) for each in records if isinstance(each, AccessControlEntryRecord)}
+    refused = {record: reason for record in acls if (reason := policy.refusal(state, [record])) is not None}
+    lacks_a_denial = any(acls[record].permission == AclPermission.DENY for record in refused)
+    allowed = [each for each in records if each not in refused and not (lacks_a_denial and _widens(state, each))]
+    return allowed, next((f"{acls[record]}: {reason}" for record, reason in refused.items()), None)
+
+
+def _widens(state: ControllerState, record: MetadataRecord) -> bool:
+    if isinstance(record, RemoveAccessControlEntryRecord):
+        return state.image.acls.by_id[record.id].permission == AclPermission.DENY
+    return isinstance(record, AccessControlEntryRecord) and record.permission_type == AclPermission.ALLOW
 
 
 def _acl(asked: UpdateMirrorLinkRequest.Acl) -> Acl:

@@ -45,6 +45,7 @@ def handle_create_partitions(
         try:
             _check_not_mirrored(state, wanted.name)
             added = [*add_partitions(state, wanted)]
+            context.policy.check(state, added)
             context.mutations.add(len(added))
             records += added
         except WireError as error:

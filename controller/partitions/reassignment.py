@@ -14,7 +14,7 @@ from barnabas.controller.partitions.election import rules_for
 from barnabas.controller.partitions.partition_change import change_partition
 from barnabas.controller.partitions.reassignment_steps import arriving_replicas, planned, planned_factor, taken_back
 from barnabas.controller.partitions.topics import check_count, check_replicas
-from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.context import Policy, RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.records import MetadataRecord, PartitionChangeRecord
 from barnabas.metadata.restored_topics import is_being_restored
@@ -36,7 +36,7 @@ _Ongoing = ListPartitionReassignmentsResponse.OngoingPartitionReassignment
 
 
 def handle_alter_partition_reassignments(
-    state: ControllerState, request: AlterPartitionReassignmentsRequest, _: RequestContext
+    state: ControllerState, request: AlterPartitionReassignmentsRequest, context: RequestContext
 ) -> Result[MetadataRecord, AlterPartitionReassignmentsResponse]:
     """Since v1 a request may forbid changes of the replication factor. Each partition succeeds or fails by itself."""
     if not request.topics:
@@ -45,7 +45,7 @@ def handle_alter_partition_reassignments(
     response = AlterPartitionReassignmentsResponse(
         error_message=None, allow_replication_factor_change=request.allow_replication_factor_change
     )
-    changes = _Changes(state, request.allow_replication_factor_change)
+    changes = _Changes(state, context.policy, request.allow_replication_factor_change)
     for topic in request.topics:
         altered = _Altered(name=topic.name)
         response.responses.append(altered)
@@ -63,9 +63,10 @@ def handle_alter_partition_reassignments(
 class _Changes:
     """The changes of one request. If it names a partition twice, the second plan is applied after the first."""
 
-    def __init__(self, state: ControllerState, may_change_factor: bool) -> None:
+    def __init__(self, state: ControllerState, policy: Policy, may_change_factor: bool) -> None:
         self.records: list[MetadataRecord] = []
         self._state = state
+        self._policy = policy
         self._may_change_factor = may_change_factor
         self._changed: dict[PartitionKey, PartitionImage] = {}
 
@@ -88,13 +89,16 @@ class _Changes:
     def _planned(self, partition: PartitionImage, replicas: list[int]) -> PartitionChangeRecord | None:
         state = self._state
         check_replicas(state, replicas)
+        change = begun(state, partition, replicas)
+        # The policy comes first, so that a plan can ask it with a request that may not change the factor.
+        self._policy.check(state, [] if change is None else [change])
         factor = planned_factor(partition)
         if not self._may_change_factor and len(replicas) != factor:
             raise WireError(
                 ErrorCode.INVALID_REPLICATION_FACTOR,
                 f"The replication factor is changed from {factor} to {len(replicas)}",
             )
-        return begun(state, partition, replicas)
+        return change
 
     def _cancelled(self, partition: PartitionImage) -> PartitionChangeRecord | None:
         if not partition.is_reassigning:

@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from barnabas.controller.state.context import RequestContext
-from barnabas.controller.state.mutation_quota import Mutations
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.placement.new_partitions import UsableBroker, place_replicas
 from barnabas.metadata.records import (
@@ -48,6 +47,7 @@ def handle_create_topics(
             continue
         try:
             created, topic_records = create_topic(state, wanted)
+            context.policy.check(state, topic_records)
             context.mutations.add(created.num_partitions)
         except WireError as error:
             created = _Created(name=wanted.name, error_code=error.code, error_message=error.message)
@@ -289,17 +289,18 @@ def handle_delete_topics(
     both = {result.topic_id for result in deleted if result.error_code == ErrorCode.INVALID_REQUEST}
     deleted = [result for result in deleted if result.topic_id not in both or result.error_code != ErrorCode.NONE]
     for result in deleted:
-        _count(state, result, context.mutations)
+        _admit(state, result, context)
     records = [RemoveTopicRecord(topic_id=result.topic_id) for result in deleted if result.error_code == ErrorCode.NONE]
     check_count(records)
     return Result(records, DeleteTopicsResponse(responses=refused + deleted))
 
 
-def _count(state: ControllerState, deleted: _Deleted, mutations: Mutations) -> None:
-    """Refuse the deletion if the client must pause first."""
+def _admit(state: ControllerState, deleted: _Deleted, context: RequestContext) -> None:
+    """Refuse the deletion if the policy forbids it, or if the client must pause first."""
     if deleted.error_code == ErrorCode.NONE:
         try:
-            mutations.add(len(state.image.topics.by_id[deleted.topic_id]))
+            context.policy.check(state, [RemoveTopicRecord(topic_id=deleted.topic_id)])
+            context.mutations.add(len(state.image.topics.by_id[deleted.topic_id]))
         except WireError as error:
             deleted.error_code, deleted.error_message = error.code, error.message or error.code.text
 

@@ -30,7 +30,7 @@ _MOST_DELETED: Final = 10_000
 
 
 def handle_create_acls(
-    state: ControllerState, request: CreateAclsRequest, _: RequestContext
+    state: ControllerState, request: CreateAclsRequest, context: RequestContext
 ) -> Result[MetadataRecord, CreateAclsResponse]:
     """An ACL that already exists is not an error. If one ACL is refused, the others are still created."""
     check_can_have_acls(state)
@@ -41,7 +41,9 @@ def handle_create_acls(
         try:
             acl = _checked(creation)
             if acl not in state.image.acls and acl not in new:
-                new[acl] = record_of(state.new_uuid(), acl)
+                record = record_of(state.new_uuid(), acl)
+                context.policy.check(state, [record])
+                new[acl] = record
         except WireError as error:
             result.error_code, result.error_message = error.code, error.message
         response.results.append(result)

@@ -2,10 +2,28 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 
 from barnabas.controller.state.mutation_quota import Mutations
+from barnabas.controller.state.state import ControllerState
+from barnabas.metadata.records import MetadataRecord
+from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.runtime.principal import ANONYMOUS, Principal
+
+
+class Policy:
+    """Judges the records of one item of a request. This one allows everything; see `controller/policy/`."""
+
+    def refusal(self, state: ControllerState, records: Sequence[MetadataRecord]) -> str | None:
+        """The reason against these records, if there is one."""
+        return None
+
+    def check(self, state: ControllerState, records: Sequence[MetadataRecord]) -> None:
+        """Raises POLICY_VIOLATION if there is a reason against these records."""
+        if (reason := self.refusal(state, records)) is not None:
+            raise WireError(ErrorCode.POLICY_VIOLATION, reason)
 
 
 class RequestContext(msgspec.Struct, frozen=True):
@@ -18,3 +36,4 @@ class RequestContext(msgspec.Struct, frozen=True):
     clock_ms: int = 0
     mutations: Mutations = msgspec.field(default_factory=Mutations)
     """Counts the partitions that the client creates and deletes."""
+    policy: Policy = Policy()

@@ -50,12 +50,18 @@ class DescribeQuorumResponse(ResponseMessage, kw_only=True):
     error_message: str | None = ""
     topics: list[DescribeQuorumResponse.TopicData] = []
     nodes: list[DescribeQuorumResponse.Node] = []
+    policy_url: str = ""
+    policy_trouble: str = ""
+    policy_defaults: list[str] = []
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("error_code", "int16", (0, 32767), None, None, -1, 0, False, True),
         ("error_message", "string", (2, 32767), (2, 32767), None, -1, "", True, True),
         ("topics", "[]TopicData", (0, 32767), None, None, -1, (), False, True),
         ("nodes", "[]Node", (2, 32767), None, None, -1, (), False, True),
+        ("policy_url", "string", (0, 32767), None, (0, 32767), 10000, "", True, True),
+        ("policy_trouble", "string", (0, 32767), None, (0, 32767), 10001, "", True, True),
+        ("policy_defaults", "[]string", (0, 32767), None, (0, 32767), 10002, (), True, True),
     )
     NAME: ClassVar[str] = "DescribeQuorumResponse"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 2)

@@ -52,7 +52,7 @@ class AclsImage(msgspec.Struct, frozen=True):
     def changed_by(self, record: AccessControlEntryRecord | RemoveAccessControlEntryRecord) -> AclsImage:
         """The image after one more record."""
         if isinstance(record, AccessControlEntryRecord):
-            acl = _acl(record)
+            acl = acl_of(record)
             others = self._by_pattern.get(_pattern(acl), frozenset())
             return AclsImage(self.by_id.set(record.id, acl), self._by_pattern.set(_pattern(acl), others | {acl}))
         if record.id not in self.by_id:
@@ -83,7 +83,7 @@ def record_of(acl_id: bytes, acl: Acl) -> AccessControlEntryRecord:
     )
 
 
-def _acl(record: AccessControlEntryRecord) -> Acl:
+def acl_of(record: AccessControlEntryRecord) -> Acl:
     acl = Acl(
         AclResource(record.resource_type),
         record.resource_name,

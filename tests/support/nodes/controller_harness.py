@@ -8,7 +8,7 @@ from typing import Any
 
 from barnabas.controller.config import ControllerConfig
 from barnabas.controller.controller import Controller
-from barnabas.controller.state.context import RequestContext
+from barnabas.controller.state.context import Policy, RequestContext
 from barnabas.controller.state.mutation_quota import MutationQuota, Mutations
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
@@ -64,6 +64,7 @@ class ControllerHarness:
     """An active controller, and how brokers and administrators use it. `now` is the time, in seconds."""
 
     def __init__(self, seed: int = 1, **config: Any) -> None:
+        self.policy = Policy()
         self.now = 100.0
         self.random = random.Random(seed)
         self.log = MemoryLog()
@@ -94,7 +95,7 @@ class ControllerHarness:
         version = request.VERSIONS[1] if version is None else version
         quotas = self.image.quotas
         self.mutations = self._mutation_quota.of_request(quotas, "u", "c", request.API_KEY, version, self.now)
-        context = RequestContext(version, self.now, principal, round(1000 * self.now), self.mutations)
+        context = RequestContext(version, self.now, principal, round(1000 * self.now), self.mutations, self.policy)
         return self._submit(lambda: self.controller.handle(request, context, len(self.log.records)))
 
     def advance(self, seconds: float) -> None:

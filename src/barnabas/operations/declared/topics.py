@@ -36,13 +36,16 @@ async def observe_topics(admin: Admin, names: Sequence[str]) -> dict[str, RealTo
 
 
 async def check_topics(admin: Admin, plans: Sequence[TopicPlan]) -> dict[str, Result]:
-    """What the cluster would say to the new topics, settings and replicas. Changes nothing."""
+    """What the cluster would say to the new topics, settings, partitions and replicas. Changes nothing."""
     results = {plan.wanted.name: Result() for plan in plans}
     for new in _batches([plan.wanted for plan in plans if plan.creates]):
         await _create(admin, new, results, validate_only=True)
     for configs in _batches([(plan.wanted.name, plan.config) for plan in plans if plan.config]):
         for name, error in (await admin.alter_configs(TOPIC, dict(configs), validate_only=True)).items():
             results[name].note(error)
+    for totals in _batches([(plan.wanted.name, plan.partitions) for plan in plans if plan.real and plan.partitions]):
+        for name, error in (await admin.create_partitions(dict(totals), validate_only=True)).items():
+            results[name].note(error if _is_by_policy(error) else None)
     if resized := [plan for plan in plans if plan.replicas]:
         await _change_replicas(admin, resized, results, validate_only=True)
     return results
@@ -138,6 +141,25 @@ async def _change_replicas(
             errors = await admin.alter_partition_reassignments(proposed(current, racks, factor, hosts))
             result.note(next(filter(None, errors.values()), None))
             result.waits.append(MOVING)
+        elif plan.real is not None and (await admin.describe_quorum()).policy is not None:
+            result.note(await _policy_on_replicas(admin, plan, list(racks)[:factor]))
+
+
+async def _policy_on_replicas(admin: Admin, plan: TopicPlan, brokers: Sequence[int]) -> BrokerError | None:
+    """A reassignment has no `validate_only`. This one always fails, but the controller asks its policy first."""
+    old = plan.real.replicas if plan.real else ()
+    targets = {(plan.wanted.name, index): brokers for index, each in enumerate(old) if len(each) != len(brokers)}
+    try:
+        errors = await admin.alter_partition_reassignments(targets, allow_replication_factor_change=False)
+    except BrokerError as error:
+        if error.code != ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+            raise
+        return None  # a user who only plans needs no permission to move replicas
+    return next(filter(_is_by_policy, errors.values()), None)
+
+
+def _is_by_policy(error: BrokerError | None) -> bool:
+    return error is not None and error.code == ErrorCode.POLICY_VIOLATION
 
 
 def _placed(plan: TopicPlan) -> dict[Place, Sequence[int]]:

@@ -163,3 +163,11 @@ FORWARDED: Final = frozenset(key for key, served in APIS.items() if served.forwa
 OWN: Final = frozenset(key for key in APIS if key >= ApiKey.ALTER_MIRROR_LINK)
 """The APIs that Apache Kafka does not have. Its tools call them UNKNOWN, so only our own client is told of them."""
 TELLING_OF_BROKERS: Final = frozenset(key for key, served in APIS.items() if served.tells_of_brokers)
+
+UNDER_POLICY: Final = frozenset(
+    {
+        *(ApiKey.CREATE_TOPICS, ApiKey.DELETE_TOPICS, ApiKey.CREATE_PARTITIONS, ApiKey.ALTER_PARTITION_REASSIGNMENTS),
+        *(ApiKey.ALTER_CONFIGS, ApiKey.INCREMENTAL_ALTER_CONFIGS, ApiKey.CREATE_ACLS, ApiKey.UPDATE_MIRROR_LINK),
+    }
+)
+"""The APIs that change topics or create ACLs. Only these can wait for Open Policy Agent (`controller/policy/`)."""

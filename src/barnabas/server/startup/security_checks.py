@@ -61,6 +61,7 @@ _BUILT_IN: Final[Mapping[str, tuple[str, ...]]] = {
     "group.streams.topology.description.plugin.class": (),
 }
 """The settings that name Java classes, with those of Kafka's own classes whose work Barnabas does."""
+_USE_OPA: Final = "; write the policy for Open Policy Agent, and set barnabas.policy.opa.url (docs/operate/policies.md)"
 
 _PER_LISTENER_ONLY: Final = (
     "connection.failed.authentication.delay.ms",
@@ -138,6 +139,7 @@ def _wrong_value(settings: Settings, name: str) -> str | None:
         package, _, own = text.removeprefix("class ").rpartition(".")
         if own not in known or (package and not package.startswith("org.apache.kafka.")):
             instead = f"; it has only Kafka's own {', '.join(known)}" if known else ""
+            instead += _USE_OPA if ".policy." in setting else ""
             return f"Barnabas cannot run Java classes such as {given.reference or text}{instead}"
         settings.free_text(name)  # it has the effect that it asks for
     if setting.startswith("sasl.oauthbearer.assertion.") and not _is_default(settings, name):

@@ -126,7 +126,9 @@ class Model(MemoryConnections):
             self.configs |= {(topic.name, key): value for key, value in topic.configs.items()}
         return {topic.name: Fields(topic_id=topic.name) for topic in new}
 
-    async def create_partitions(self, totals):
+    async def create_partitions(self, totals, validate_only=False):
+        if validate_only:
+            return dict.fromkeys(totals)
         return {name: self._write(self.partitions, name, total) for name, total in totals.items()}
 
     async def delete_topics(self, names):
