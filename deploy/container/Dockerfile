@@ -1,5 +1,5 @@
 # A replacement for Apache Kafka's image. It runs a broker, a controller, or both. See docs/operate/containers.md.
-# It also runs the registry, Connect, SQL and the console. See docs/operate/services.md.
+# It also runs the registry, Connect, SQL, the console and the bridge. See docs/operate/services.md.
 # From the root of a checkout: docker build -f deploy/container/Dockerfile -t barnabas .
 
 ARG BASE=debian:trixie-slim
@@ -8,7 +8,7 @@ FROM ${BASE} AS build
 RUN apt-get update \
     && apt-get install -y --no-install-recommends gcc git libc6-dev python3-dev python3-venv
 COPY . /src
-ARG EXTRAS=security,tiered,operator,console,connect,sql
+ARG EXTRAS=security,tiered,operator,console,connect,sql,bridge
 RUN python3 -m venv /opt/barnabas \
     && /opt/barnabas/bin/pip install --no-cache-dir --constraint /src/constraints.txt "/src[${EXTRAS}]" \
     # pip succeeds even if the compiled module does not build.

@@ -1,6 +1,6 @@
 # Three nodes on one machine: docker compose -f deploy/container/compose.yml up --wait
 # Clients on the machine use localhost:9092,localhost:9093,localhost:9094; other containers use node-1:19092.
-# With `--profile services` before `up`, the registry, Connect, SQL and the console start too. They need
+# With `--profile services` before `up`, the registry, Connect, SQL, the console and the bridge start too. They need
 # BROKERS_ON=127.0.0.1 in the file .env, which keeps other machines from the brokers. See docs/operate/services.md.
 
 x-node: &node
@@ -117,6 +117,14 @@ services:
       BARNABAS_CONSOLE_CONNECT_URL: http://connect:8083
       BARNABAS_CONSOLE_SQL_URL: http://sql:8088
     ports: ["127.0.0.1:8080:8080"]
+  bridge:
+    <<: *service
+    command: barnabas bridge --config /etc/kafka/services/bridge.properties
+    environment:
+      BARNABAS_BRIDGE_BOOTSTRAP_SERVERS: *brokers
+      BARNABAS_BRIDGE_SCHEMA_REGISTRY_URL: http://registry:8081
+      BARNABAS_BRIDGE_BASIC_AUTH_USER_INFO: services:$${file:/etc/kafka/secrets/users:services}
+    ports: ["127.0.0.1:8082:8082"]
 
 volumes:
   node-1:

@@ -73,10 +73,10 @@ outside:
   annotations: {}
 
 # The Secret that says who may log in to the services below (docs/operate/services.md). Its key `users` has lines such
-# as `anna: secret`. SQL and Connect log in as `services`. Each key becomes a file in /etc/kafka/secrets.
+# as `anna: secret`. The services log in as `services`. Each key becomes a file in /etc/kafka/secrets.
 usersSecret: ""
 
-# The chart connects the enabled services to each other. All four take the values that `connect` shows.
+# The chart connects the enabled services to each other. All five take the values that `connect` shows.
 connect:
   enabled: false
   replicas: 1
@@ -113,6 +113,14 @@ sql:
 console:
   enabled: false
   # At most 1, because the console keeps its logins in memory.
+  replicas: 1
+  settings: {}
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 1Gi}
+
+bridge:
+  enabled: false
   replicas: 1
   settings: {}
   resources:

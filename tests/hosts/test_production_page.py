@@ -49,7 +49,7 @@ def set_up(desk, nodes):
     assert all(f"https://node-3.example:{port}" in said for port in (8080, 8081, 8083, 8088)), said
     for node in nodes[:3]:
         assert node.run("systemd-analyze verify --man=no /etc/systemd/system/multi-user.target.wants/barnabas*") == ""
-    users = {"barnabas", *(f"barnabas-{role}" for role in ("registry", "connect", "sql", "console"))}
+    users = {"barnabas", *(f"barnabas-{role}" for role in ("registry", "connect", "sql", "console", "bridge"))}
     assert nodes[2].processes().keys() == users
     for user in users:
         part = user.partition("-")[2]
@@ -67,7 +67,7 @@ def use_as_anna(desk, own_host):
 
 def use(desk, nodes):
     use_as_anna(desk, "desk")
-    assert len(desk.run(f"{USER} scrape").split()) == 7
+    assert len(desk.run(f"{USER} scrape").split()) == 8
     assert_three_replicas(desk)
 
 
@@ -124,7 +124,7 @@ def grow(desk, nodes):
     after = nodes[2].processes()
     assert {user for user in before if before[user] == after[user]} == {"barnabas", "barnabas-registry"}
     desk.run(ADMIN + scripts_under("Change a setting")[0])
-    assert len(desk.run(f"{USER} scrape").split()) == 9
+    assert len(desk.run(f"{USER} scrape").split()) == 10
 
 
 def rotate_a_service(desk, nodes):

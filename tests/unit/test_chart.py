@@ -172,13 +172,16 @@ def test_brokers_find_their_zone_on_every_release(release: str, value: str, sour
     assert ("initContainers" in spec) == bool(of_kind(objects, "ClusterRole")) == (source == "node")
 
 
-@pytest.mark.parametrize(("role", "prefix"), [("connect", "schema.registry"), ("sql", "ksql.schema.registry")])
+@pytest.mark.parametrize(
+    ("role", "prefix"), [("connect", "schema.registry"), ("sql", "ksql.schema.registry"), ("bridge", "schema.registry")]
+)
 def test_the_login_survives_other_providers_and_goes_to_no_other_registry(role: str, prefix: str) -> None:
     def settings_with(line: str) -> dict[str, str]:
         files = of_kind(render(*WITH_SERVICES, f"{role}.settings." + line.replace(".", "\\.")), "ConfigMap")
         return dict(each.split("=") for each in files[f"kafka-barnabas-{role}"]["data"][f"{role}.properties"].split())
 
     settings, login = settings_with("config.providers=env"), f"{prefix}.basic.auth.user.info"
+    login = "basic.auth.user.info" if role == "bridge" else login
     assert settings["config.providers"] == "env,chart"
     assert settings[login].startswith("services:${chart:")
     assert login not in settings_with(f"{prefix}.url=http://elsewhere")
@@ -191,7 +194,7 @@ def test_a_pod_runs_one_broker() -> None:
 
 def test_services_roll_without_a_spare_pod_if_told_so() -> None:
     found = [each for each in render(*WITH_SERVICES, "sql.maxUnavailable=1") if each["kind"] == "Deployment"]
-    assert sorted(each["spec"]["strategy"]["rollingUpdate"]["maxUnavailable"] for each in found) == [0, 0, 0, 1]
+    assert sorted(each["spec"]["strategy"]["rollingUpdate"]["maxUnavailable"] for each in found) == [0, 0, 0, 0, 1]
 
 
 @pytest.mark.parametrize(("values", "kind"), [([], "preferred"), (["requireZones=true"], "required")])

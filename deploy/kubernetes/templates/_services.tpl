@@ -1,6 +1,6 @@
 {{/* The port of each service that is enabled, as YAML. With --reuse-values, an older release has no such values. */}}
 {{- define "barnabas.services" -}}
-{{- range $role, $port := dict "registry" 8081 "connect" 8083 "sql" 8088 "console" 8080 }}
+{{- range $role, $port := dict "registry" 8081 "connect" 8083 "sql" 8088 "console" 8080 "bridge" 8082 }}
 {{- if (index $.Values $role | default dict).enabled }}
 {{ $role }}: {{ $port | quote }}
 {{- end }}
@@ -54,6 +54,9 @@
     "ksql.streams.state.dir" "/var/lib/kafka/data/sql"
 ) -}}
 {{- $called = dict "registry" "ksql.schema.registry" "connect" "ksql.connect" -}}
+{{- else if eq $role "bridge" -}}
+{{- $_ := set $settings "kafka.bootstrap.servers" $brokers -}}
+{{- $called = dict "registry" "schema.registry" -}}
 {{- else -}}
 {{- $host := printf "%s-console.%s" $prefix $root.Release.Namespace -}}
 {{- $settings = merge $settings (dict
@@ -72,7 +75,7 @@
 {{- if and $url (eq $url (dig (print $setting ".url") $url $settings)) -}}
 {{- $settings = merge $settings (dict
     (print $setting ".url") $url
-    (print $setting ".basic.auth.user.info") (printf "services:${chart:%s:services}" $users)
+    (print (ternary "" (print $setting ".") (eq $role "bridge")) "basic.auth.user.info") (printf "services:${chart:%s:services}" $users)
     "config.providers.chart.class" "org.apache.kafka.common.config.provider.FileConfigProvider"
 ) -}}
 {{- $providers := append (get $settings "config.providers" | splitList ",") "chart" -}}

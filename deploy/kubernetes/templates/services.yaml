@@ -1,5 +1,5 @@
-{{- /* The registry, Connect, SQL and the console. All that they must remember is in Kafka. */ -}}
-{{- $commands := dict "registry" "registry" "connect" "connect, worker" "sql" "sql, server" "console" "console" }}
+{{- /* The registry, Connect, SQL, the console and the bridge. All that they must remember is in Kafka. */ -}}
+{{- $commands := dict "registry" "registry" "connect" "connect, worker" "sql" "sql, server" "console" "console" "bridge" "bridge" }}
 {{- range $role, $port := include "barnabas.services" . | fromYaml }}
 {{- $own := index $.Values $role }}
 {{- $name := printf "%s-%s" (include "barnabas.name" $) $role }}

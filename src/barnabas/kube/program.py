@@ -2,6 +2,7 @@
 
 from typing import Any, Final
 
+from barnabas.kube.bridges.reconciler import Bridges
 from barnabas.kube.cluster.pools import PoolReconciler
 from barnabas.kube.connect.connectors import Connectors
 from barnabas.kube.connect.workers import ConnectClusters
@@ -19,4 +20,5 @@ RECONCILERS: Final[list[type[Reconciler[Any, Any]]]] = [
     ConnectClusters,
     Connectors,
     MirrorLinks,
+    Bridges,
 ]

@@ -15,7 +15,7 @@ import yaml
 CHART = Path(__file__).parents[3] / "deploy" / "kubernetes"
 CLUSTER_ID = "Hk3dhZ0TRvW2mbqUfvXAcg"
 ZONE = "zone-a"
-SERVICES = ("registry", "connect", "sql", "console")
+SERVICES = ("registry", "connect", "sql", "console", "bridge")
 WITH_SERVICES = ("usersSecret=logins", *(f"{name}.enabled=true" for name in SERVICES))
 
 

@@ -27,12 +27,12 @@ def web():
 
 
 def tour(name, own_host):
-    """As Anna: a query, a connector that reads Avro, and the console. She reaches nothing outside `shop.`."""
+    """As Anna: a query, a connector that reads Avro, the bridge and the console. She reaches nothing outside `shop.`."""
     services = access_of("anna").services
     urls = {role: service.first_url for role, service in services.items()}
     user, password = services["sql"].login.split(":", 1)
     with web() as http, socket.create_server(("", 0)) as server:
-        for role, path in {"registry": "subjects", "connect": "connectors"}.items():
+        for role, path in {"registry": "subjects", "connect": "connectors", "bridge": "topics"}.items():
             assert http.get(f"{urls[role]}/{path}").status_code == 401
         front = http.get(urls["console"]).raise_for_status()
         console = f"{urls['console']}/{front.url.path.split('/')[1]}"
@@ -51,6 +51,12 @@ def tour(name, own_host):
 
         schema = {"schema": '"string"'}
         assert http.post(f"{urls['registry']}/subjects/payroll-value/versions", json=schema).status_code == 403
+
+        record = {"value_schema": '"string"', "records": [{"value": "tea"}]}
+        avro = {"content-type": "application/vnd.kafka.avro.v2+json"}
+        assert http.post(f"{urls['bridge']}/topics/payroll", json=record, headers=avro).status_code == 403
+        made = http.post(f"{urls['bridge']}/topics/shop.{name}.http", json=record, headers=avro)
+        assert made.is_success, made.text
 
         sink = {
             "connector.class": "io.confluent.connect.http.HttpSinkConnector",

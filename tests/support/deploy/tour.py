@@ -33,6 +33,7 @@ def tour(urls: dict[str, str], password: str | None, probes: list[str], seconds:
             assert http.get(f"{urls['registry']}/subjects").status_code == 401
             assert http.get(f"{urls['connect']}/connectors").status_code == 401
             assert http.post(f"{urls['sql']}/ksql", json={"ksql": "SHOW TOPICS;"}).status_code == 401
+            assert http.get(f"{urls['bridge']}/topics").status_code == 401
             assert front.url.path.endswith("/login")
             [token] = re.findall(r'name="form-token" content="(\w+)"', front.text)
             good(http.post(f"{console}/login", data={"_token": token, "user": "admin", "password": password}))
@@ -46,7 +47,15 @@ def tour(urls: dict[str, str], password: str | None, probes: list[str], seconds:
         for page, word in {"schemas": "orders-value", "connectors": "New connector", "sql/queries": "TOTALS"}.items():
             text = good(http.get(f"{console}/{page}")).text
             assert word in text, (page, text[-3000:])
+        produce_over_http(http, urls["bridge"], "orders-by-http")
         deliver_an_order(http, urls["connect"], seconds, own_host)
+
+
+def produce_over_http(http: httpx.Client, bridge: str, topic: str) -> None:
+    """The bridge registers the schema."""
+    body = {"value_schema": '"string"', "records": [{"value": "tea"}]}
+    headers = {"content-type": "application/vnd.kafka.avro.v2+json"}
+    assert good(http.post(f"{bridge}/topics/{topic}", json=body, headers=headers)).json()["offsets"][0]["offset"] == 0
 
 
 def deliver_an_order(http: httpx.Client, worker: str, seconds: float, own_host: str) -> None:

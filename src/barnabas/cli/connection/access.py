@@ -47,7 +47,7 @@ _SECURITY: Final = ("security.", "sasl.", "ssl.")
 _REGISTRY: Final = ("schema.registry.", "basic.auth.")
 
 
-SERVICE_URLS: Final = {role: f"barnabas.{role}.url" for role in ("registry", "connect", "sql", "console")}
+SERVICE_URLS: Final = {role: f"barnabas.{role}.url" for role in ("registry", "connect", "sql", "console", "bridge")}
 """The settings with which a client's file names the cluster's services."""
 
 

@@ -32,7 +32,7 @@ app = noun("Set up an encrypted cluster and its services: certificates, users, s
 
 _Directory = Annotated[Path, typer.Option("--dir", metavar="DIR", help="The directory with the CA.")]
 _Services = Annotated[
-    list[str] | None, typer.Option("--services", metavar="HOST", help="A host with all four services.")
+    list[str] | None, typer.Option("--services", metavar="HOST", help="A host with all five services.")
 ]
 _Registry = Annotated[
     list[str] | None, typer.Option("--registry", metavar="HOST,...", help="Hosts of the schema registry.")
@@ -40,6 +40,7 @@ _Registry = Annotated[
 _Connect = Annotated[list[str] | None, typer.Option("--connect", metavar="HOST,...", help="Hosts of Connect workers.")]
 _Sql = Annotated[list[str] | None, typer.Option("--sql", metavar="HOST,...", help="Hosts of SQL servers.")]
 _Console = Annotated[list[str] | None, typer.Option("--console", metavar="HOST", help="The host of the console.")]
+_Bridge = Annotated[list[str] | None, typer.Option("--bridge", metavar="HOST,...", help="Hosts of the HTTP bridge.")]
 _DEFAULT: Final = Path("secure")
 _NAME: Final = re.compile(r"[\w.@-]+")
 
@@ -63,6 +64,7 @@ def init(
     connect: _Connect = None,
     sql: _Sql = None,
     console: _Console = None,
+    bridge: _Bridge = None,
     as_json: AsJson = False,
 ) -> None:
     """Create a CA, certificates, users, ACLs and all files for a new cluster. Prints the next steps.
@@ -74,7 +76,7 @@ def init(
 
     _check_name(user, "--user")
     nodes = parse_hosts(hosts)
-    plan = Plan(nodes, Path(config_dir)).extended((), _placed(services, registry, connect, sql, console))
+    plan = Plan(nodes, Path(config_dir)).extended((), _placed(services, registry, connect, sql, console, bridge))
     plan = plan.with_logins(
         {role: Login(next_user(role, None, [user]), new_password()) for role in plan.missing_logins}
     )
@@ -111,6 +113,7 @@ def add(
     connect: _Connect = None,
     sql: _Sql = None,
     console: _Console = None,
+    bridge: _Bridge = None,
     as_json: AsJson = False,
 ) -> None:
     """Add brokers or services to a cluster from `secure init`. For a new service, the cluster must be running.
@@ -119,7 +122,7 @@ def add(
     """
     from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
 
-    brokers, placed = parse_hosts(hosts or ()), _placed(services, registry, connect, sql, console)
+    brokers, placed = parse_hosts(hosts or ()), _placed(services, registry, connect, sql, console, bridge)
     if not brokers and not any(placed.values()):
         raise UsageError("name the host of a new broker, or a service, as in --connect HOST")
     folder = Folder(directory)
@@ -143,6 +146,7 @@ def remove(
     connect: _Connect = None,
     sql: _Sql = None,
     console: _Console = None,
+    bridge: _Bridge = None,
     yes: Yes = False,
     as_json: AsJson = False,
 ) -> None:
@@ -152,7 +156,7 @@ def remove(
     """
     from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
 
-    folder, placed = Folder(directory), _placed(services, registry, connect, sql, console)
+    folder, placed = Folder(directory), _placed(services, registry, connect, sql, console, bridge)
     before = folder.plan()
     plan = without(before, placed)
     gone = [(role, host) for role, on in before.services.items() for host in on if host in placed[role]]

@@ -19,7 +19,7 @@ from barnabas.net.addresses import host_port_text
 from barnabas.protocol.acls import Acl
 
 _BY_ROLE: Final = {service.role: service for service in SERVICES.values() if isinstance(service, ProductionService)}
-ROLES: Final = {role: _BY_ROLE[role] for role in ("registry", "connect", "sql", "console")}
+ROLES: Final = {role: _BY_ROLE[role] for role in ("registry", "connect", "sql", "console", "bridge")}
 """Each calls only those before it."""
 PROMETHEUS: Final = "prometheus"
 _SEES_NAMES: Final = Grant("CLUSTER", "kafka-cluster", "DESCRIBE_CONFIGS")

@@ -9,9 +9,10 @@ from barnabas.connect.client import ConnectClient, WorkerError
 from barnabas.kube.api.objects import GROUP, SECRET, Key, Object, key_of, timestamp
 from barnabas.kube.certificates.authority import first_of
 from barnabas.kube.cluster.access import cluster_key
-from barnabas.kube.connect import tls, workers
+from barnabas.kube.connect import workers
 from barnabas.kube.connect.spec import CONNECT, CONNECTOR, ConnectorSpec, ConnectorStatus, Restarts
 from barnabas.kube.connect.steps import Connector, Running, Step, config_of, has_rested, next_step
+from barnabas.kube.entities import api_tls
 from barnabas.kube.entities.secrets import texts_in
 from barnabas.kube.runtime.kinds import NotReady, Outcome, Refused
 from barnabas.kube.runtime.reconciler import Context, Reconciler, Watch
@@ -68,7 +69,7 @@ class Connectors(Reconciler[ConnectorSpec, ConnectorStatus]):
         secret = await self.context.api.get(SECRET, connect.namespace, workers.secret_of(connect))
         if not (password := texts_in(secret).get("password")):
             raise NotReady("ClusterNotReady", f"the KafkaConnect {connect} has no workers yet")
-        trusted = texts_in(secret).get(tls.CA_FILE)
+        trusted = texts_in(secret).get(api_tls.CA_FILE)
         return ConnectClient(
             workers.url_of(connect, encrypts=bool(trusted)),
             login=f"{workers.API_USER}:{password}",

@@ -1,27 +1,23 @@
 """Keeps the workers of a KafkaConnect."""
 
-from collections.abc import Iterator
+from collections.abc import Mapping
 from typing import ClassVar, Final, TypeAlias
 
 from msgspec import to_builtins
 
 from barnabas.kube.api.objects import (
     GROUP,
-    MANAGED,
-    OPERATOR,
-    VOLUME_CLAIM,
     Key,
     Object,
     annotations_of,
-    has_labels,
     key_of,
 )
 from barnabas.kube.cluster.names import NAMESPACE, RESTORE_PAGE
 from barnabas.kube.cluster.spec import KAFKA
-from barnabas.kube.cluster.template import PodTemplate, idle_rules
-from barnabas.kube.connect import groups, tls
-from barnabas.kube.connect.spec import CONNECT, ConnectSpec, ConnectStatus, ConnectTemplate
-from barnabas.kube.entities import workloads
+from barnabas.kube.cluster.template import idle_rules
+from barnabas.kube.connect import groups
+from barnabas.kube.connect.spec import CONNECT, ConnectSpec, ConnectStatus
+from barnabas.kube.entities import api_tls, pod_checks, workloads
 from barnabas.kube.entities.connections import Credentials, credentials_of
 from barnabas.kube.entities.secrets import Secrets, texts_in
 from barnabas.kube.entities.settings import merged
@@ -34,7 +30,6 @@ Connect: TypeAlias = Resource[ConnectSpec, ConnectStatus]
 API_USER: Final = "admin"
 _ADOPT: Final = f"{GROUP}/adopt"
 _PORT: Final = 8083
-_VOLUMES: Final = ("secret", "configMap", "emptyDir", "persistentVolumeClaim", "csi", "image")
 _UNUSED: Final = ("version", "jvmOptions", "jmxOptions", "metricsConfig", "logging")
 _DEFAULTS: Final = {
     **groups.DEFAULTS,
@@ -70,8 +65,17 @@ def worker_settings(spec: ConnectSpec, credentials: Credentials, *, encrypts: bo
         defaults["authentication.method"] = "AUTO"
         fixed["listeners"] = f"https://0.0.0.0:{_PORT}"
         fixed["listeners.https.ssl.keystore.type"] = "PEM"
-        fixed["listeners.https.ssl.keystore.location"] = f"{FOLDER}/{tls.SERVER_FILE}"
+        fixed["listeners.https.ssl.keystore.location"] = f"{FOLDER}/{api_tls.SERVER_FILE}"
     return merged(defaults, spec.config, {name: value for name, value in fixed.items() if value is not None})
+
+
+def _wants_tls(spec: ConnectSpec, url: str | None, stored: Mapping[str, str]) -> bool:
+    """Workers keep the scheme that their clients know. `stored` has the entries of their Secret."""
+    if spec.api_tls is not None:
+        return spec.api_tls
+    if stored:
+        return api_tls.SERVER_FILE in stored
+    return url.startswith("https:") if url else spec.tls is not None or spec.authentication is not None
 
 
 def _beside(context: Context, kafka: Object) -> list[Key]:
@@ -82,21 +86,23 @@ def _beside(context: Context, kafka: Object) -> list[Key]:
 class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
     kind = CONNECT
     watches = (*(Watch(each, by_owner) for each in workloads.TYPES), Watch(KAFKA.type, _beside))
-    permissions: ClassVar = {**workloads.PERMISSIONS, VOLUME_CLAIM: ("get",)}
+    permissions: ClassVar = workloads.PERMISSIONS | pod_checks.PERMISSIONS
     interval = 30
 
     async def reconcile(self, resource: Connect) -> Outcome[ConnectStatus]:
         spec, secrets = resource.spec, Secrets(self.context, resource)
-        await self._check_pod(resource)
+        await pod_checks.check_pod(self.context, resource.namespace, spec.template.pod, spec.template.connect_container)
         warnings = self._check_group(resource)
         credentials = await credentials_of(spec, secrets)
         stored = await secrets.own(secret_of(resource.key))
         _check_adopted(resource, stored)
         password = workloads.password_of(stored)
         service = Key(resource.namespace, f"{resource.name}-connect-api")
-        encrypts = tls.is_wanted(spec, resource.status.url, texts_in(stored))
+        encrypts = _wants_tls(spec, resource.status.url, texts_in(stored))
         certificates = (
-            tls.files_of(service, texts_in(stored), self.context.now(), self.context.dns_domain) if encrypts else {}
+            api_tls.files_of(service, texts_in(stored), self.context.now(), self.context.dns_domain, "connect")
+            if encrypts
+            else {}
         )
         workload = Workload(
             name=f"{resource.name}-connect",
@@ -108,14 +114,17 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
             password=password,
             settings=worker_settings(spec, credentials, encrypts=encrypts),
             files={**credentials.files, **certificates, "users": f"{API_USER}: {password}\n"},
-            other_secrets=[await secrets.read(name) for name in _secrets_in(spec.template)],
+            other_secrets=[
+                await secrets.read(name)
+                for name in pod_checks.secrets_in(spec.template.pod, spec.template.connect_container)
+            ],
             resources=spec.resources,
             additions=spec.template,
             container=spec.template.connect_container,
         )
         waiting = await workloads.keep_workload(self.context, resource, workload)
         if encrypts:
-            await secrets.write(f"{service.name}-cert", {"ca.crt": certificates[tls.CA_FILE]})
+            await secrets.write(f"{service.name}-cert", {"ca.crt": certificates[api_tls.CA_FILE]})
         url = url_of(resource.key, encrypts=encrypts)
         status = ConnectStatus(url, spec.replicas, f"{workloads.NAME_LABEL}={workload.name}")
         warnings += [f"spec.{name} has no effect" for name in _UNUSED if name in to_builtins(spec)]
@@ -135,21 +144,6 @@ class ConnectClusters(Reconciler[ConnectSpec, ConnectStatus]):
                 warnings.append(text)
         return sorted(warnings)
 
-    async def _check_pod(self, connect: Connect) -> None:
-        """The pods run their author's code, so they get nothing that belongs to a node or to the operator."""
-        pod = connect.spec.template.pod or PodTemplate()
-        if (connect.namespace, pod.service_account_name) == (self.context.namespace, OPERATOR):
-            raise Refused("NotAllowed", "workers cannot have the operator's service account")
-        if (connect.spec.template.connect_container.security_context or {}).get("privileged"):
-            raise Refused("NotAllowed", "workers cannot be privileged")
-        for volume in pod.volumes:
-            if others := volume.keys() - {"name", *_VOLUMES}:
-                raise Refused("NotAllowed", f"a volume is one of {', '.join(_VOLUMES)}, and not {min(others)}")
-            if name := _text_at(volume, "persistentVolumeClaim", "claimName"):
-                claim = await self.context.api.get(VOLUME_CLAIM, connect.namespace, name)
-                if claim is None or has_labels(claim, MANAGED):
-                    raise Refused("NotAllowed", f"the claim {name} does not exist, or belongs to a node")
-
 
 def _check_adopted(connect: Connect, settings: Object | None) -> None:
     """A restore keeps the annotations of the workers' Secret, and drops its owner."""
@@ -163,15 +157,3 @@ def _check_adopted(connect: Connect, settings: Object | None) -> None:
             "restored workers would use their original's Kafka, databases and buckets. Check bootstrapServers and the "
             f"connectors, and then annotate this KafkaConnect with {_ADOPT}={scope}. See {RESTORE_PAGE}",
         )
-
-
-def _secrets_in(template: ConnectTemplate) -> Iterator[str]:
-    mounted = [_text_at(each, "secret", "secretName") for each in (template.pod or PodTemplate()).volumes]
-    named = [_text_at(each, "valueFrom", "secretKeyRef", "name") for each in template.connect_container.env]
-    return filter(None, mounted + named)
-
-
-def _text_at(value: object, *path: str) -> str | None:
-    for name in path:
-        value = value.get(name) if isinstance(value, dict) else None
-    return value if isinstance(value, str) else None

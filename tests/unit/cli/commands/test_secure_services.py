@@ -43,8 +43,8 @@ def contents(directory):
 def test_only_nodes_have_a_super_users_certificate(secure, files):
     before = contents(files)
     said = secure("renew", "c", "apart")
-    assert (said.out.count("a node's certificate"), said.out.count("a service's certificate"), said.err) == (1, 5, "")
-    assert len([name for name, content in contents(files).items() if before[name] != content]) == 6
+    assert (said.out.count("a node's certificate"), said.out.count("a service's certificate"), said.err) == (1, 6, "")
+    assert len([name for name, content in contents(files).items() if before[name] != content]) == 7
     certificates = [file for file in files.glob("*/*.pem") if file.name != "authority.pem"]
     assert {file.parent.name + file.name for file in certificates if is_a_nodes(file)} == {
         f"{x}node.pem" for x in "abc"
@@ -104,6 +104,18 @@ def test_a_directory_of_an_earlier_release_gets_a_broker(secure, tmp_path):
     file.write_text("".join(line for line in lines if "metrics.password" not in line))
     assert secure("add", "b").code == 0
     assert "http.listener=127.0.0.1:9292" in (tmp_path / "s" / "b" / "server.properties").read_text()
+
+
+def test_a_cluster_without_a_bridge_gets_one_and_nothing_else_restarts(secure, tmp_path):
+    secure("init", "a", "--registry", "a", "--connect", "a", "--sql", "a", "--console", "a")
+    before = contents(files := tmp_path / "s")
+    assert secure("add", "--bridge", "a,b").code == 0
+    changed = {name for name, content in contents(files).items() if before.get(name, content) != content}
+    assert changed == {"services.json", "prometheus.yml", "client.properties"}
+    text = (files / "b" / "bridge.properties").read_text()
+    assert {"authentication.method=BASIC", "listeners=https://0.0.0.0:8082"} <= {*text.splitlines()}
+    assert "password" not in text
+    assert not is_a_nodes(files / "b" / "bridge.pem")
 
 
 def test_own_settings_of_a_service_are_kept(secure, files):

@@ -6,11 +6,11 @@ import trio
 from barnabas.connect.api import MASK
 from barnabas.kube.api.objects import DEPLOYMENT, MANAGED, OPERATOR, SECRET, Key, timestamp
 from barnabas.kube.certificates.authority import DAY, end_of
-from barnabas.kube.connect import tls
 from barnabas.kube.connect.connectors import Connectors
 from barnabas.kube.connect.spec import CONNECT, CONNECTOR
 from barnabas.kube.connect.steps import Running, config_of, next_step
 from barnabas.kube.connect.workers import ConnectClusters
+from barnabas.kube.entities import api_tls
 from barnabas.kube.entities.secrets import texts_in
 from barnabas.kube.entities.settings import properties_text
 from barnabas.kube.runtime.kinds import Refused
@@ -197,10 +197,10 @@ async def test_only_new_workers_of_a_secure_cluster_get_tls_and_kafkas_users(bef
 
 
 @pytest.mark.parametrize(
-    ("day", "renewed"), [(300, set()), (340, {tls.SERVER_FILE}), (4000, {tls.SERVER_FILE, tls.CA_FILE})]
+    ("day", "renewed"), [(300, set()), (340, {api_tls.SERVER_FILE}), (4000, {api_tls.SERVER_FILE, api_tls.CA_FILE})]
 )
 def test_the_certificates_of_the_api_are_renewed(day, renewed):
-    first = tls.files_of(Key(HOME, "c"), {}, DAY, "cluster.local")
-    later = tls.files_of(Key(HOME, "c"), first, day * DAY, "cluster.local")
+    first = api_tls.files_of(Key(HOME, "c"), {}, DAY, "cluster.local", "connect")
+    later = api_tls.files_of(Key(HOME, "c"), first, day * DAY, "cluster.local", "connect")
     assert {name for name in first if first[name] != later[name]} == renewed
-    assert end_of(later[tls.SERVER_FILE]) > (day + 30) * DAY
+    assert end_of(later[api_tls.SERVER_FILE]) > (day + 30) * DAY

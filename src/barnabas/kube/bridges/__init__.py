@@ -1,0 +1,1 @@
+"""KafkaBridge: the HTTP bridge, for any Kafka cluster."""
