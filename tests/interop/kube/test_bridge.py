@@ -10,7 +10,7 @@ import yaml
 
 from barnabas.kube.entities.secrets import texts_in
 from tests.interop.kube.test_entities import ONE_NODE, apply
-from tests.support.kube.entities import HOME, LISTENER, acls, resource
+from tests.support.kube.entities import LISTENER, acls, resource
 from tests.support.kube.installed import install_operator
 from tests.support.kube.kubelet import Kubelet
 from tests.support.kube.shop import Shop
@@ -32,7 +32,7 @@ def test_the_page(plane):
         apply(shop, resource("KafkaBridge", "web", **bridge["spec"] | registry["spec"] | {"replicas": 1}))
 
         def entry(name, key):
-            return texts_in(plane.get(f"/api/v1/namespaces/{HOME}/secrets/{name}"))[key]
+            return texts_in(plane.get("secrets", name))[key]
 
         [pod] = (each for each in kubelet.pods if each.name.startswith("web-bridge"))
         trust = ssl.create_default_context(cadata=entry("web-bridge-service-cert", "ca.crt"))

@@ -27,7 +27,7 @@ def web():
 
 
 def tour(name, own_host):
-    """As Anna: a query, a connector that reads Avro, the bridge and the console. She reaches nothing outside `shop.`."""
+    """As Anna: a query, a connector that reads Avro, the bridge and the console. She is confined to `shop.`."""
     services = access_of("anna").services
     urls = {role: service.first_url for role, service in services.items()}
     user, password = services["sql"].login.split(":", 1)

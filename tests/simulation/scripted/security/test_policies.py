@@ -2,11 +2,17 @@
 
 import pytest
 
-from barnabas.client.admin import TOPIC
+from barnabas.client.admin import BROKER, TOPIC, Admin, NewTopic
+from barnabas.protocol.messages.create_topics import CreateTopicsRequest
+from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest as Alter
+from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsResponse
+from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
+from barnabas.server.listeners.node_connections import connect_node
 from tests.simulation.mirror import sites
 from tests.simulation.scripted.script import play, until
 from tests.simulation.scripted.security import policies
 from tests.simulation.scripted.security.policies import PATIENCE, URL, FakeOpa
+from tests.simulation.world.cluster import CONTROLLER_PORT
 from tests.simulation.world.doctor import alarms
 
 SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.proof) for seed in range(1, 8))]
@@ -21,6 +27,47 @@ def test_changes_that_race_never_add_up_to_a_violation(seed):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_only_changes_depend_on_opa(seed):
     policies.outage(seed)
+
+
+def test_no_other_route_avoids_the_policy():
+    opa = FakeOpa()
+
+    async def script(cluster):
+        await opa.start(cluster)
+        cluster.start()
+        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        async with cluster.client("client-0") as client:
+            await Admin(client).create_topics([NewTopic("t", 1, 1, {"retention.bytes": "1"})])
+            # Each resource is harmless by itself: t does not inherit the new default until its own value goes.
+            changes = [(BROKER, "", "log.retention.bytes", 0, "9000"), (TOPIC, "t", "retention.bytes", 1, None)]
+            request = Alter(
+                resources=[
+                    Alter.AlterConfigsResource(
+                        resource_type=kind,
+                        resource_name=owner,
+                        configs=[Alter.AlterableConfig(name=name, config_operation=operation, value=value)],
+                    )
+                    for kind, owner, name, operation, value in changes
+                ]
+            )
+            response = await client.ask(request, IncrementalAlterConfigsResponse)
+            assert [each.error_message for each in response.responses] == [policies.TOO_BIG] * 2
+
+            opa.rule = lambda question: ["no"]
+            asked = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name="automatic")])
+            await client.ask(asked, MetadataResponse)
+            assert opa.asked[-1]["topic"]["name"] == "automatic"
+
+        network, host = cluster.network.at("client-0"), cluster.controllers[0].host
+        connection = await connect_node(
+            network, host, CONTROLLER_PORT, "direct", nursery=cluster.nursery, request_timeout=60, connect_timeout=60
+        )
+        direct = CreateTopicsRequest.CreatableTopic(name="direct", num_partitions=1, replication_factor=1)
+        assert (await connection.request(CreateTopicsRequest(topics=[direct]))).topics[0].error_message == "no"
+        assert [topic.name for topic in cluster.newest_image.topics] == ["t"]
+        assert cluster.newest_image.configs.of_topic("t")["retention.bytes"] == "1"
+
+    play(1, script, controllers=1, brokers=1, settings={**URL, "auto.create.topics.enable": True})
 
 
 def test_a_mirror_link_copies_only_what_the_policy_allows():
