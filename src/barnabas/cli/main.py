@@ -36,6 +36,7 @@ SECTIONS: Final[Mapping[str, Mapping[str, str]]] = {
         "controller": "Run a controller.",
         "registry": "Run a schema registry.",
         "connect": "Run a Connect worker.",
+        "bridge": "Run an HTTP bridge, to produce and consume without a Kafka client.",
         "operator": "Run clusters on Kubernetes.",
     },
     "Data": {
@@ -118,6 +119,7 @@ NOUNS: Final[Mapping[str, str]] = {
     "doctor": "barnabas.cli.cluster.doctor",
     "top": "barnabas.cli.top.command",
     "console": "barnabas.cli.console",
+    "bridge": "barnabas.cli.bridge",
     "operator": "barnabas.cli.operator",
     "perf": "barnabas.cli.perf.command",
     "size": "barnabas.cli.size.command",

@@ -55,6 +55,11 @@ def sql_command(config: Path) -> list[str]:
     return _command("sql", [str(config)])
 
 
+def bridge_command(config: Path | None) -> list[str]:
+    """The command line that runs an HTTP bridge."""
+    return _command("bridge", [None if config is None else str(config)])
+
+
 def _command(program: str, arguments: list[object]) -> list[str]:
     return handover.python_command("barnabas.cli.without_typer", program, json.dumps(arguments))
 
@@ -114,12 +119,19 @@ def _sql(overrides: Sequence[str], config: str) -> int:
     return program.run(Path(config), overrides)
 
 
+def _bridge(overrides: Sequence[str], config: str | None) -> int:
+    from barnabas.bridge import program  # noqa: PLC0415 - needs the extra `bridge`
+
+    return program.run(None if config is None else Path(config), overrides)
+
+
 _PROGRAMS: Final[dict[str, Callable[..., int]]] = {
     "dev": _dev,
     "node": _node,
     "registry": _registry,
     "connect": _connect,
     "sql": _sql,
+    "bridge": _bridge,
     "mirrormaker": _mirror_maker,
 }
 

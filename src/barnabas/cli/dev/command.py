@@ -48,7 +48,10 @@ def dev(
     context: typer.Context,
     directory: Directory = DEFAULT_DIRECTORY,
     everything: Annotated[
-        bool, typer.Option("--all", help="Also run the registry, Connect, SQL and the console, with tiered storage.")
+        bool,
+        typer.Option(
+            "--all", help="Also run the registry, Connect, SQL, the bridge and the console, with tiered storage."
+        ),
     ] = False,
     controllers: Annotated[int, typer.Option(metavar="NUMBER", help="How many controllers.")] = 3,
     brokers: Annotated[int, typer.Option(metavar="NUMBER", help="How many brokers.")] = 3,
@@ -98,7 +101,7 @@ def dev(
         context.default_map = {context.invoked_subcommand: {"directory": directory}}  # `dev --dir DIR stop`
         return
     flags = {"schema-registry": schema_registry, "console": console, "connect": connect, "sql": sql}
-    names = (*(services or ()), *(name for name, is_on in flags.items() if is_on or everything))
+    names = (*(services or ()), *(name for name in SERVICES if flags.get(name) or everything))
     try:
         shape = (controllers, brokers, base_port, tuple(override or ()), secure, host, names)
         layout = Layout(directory.absolute(), *shape, tiered=tiered or everything, least_permissions=least_permissions)

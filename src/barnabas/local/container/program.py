@@ -18,7 +18,9 @@ from barnabas.runtime.process import EXIT_FAILED, report
 from barnabas.runtime.settings.endpoints import http_address
 from barnabas.runtime.settings.settings import Settings, SettingsError
 
-_OF_SERVICES: Final = tuple(f"BARNABAS_{role}_HTTP_LISTENER" for role in ("REGISTRY", "CONNECT", "SQL", "CONSOLE"))
+_OF_SERVICES: Final = tuple(
+    f"BARNABAS_{role}_HTTP_LISTENER" for role in ("REGISTRY", "CONNECT", "SQL", "CONSOLE", "BRIDGE")
+)
 _READY: Final = Request("GET", "/health/ready")
 _HEALTH_SECONDS: Final = 4.0
 

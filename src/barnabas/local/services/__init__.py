@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from barnabas.local.services.bridge import Bridge
 from barnabas.local.services.connect import Connect
 from barnabas.local.services.console import Console
 from barnabas.local.services.schema_registry import SchemaRegistry
@@ -16,5 +17,5 @@ from barnabas.local.services.service import Service
 from barnabas.local.services.sql import Sql
 
 SERVICES: Final[Mapping[str, Service]] = {
-    service.name: service for service in (SchemaRegistry(), Console(), Connect(), Sql())
+    service.name: service for service in (SchemaRegistry(), Console(), Connect(), Sql(), Bridge())
 }

@@ -46,10 +46,13 @@ class TopicReader:
         limits: Limits,
         *,
         read_committed: bool = False,
-        shows: Callable[[str], bool] = lambda _: True,
+        shows: Callable[[str], bool] | None = lambda _: True,
         screen: Screen | None = None,
     ) -> None:
-        """`shows` says whether copies of another topic's records may be seen. It is called in a thread."""
+        """`shows` says whether copies of another topic's records may be seen. It is called in a thread.
+
+        With None, no record is hidden, not even those of services.
+        """
         self._shows: Final = shows
         self._screen: Final = screen
         self.topic: Final = topic
@@ -140,6 +143,8 @@ class TopicReader:
             found = read_slice(answer, span, self._limits.batch, large=large)
         except LargeBatch:
             return None
+        if self._shows is None:
+            return found
         return Slice([maybe_hidden(entry, self._shows) for entry in found.entries], found.end)
 
     async def _fetch_from(

@@ -58,7 +58,7 @@ class WriterSchemas:
         try:
             with trio.fail_after(_PATIENCE):
                 written = await written_with(self._registry, *key)
-            found = await aside(partial(_prepared, written))
+            found = await aside(partial(prepared, written))
         except trio.TooSlowError:
             self._outage = (trio.current_time() + _FAILURE_SECONDS, "the schema registry does not answer")
             return self._outage[1]
@@ -83,7 +83,7 @@ def _protobuf(decode: Callable[[bytes], Any], data: bytes) -> Any:
     return with_defaults(decode(data), _MOST_FIELDS)
 
 
-def _prepared(written: WithReferences) -> WriterSchema:
+def prepared(written: WithReferences) -> WriterSchema:
     kind = written.schema.type
     if kind == "JSON":
         return WriterSchema(kind, None)  # validation would run the schema's patterns, which may never end

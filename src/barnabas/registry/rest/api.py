@@ -292,8 +292,10 @@ class Api:
                     case []:
                         owner = {"subject": str(found[0].subject), "version": found[0].version} if subject else {}
                         most = {"maxId": self._log.state.last_ids[found[0].subject.context]}
+                        subjects = {"subjects": sorted({str(each.subject) for each in active})}
                         return {
                             **owner,
+                            **(subjects if call.flag("includeSubjects") else {}),
                             **self._content(call, found[0]),
                             **(most if call.flag("fetchMaxId") and _may_know_ids(call, self._log.state) else {}),
                         }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Generator
+from math import inf
 from typing import Any, Final
 
 from barnabas.schemas.avro.bounds import check_bounds, is_unbounded
@@ -36,11 +37,14 @@ if count < 0:
 
 
 def reader(
-    type: AvroType, conversions: Conversions | None = None, *, names_branches: bool = True
+    type: AvroType, conversions: Conversions | None = None, *, names_branches: bool = True, names_nullable: bool = False
 ) -> Callable[[bytes], Any]:
-    """The function raises ValueError for bad data. It ignores bytes after the value."""
+    """The function raises ValueError for bad data. It ignores bytes after the value.
+
+    `names_nullable`: a union of null and one type names its branch too, as in Avro's JSON encoding.
+    """
     unbounded = is_unbounded(type)
-    compiler = _Compiler(conversions, names_branches, unbounded)
+    compiler = _Compiler(conversions, (1 if names_nullable else 2) if names_branches else inf, unbounded)
     run = compiler.compile(type, compiler.body)
 
     def read(data: bytes) -> Any:
@@ -93,11 +97,12 @@ def _natural(data: bytes, at: int) -> tuple[int, int]:
 
 
 class _Compiler(Program):
-    def __init__(self, conversions: Conversions | None, names_branches: bool, yields: bool) -> None:
+    def __init__(self, conversions: Conversions | None, names_from: float, yields: bool) -> None:
+        """`names_from`: a union names its branch if it has so many types beside null."""
         floats = {"float32": struct.Struct("<f").unpack_from, "float64": struct.Struct("<d").unpack_from}
         super().__init__("data, at", {"number": _number, "natural": _natural, **floats})
         self._conversions: Final = conversions
-        self._names_branches: Final = names_branches
+        self._names_from: Final = names_from
         self._yields: Final = yields
 
     def body(self, type: AvroType) -> str:
@@ -135,7 +140,7 @@ class _Compiler(Program):
         return f"{code}\nvalue = {self.constant(convert)}(value)" if convert else code
 
     def _union(self, type: AvroType) -> str:
-        is_named, cases = self._names_branches and len(type.present) > 1, []
+        is_named, cases = len(type.present) >= self._names_from, []
         for index, branch in enumerate(type.branches):
             naming = f"value = {{{branch.label!r}: value}}" if is_named and branch.kind != "null" else ""
             cases.append(block(f"case {index}", self._part(branch), naming))

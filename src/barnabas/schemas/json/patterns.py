@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
+from contextvars import ContextVar
 from functools import lru_cache
 from typing import Any, Final
 
@@ -20,3 +22,11 @@ def compiled(pattern: str) -> Any:
         except (re.error, OverflowError):
             pass
     return regexes.compiled_with_timeouts(pattern, wide=True)
+
+
+def _search(pattern: str, text: str) -> object:
+    return compiled(pattern).search(text)
+
+
+searching: Final = ContextVar[Callable[[str, str], object]]("search of patterns", default=_search)
+"""How validators search a text for a pattern. A server replaces it with a function that limits the time."""

@@ -13,7 +13,7 @@ from jsonschema.validators import extend
 from referencing.exceptions import Unresolvable
 
 from barnabas.schemas.json.documents import ROOT, documents, draft_of
-from barnabas.schemas.json.patterns import compiled
+from barnabas.schemas.json.patterns import searching
 
 Errors = Iterator[ValidationError]
 
@@ -30,8 +30,8 @@ def _extended(draft: Any) -> Any:
 
     def additional(validator: Any, allowed: Any, value: Any, schema: Any) -> Errors:
         if "patternProperties" in schema and isinstance(value, dict):
-            patterns = [compiled(each) for each in schema["patternProperties"]]
-            matched = {name: True for name in value if any(each.search(name) for each in patterns)}
+            patterns, search = schema["patternProperties"], searching.get()
+            matched = {name: True for name in value if any(search(each, name) for each in patterns)}
             schema = {"properties": {**schema.get("properties", {}), **matched}}
         yield from own["additionalProperties"](validator, allowed, value, schema)
 
@@ -61,14 +61,14 @@ def _extended(draft: Any) -> Any:
 
 
 def _pattern(validator: Any, pattern: str, value: Any, schema: Any) -> Errors:
-    if isinstance(value, str) and not compiled(pattern).search(value):
+    if isinstance(value, str) and not searching.get()(pattern, value):
         yield ValidationError(f"{value!r} does not match {pattern!r}")
 
 
 def _by_pattern(validator: Any, schemas: Mapping[str, Any], value: Any, schema: Any) -> Errors:
     for pattern, inner in schemas.items():
         for name in value if isinstance(value, dict) else ():
-            if compiled(pattern).search(name):
+            if searching.get()(pattern, name):
                 yield from validator.descend(value[name], inner, path=name, schema_path=pattern)
 
 

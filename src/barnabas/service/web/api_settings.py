@@ -1,4 +1,4 @@
-"""Where the REST API of Connect or SQL listens, and who may call it. This module needs no extra."""
+"""Where the REST API of Connect, SQL or the bridge listens, and who may call it. This module needs no extra."""
 
 from __future__ import annotations
 

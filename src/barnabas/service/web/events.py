@@ -17,9 +17,9 @@ _QUIET_SECONDS: Final = 15.0
 
 
 class SendEvent(Protocol):
-    """Sends one event. It waits while the browser does not read."""
+    """Sends one event. It waits while the browser does not read. A browser that reconnects sends the last `id`."""
 
-    async def __call__(self, text: str, event: str = "message") -> None: ...
+    async def __call__(self, text: str, event: str = "message", id: str = "") -> None: ...
 
 
 class EventStream(Response):
@@ -39,9 +39,9 @@ class EventStream(Response):
             async with turn:
                 await send({"type": "http.response.body", "body": text.encode(errors="replace"), "more_body": True})
 
-        async def send_event(text: str, event: str = "message") -> None:
+        async def send_event(text: str, event: str = "message", id: str = "") -> None:
             lines = "".join(f"data: {line}\n" for line in re.split(r"\r\n|\r|\n", text))
-            await write(f"event: {event}\n{lines}\n")
+            await write(f"event: {event}\n{lines}" + (f"id: {id}\n\n" if id else "\n"))
 
         async def keep_open() -> None:
             while True:

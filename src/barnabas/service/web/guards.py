@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 from collections import Counter
 from collections.abc import Callable, Sequence
+from fnmatch import fnmatchcase
 from math import inf
 from typing import Final
 from urllib.parse import urlsplit
@@ -75,7 +76,8 @@ class Guards:
         prefix = self._settings.prefix
         if prefix and f"{scope['path']}/".startswith(f"{prefix}/"):  # some proxies remove it, and some do not
             scope = {**scope, "path": scope["path"].removeprefix(prefix) or "/"}
-        most = None if scope["path"] in self._settings.endless_paths else self._settings.max_request_bytes
+        is_endless = any(fnmatchcase(scope["path"], each) for each in self._settings.endless_paths)
+        most = None if is_endless else self._settings.max_request_bytes
         began, body = trio.current_time(), _Body(receive, most)
 
         async def send_with_headers(message: Message) -> None:

@@ -35,7 +35,7 @@ class WebSettings:
     idle_seconds: float = 5.0
     """How long a connection stays open without a request."""
     endless_paths: tuple[str, ...] = ()
-    """The body of a request for one of these may have any size, and pauses of any length."""
+    """The body of a request for one of these may have any size, and pauses of any length. `*` is any text."""
     refuses_in_json: bool = False
     """Whether the guards answer with `error_code` and `message`, for clients that parse every error."""
 
