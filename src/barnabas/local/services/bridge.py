@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 from barnabas.local.secure.access import MECHANISM
 from barnabas.local.services.schema_registry import SchemaRegistry
-from barnabas.local.services.service import Links, Program, Service, Site
+from barnabas.local.services.service import Links, ProductionService, Program, Service, Site
 
 if TYPE_CHECKING:
     import trio
 
 
-class Bridge(Service):
+class Bridge(ProductionService):
     """Beside a secure cluster, each caller acts as its own Kafka user. So the bridge needs no user and no grants."""
 
     name = "bridge"
