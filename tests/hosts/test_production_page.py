@@ -46,7 +46,7 @@ def set_up(desk, nodes):
     desk.run(*scripts_under("Write the cluster's files"))
     desk.run(scripts_under("Install each host")[0])
     said = healthy(desk)
-    assert all(f"https://node-3.example:{port}" in said for port in (8080, 8081, 8083, 8088)), said
+    assert all(f"https://node-3.example:{port}" in said for port in (8080, 8081, 8082, 8083, 8088)), said
     for node in nodes[:3]:
         assert node.run("systemd-analyze verify --man=no /etc/systemd/system/multi-user.target.wants/barnabas*") == ""
     users = {"barnabas", *(f"barnabas-{role}" for role in ("registry", "connect", "sql", "console", "bridge"))}

@@ -47,6 +47,9 @@ def doctor(
     console: Annotated[
         str | None, typer.Option(metavar="URL,...", help="Consoles to check. Or BARNABAS_CONSOLE_URL.")
     ] = None,
+    bridge: Annotated[
+        str | None, typer.Option(metavar="URL,...", help="HTTP bridges to check. Or BARNABAS_BRIDGE_URL.")
+    ] = None,
     authority: Annotated[
         Path | None, typer.Option("--ca-file", metavar="FILE", help="The authority that signed their certificates.")
     ] = None,
@@ -58,9 +61,8 @@ def doctor(
 
     It finds the services of `barnabas dev` by itself. Exits with 1 if there are errors or warnings.
     """
-    services = list(
-        find_services({"registry": registries, "connect": connect, "sql": sql, "console": console}, authority, access)
-    )
+    asked = {"registry": registries, "connect": connect, "sql": sql, "console": console, "bridge": bridge}
+    services = list(find_services(asked, authority, access))
     if between and sys.stderr.isatty():
         say(f"checking twice, {between:g} seconds apart", err=True)
     try:

@@ -6,16 +6,18 @@ from typing import ClassVar, Final
 
 from msgspec import to_builtins
 
-from barnabas.kube.api.objects import Key
+from barnabas.kube.api.objects import Key, Object, key_of
 from barnabas.kube.bridges.spec import BRIDGE, BridgeSpec, BridgeStatus
+from barnabas.kube.cluster.spec import KAFKA
 from barnabas.kube.cluster.template import idle_rules
 from barnabas.kube.entities import api_tls, pod_checks, workloads
 from barnabas.kube.entities.connections import Credentials, credentials_of
 from barnabas.kube.entities.secrets import Secrets, texts_in
 from barnabas.kube.entities.settings import merged, texts_of
 from barnabas.kube.entities.workloads import FOLDER, Workload
+from barnabas.kube.runtime.conditions import is_ready
 from barnabas.kube.runtime.kinds import Outcome, Resource
-from barnabas.kube.runtime.reconciler import Reconciler, Watch, by_owner
+from barnabas.kube.runtime.reconciler import Context, Reconciler, Watch, by_owner
 
 _UNUSED: Final = ("adminClient", "enableMetrics", "jvmOptions", "metricsConfig", "logging")
 
@@ -54,10 +56,16 @@ def _prefixed(prefix: str, settings: Mapping[str, str]) -> dict[str, str]:
     return {prefix + name: value for name, value in settings.items()}
 
 
+def _beside(context: Context, kafka: Object) -> list[Key]:
+    """A bridge may wait for the Secrets of a new cluster."""
+    waiting = (key_of(each) for each in context.cached(BRIDGE) if not is_ready(each))  # the kind may be missing
+    return [key for key in waiting if key.namespace == key_of(kafka).namespace]
+
+
 class Bridges(Reconciler[BridgeSpec, BridgeStatus]):
     kind = BRIDGE
     is_optional = True
-    watches = tuple(Watch(each, by_owner) for each in workloads.TYPES)
+    watches = (*(Watch(each, by_owner) for each in workloads.TYPES), Watch(KAFKA.type, _beside))
     permissions: ClassVar = workloads.PERMISSIONS | pod_checks.PERMISSIONS
     interval = 30
 

@@ -146,6 +146,10 @@ async def _registry(visit: _Visit) -> str:
     return f"ready, {counted(len(visit.read(await visit.ask('/subjects'), list[str])), 'subject')}"
 
 
+async def _bridge(visit: _Visit) -> str:
+    return f"ready, {counted(len(visit.read(await visit.ask('/topics'), list[str])), 'topic')}"
+
+
 async def _console(visit: _Visit) -> str:
     answer = await visit.ask("/health/ready")
     if (answer.status, answer.body) != (200, b"ok\n"):
@@ -314,5 +318,6 @@ _ROLES: Final[Mapping[str, tuple[str, str, Callable[[_Visit], Awaitable[str]]]]]
     "connect": ("connect worker", "its connectors move records only if another worker takes them over", _connect),
     "sql": ("sql server", "its queries go on only if another server takes them over", _sql),
     "console": ("console", "nobody can open its pages", _console),
+    "bridge": ("bridge", "its callers cannot produce or consume there", _bridge),
 }
 """The command that starts each service, what is lost without it, and its check."""
