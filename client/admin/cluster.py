@@ -206,7 +206,7 @@ def quorum_of(response: DescribeQuorumResponse) -> QuorumDescription:
 
 
 def _policy(response: DescribeQuorumResponse) -> PolicyStatus:
-    defaults = dict(each.partition("=")[::2] for each in response.policy_defaults)
+    defaults = {name: value for name, _, value in (each.partition("=") for each in response.policy_defaults)}
     return PolicyStatus(response.policy_url, response.policy_trouble or None, defaults)
 
 
