@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from docgen import (
+    bridge_settings,
     DOCS,
     commands,
     java_settings,
@@ -25,6 +26,7 @@ GENERATED: Final[Mapping[Path, Callable[[], str]]] = {
     DOCS / "reference" / "topic-settings.md": settings.topic_page,
     DOCS / "reference" / "group-settings.md": settings.group_page,
     DOCS / "reference" / "sql-settings.md": sql_settings.page,
+    DOCS / "reference" / "bridge-settings.md": bridge_settings.page,
     DOCS / "reference" / "java-connector-settings.md": java_settings.page,
     DOCS / "reference" / "types.md": type_table.page,
     **{DOCS / "reference" / "python" / each.file: each.text for each in python_api.PAGES},

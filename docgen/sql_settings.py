@@ -37,10 +37,10 @@ def page() -> str:
         "the tables in `sql/properties.py`, `sql/rest/settings.py` and `sql/engine/settings.py`",
         _INTRODUCTION,
         "## The REST API",
-        _table({each.name: (rest.DEFAULTS[each.name], each.doc) for each in of_api}),
+        settings_table({each.name: (rest.DEFAULTS[each.name], each.doc) for each in of_api}),
         f"With a login, any host name is allowed by default. For `{rest.INSERTS}`, the size limit is for each line.",
         "## Connections",
-        _table(properties.CONNECTIONS),
+        settings_table(properties.CONNECTIONS),
         markdown.table(["settings that begin with", "are for"], _FAMILIES),
         "## Statements and queries",
         "You may leave out `ksql.streams.` at the start of a name. The column SET marks the settings that a request\n"
@@ -51,7 +51,7 @@ def page() -> str:
     )
 
 
-def _table(settings: Mapping[str, tuple[str, str]]) -> str:
+def settings_table(settings: Mapping[str, tuple[str, str]]) -> str:
     rows = [[code(name), _default(default), meaning] for name, (default, meaning) in settings.items()]
     return markdown.table(["setting", "default", "meaning"], rows)
 

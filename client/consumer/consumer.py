@@ -204,6 +204,11 @@ class Consumer(
         """`report` gets an offset that is not in the log, and the one at which reading resumes."""
         self._fetch_task.on_reset = report
 
+    def _has_its_share(self) -> bool:
+        """Whether its group's rebalance is over. No callback says so if the consumer got no partition."""
+        member = self._group().member
+        return member is not None and member.settled
+
     def _release_records(self) -> None:
         """For a service that commits offsets of its own: a rebalance need not wait for the records that it has read."""
         self._reading.hands.keep_only(())

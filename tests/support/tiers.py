@@ -29,6 +29,7 @@ END_TO_END: Final = {
     "SQL": "cluster/sql/front/test_shell.py",
     "Connect": "cluster/connect/test_worker_processes.py",
     "console": "cluster/console/test_an_operators_day.py",
+    "bridge": "cluster/bridge/test_producing.py",
     "operator": "cluster/kube/test_topics.py",
     "command": "cluster/cli/test_record_commands.py",
     "fixtures": "cluster/testing/test_fixture_calls.py",

@@ -105,13 +105,23 @@ def test_a_second_member_takes_over_without_a_loss_or_a_duplicate(bridge, topic)
     got = values(bridge.get(f"{first}/records?max_bytes=500"))
     second = bridge.consumer(group, [topic])
 
-    def has_all():
-        for each in (first, second):
-            got.extend(values(bridge.get(f"{each}/records?max_bytes=2000&timeout=0")))
+    def poll(*consumers, most=1):
+        for each in consumers:
+            got.extend(values(bridge.get(f"{each}/records?max_bytes={most}&timeout=0")))
         return len(got) >= 200
 
-    eventually(has_all)
+    eventually(lambda: poll(first) or bridge.get(f"{second}/assignments")["partitions"], pause=0.1)
+    eventually(lambda: poll(first, second, most=2000))
     assert sorted(got) == list(range(200))
+
+
+def test_records_of_a_dropped_topic_that_were_read_ahead_are_not_committed(cluster, bridge, topic):
+    bridge.write(topic, range(10))
+    consumer = bridge.consumer(group := new_name(), [topic], **{"enable.auto.commit": False})
+    assert values(bridge.get(f"{consumer}/records?max_bytes=1")) == [0]
+    bridge.ok("POST", f"{consumer}/subscription", {"topics": ["there-is-none"]})
+    bridge.ask("POST", f"{consumer}/offsets")
+    assert committed(bridge, group, topic) in (None, 1)
 
 
 def test_an_idle_instance_leaves_its_group_without_a_commit(cluster, topic):

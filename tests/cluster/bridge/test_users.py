@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from barnabas.client import Acl, NewTopic
+from barnabas.client import Acl, AclFilter, NewTopic
 from barnabas.client.blocking import Admin
 from barnabas.local.secure.files import access_in
 from tests.support.bridge import Http, values
@@ -62,10 +62,9 @@ def test_an_instance_belongs_to_the_user_who_made_it(site):
 
 def test_a_new_permission_works_and_a_stream_ends_with_its_permission(site):
     assert site.ben.produce("later", [{"value": 1}]).status == 403
-    site.admin.create_acls(acls := [Acl("topic", "later", "User:ben", each) for each in ("read", "write")])
+    site.admin.create_acls([Acl("topic", "later", "User:ben", each) for each in ("read", "write")])
     eventually(lambda: site.ben.produce("later", [{"value": 1}]).status == 200)
     with site.ben.events("/topics/later/events") as events:
         next(events)
-        site.admin.delete_acls(acls[:1])
+        site.admin.delete_acls(AclFilter(principal="User:ben", operation="read", name="later"))
         assert [(each.name, each.json["error_code"]) for each in events] == [("failure", 40301)]
-    site.admin.delete_acls(acls[1:])

@@ -20,6 +20,8 @@ from docgen.commands import choices
 from typer.main import get_command
 
 from barnabas.broker import test_controls
+from barnabas.bridge import settings as bridge_settings
+from barnabas.bridge.api import routes as bridge_routes
 from barnabas.cli.kafka_tools.command import PROGRAMS
 from barnabas.cli.main import app
 from barnabas.connect import properties as connect_properties
@@ -131,6 +133,7 @@ def routes() -> Iterator[str]:
         "registry": [*registry_routes.ROUTES, *registry_routes.APICURIO],
         "connect": [f"{method} {path}" for path, methods in of_connect.items() for method in methods],
         "sql": [f"{method} {path}" for path, (method, _) in sql_app._ROUTES.items()],
+        "bridge": [*bridge_routes.ROUTES],
         "console": [f"{method} {each.path}" for each in of_console for method in each.methods - {"HEAD"}],
     }
     for server, found in served.items():
@@ -139,7 +142,7 @@ def routes() -> Iterator[str]:
 
 def settings() -> Iterator[str]:
     known = {"node": node_definitions(), "topic": topic_configs(), "group": group_configs()}
-    for module in (registry_settings, connect_properties, sql_properties, console_properties):
+    for module in (registry_settings, connect_properties, sql_properties, console_properties, bridge_settings):
         known[module.VOCABULARY.role] = module.VOCABULARY.names
     declared, plugins = {"every source": SourceSettings, "every sink": SinkSettings}, Plugins()
     for entry in BUILTIN:

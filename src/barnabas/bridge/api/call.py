@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from functools import cache
-from typing import Annotated, Any, Final, TypeVar
+from typing import Annotated, Final, TypeVar
 
 import msgspec
 import trio
@@ -95,20 +94,14 @@ class Call:
             yield
 
 
-@cache
-def _decoder(type: Any) -> Callable[[bytes], Any]:
-    return msgspec.json.Decoder(type).decode
-
-
 def decoded(data: bytes, type: type[T]) -> T:
     try:
         data.decode()  # the decoder does not check the parts that it leaves raw
-        found: T = _decoder(type)(data)
+        return msgspec.json.decode(data, type=type)
     except msgspec.ValidationError as error:
         raise Refused(42200, f"The body is invalid: {error}") from None
     except (ValueError, RecursionError) as error:
         raise Refused(40000, f"The body is not JSON: {error}") from None
-    return found
 
 
 def converted(texts: Mapping[str, str], type: type[T]) -> T:

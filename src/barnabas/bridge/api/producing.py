@@ -98,7 +98,7 @@ async def _produce(call: Call, partition: int | None) -> Response:
     if format in SCHEMA_TYPES:
         key = await _writer(call, format, "key", body.key_schema, body.key_schema_id)
         value = await _writer(call, format, "value", body.value_schema, body.value_schema_id)
-        result.key_schema_id, result.value_schema_id = key and key.id, value and value.id
+        result.key_schema_id, result.value_schema_id = key.id if key else None, value.id if value else None
         encoders = (key.encode if key else _no_key_schema), (value.encode if value else _no_value_schema)
     else:
         encoders = plain_encoder(format, is_key=True), plain_encoder(format, is_key=False)

@@ -51,7 +51,8 @@ def to_base64(data: bytes) -> str:
 
 
 def _compact(data: Any) -> bytes:
-    return msgspec.json.format(data, indent=-1)
+    compact: bytes = msgspec.json.format(data, indent=-1)
+    return compact
 
 
 def _json_key(given: Raw) -> bytes:

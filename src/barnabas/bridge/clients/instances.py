@@ -102,7 +102,7 @@ class Instance:
             group=self._group,
             enable_auto_commit=False,
             on_revoked=self._revoked,
-            on_lost=self._forget,
+            on_lost=self._put_back,
             max_buffered=_BUFFERED_BYTES,
             fetch_max_bytes=_BUFFERED_BYTES,
             **self.options.consumer,
@@ -119,11 +119,15 @@ class Instance:
             self._closed.set()
 
     async def _revoked(self, places: frozenset[Place]) -> None:
+        self._put_back(places)
         with trio.move_on_after(_REBALANCE_SECONDS):
             await self._settled.wait()
-        self._forget(places)
 
-    def _forget(self, places: Collection[Place]) -> None:
+    def _put_back(self, places: Collection[Place]) -> None:
+        """The consumer goes back first, so that no commit passes these records."""
+        for place, offset in self._positions().items() if self._undelivered else ():
+            if place in places:
+                self.consumer.seek(*place, offset)
         self._undelivered = [each for each in self._undelivered if (each.topic, each.partition) not in places]
 
     async def subscribe(self, topics: list[str] | None, pattern: str | None) -> None:
@@ -138,7 +142,7 @@ class Instance:
         if topics != self.topics:
             self.consumer.subscribe(topics)
             self.topics, self._is_fresh = topics, True
-            self._forget({place for place in self.consumer.assignment if place[0] not in topics})
+            self._put_back({place for place in self.consumer.assignment if place[0] not in topics})
 
     async def _matches(self, pattern: str) -> list[str]:
         view = await self.consumer.cluster.refresh(None)
@@ -169,9 +173,9 @@ class Instance:
         if missing := offsets.keys() - self.consumer.assignment:
             topic, partition = min(missing)
             raise Refused(40402, f"The partition {topic}-{partition} is not assigned to this consumer.")
+        self._put_back(offsets)
         for place, offset in offsets.items():
             self.consumer.seek(*place, offset)
-        self._forget(offsets)
         self._is_fresh = True
 
     async def _join(self) -> None:
@@ -181,7 +185,7 @@ class Instance:
 
     @property
     def _has_joined(self) -> bool:
-        return not self.topics or self.consumer.statistics().rebalances > 0
+        return not self.topics or self.consumer._has_its_share()
 
     def _positions(self) -> dict[Place, int]:
         firsts = {(each.topic, each.partition): each.offset for each in reversed(self._undelivered)}

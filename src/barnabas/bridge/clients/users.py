@@ -14,7 +14,7 @@ from barnabas.bridge.errors import Refused
 from barnabas.bridge.settings import BridgeSettings
 from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster
-from barnabas.client.producer.producer import Acks, CompressionName, SupervisedProducer
+from barnabas.client.producer.producer import CompressionName, SupervisedProducer
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.credentials import Credentials
@@ -39,7 +39,7 @@ class User:
         self.cluster: Final = Cluster(settings.bootstrap, metadata_max_age=_METADATA_SECONDS, **arguments)
         self.producer: Final = SupervisedProducer(
             self.cluster,
-            acks=cast(Acks, 1 if settings.acks == "1" else "all"),
+            acks=1 if settings.acks == "1" else "all",
             compression=cast(CompressionName, settings.compression),
             linger=settings.linger,
             batch_size=settings.batch_size,

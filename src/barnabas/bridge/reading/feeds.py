@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Hashable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from math import inf
 from typing import Final
 
@@ -18,7 +18,7 @@ from barnabas.bridge.reading.cursor import Logs
 from barnabas.bridge.settings import BridgeSettings
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.consumer import Consumer
-from barnabas.client.errors import BrokerError, ClientError
+from barnabas.client.errors import BrokerError, ClientError, TimedOut
 from barnabas.operations.records.limits import Limits
 from barnabas.operations.records.reader import TopicReader
 from barnabas.operations.records.slices import Entry, Slice
@@ -87,36 +87,48 @@ class Feed:
         """Make `logs` at least as new as this call. Calls at the same time share the requests."""
         asked_at = trio.current_time()
         async with self._looking:
-            if self._looked_at > asked_at:
-                return
-            began, reader = trio.current_time(), self.reader()
-            partitions = await reader.partitions()
-            topic_id = self._cluster.view.topic_id(self.topic).hex()[:16]
-            if self._only is not None:
-                await self._cluster.check_partition(self.topic, self._only)
-                partitions = [self._only]
-            logs = Logs(topic_id, partitions, await reader.bounds(partitions))
-            _check(reader)
-            self._looked_at = began
-            if logs != self.logs:
-                self.logs = logs
-                self._wake()
-
-    async def wait(self, seen: Logs) -> None:
-        """Wait until the topic differs from this."""
-        while self.logs is seen:
-            self._wanted.set()
-            await self._changed.wait()
+            if self._looked_at <= asked_at:
+                began = trio.current_time()
+                try:
+                    self._tell(await self._find_logs(), None)
+                except ClientError as error:
+                    self._tell(self.logs, error)
+                self._looked_at = began
             if self._failure is not None:
                 raise self._failure.again()
 
-    def _wake(self, failure: ClientError | None = None) -> None:
+    async def _find_logs(self) -> Logs:
+        reader = self.reader()
+        partitions = await reader.partitions()
+        topic_id = self._cluster.view.topic_id(self.topic).hex()[:16]
+        if self._only is not None:
+            await self._cluster.check_partition(self.topic, self._only)
+            partitions = [self._only]
+        bounds = await reader.bounds(partitions)
+        _check(reader)
+        return Logs(topic_id, partitions, bounds)
+
+    def _tell(self, logs: Logs, failure: ClientError | None) -> None:
         self._failure = failure
-        self._changed.set()
-        self._changed = trio.Event()
+        if failure is not None or logs != self.logs:
+            self.logs = logs
+            self._changed.set()
+            self._changed = trio.Event()
+
+    async def wait(self, seen: Logs) -> None:
+        """Wait until the topic differs from this."""
+        while self._failure is None and self.logs is seen:
+            self._wanted.set()
+            await self._changed.wait()
+        if self._failure is not None:
+            raise self._failure.again()
+
+    def close(self) -> None:
+        """Readers that are left must not wait for ever."""
+        self._tell(self.logs, TimedOut(f"the bridge has stopped watching the topic {self.topic}"))
 
     async def watch(self) -> None:
-        """While readers wait, a consumer waits at the ends of the logs. Its records only say that it is time to look."""
+        """While readers wait, a consumer waits at the ends of the logs. Its records only say when to look."""
         level: Final = "read_committed" if self._committed else "read_uncommitted"
         async with Consumer(self._cluster, isolation_level=level, max_buffered=1, fetch_max_bytes=1) as consumer:
             consumer._rest_when_idle()
@@ -135,10 +147,8 @@ class Feed:
                     log.debug("a topic cannot be watched", reason=str(error))
                     ends = {}
                     await trio.sleep(_RETRY_SECONDS)
-                try:
+                with suppress(ClientError):  # the readers get it
                     await self.look()
-                except ClientError as error:
-                    self._wake(error)
 
     async def portions(self, topic_id: str, spans: Mapping[int, range]) -> dict[int, Slice]:
         """The first records of some of these spans. It is empty if no leader has sent any."""
@@ -205,5 +215,6 @@ class Feeds:
             with feed.life:
                 await feed.watch()
         finally:
+            feed.close()
             if self._open.get(key) is feed:
                 del self._open[key]
