@@ -83,7 +83,9 @@ def produce(bootstrap: str, batches: int, turns: int) -> None:
     with bridge(bootstrap) as (pid, port):
         through_bridge(pid, port, 20)
         for name in rounds([*costs], turns):
-            cost = through_bridge(pid, port, batches) if name == "bridge" else trio.run(with_producer, bootstrap, batches)
+            cost = (
+                through_bridge(pid, port, batches) if name == "bridge" else trio.run(with_producer, bootstrap, batches)
+            )
             costs[name].append(cost / batches * 1e6)
     ours, theirs = map(statistics.median, costs.values())
     print(f"CPU for 100 records: bridge {ours:.0f} µs, producer {theirs:.0f} µs: {ours / theirs:.2f} times (goal: 3)")
@@ -106,7 +108,9 @@ def idle(bootstrap: str, streams: int) -> None:
         began = cpu_seconds(pid)
         time.sleep(IDLE_SECONDS)
         busy = (cpu_seconds(pid) - began) / IDLE_SECONDS
-        print(f"{streams} idle streams: {megabytes(pid) - before:.0f} MB more (goal: 100 for 1000), {busy:.1%} of a core")
+        print(
+            f"{streams} idle streams: {megabytes(pid) - before:.0f} MB more (goal: 100 for 1000), {busy:.1%} of a core"
+        )
         began = cpu_seconds(pid)
         through_bridge(pid, port, 1)
         for connection in connections:

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Final
 
 from docgen import (
-    bridge_settings,
     DOCS,
+    bridge_settings,
     commands,
     java_settings,
     navigation,

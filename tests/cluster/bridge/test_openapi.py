@@ -31,6 +31,10 @@ def test_every_route_keeps_to_the_document(tmp_path, names):
             options += " --exclude-method DELETE" * (names == "real")
             command = [sys.executable, "-c", "from schemathesis.cli import schemathesis; schemathesis()", "run"]
             done = subprocess.run(
-                [*command, f"{bridge.url}/openapi", *options.split()], cwd=tmp_path, capture_output=True, text=True, check=False
+                [*command, f"{bridge.url}/openapi", *options.split()],
+                cwd=tmp_path,
+                capture_output=True,
+                text=True,
+                check=False,
             )
     assert done.returncode == 0, done.stdout + done.stderr

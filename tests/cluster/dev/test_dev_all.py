@@ -62,6 +62,7 @@ def test_a_line_passes_all_parts_of_a_secure_platform(tmp_path: Path, monkeypatc
         dev.output.wait_for(f"sql.url=https://127.0.0.1:{port + 196}")
         trust = ssl.create_default_context(cafile=directory / "secure" / "authority.pem")
         pages = {"schema.registry": "/subjects", "connect": "/connectors", "sql": "/status", "console": "/topics"}
+        pages["bridge"] = "/topics"
         codes = [
             httpx.get(dev.cluster[f"{name}.url"] + path, verify=trust, timeout=SECONDS).status_code
             for name, path in pages.items()

@@ -89,7 +89,9 @@ def test_a_page_gets_each_record_once_across_the_kill_of_its_bridge():
         kafka = stack.enter_context(testing.kafka(topics={"orders": 3}))
         producer = stack.enter_context(Producer(kafka.bootstrap))
         origin, foreign = (stack.enter_context(serving(Page)) for _ in range(2))
-        bridges, ports = zip(*(stack.enter_context(bridge_process(kafka.bootstrap, origin)) for _ in range(2)), strict=True)
+        bridges, ports = zip(
+            *(stack.enter_context(bridge_process(kafka.bootstrap, origin)) for _ in range(2)), strict=True
+        )
         url = f"{stack.enter_context(serving(Balancer, ports))}/topics/orders"
         page = stack.enter_context(driver.chromium()).new_page()
         page.set_default_timeout(120_000)

@@ -129,13 +129,19 @@ async def _send_events(bridge: Bridge, reader: Reader, send: SendEvent) -> None:
     """The first event has an id, so that a browser that reconnects before any record misses none."""
     await send("{}", "position", str(reader.cursor))
     while True:
-        for item in await reader.read(_EVENTS_AT_ONCE, PORTION_BYTES):
-            if isinstance(item, Gap):
-                await send(msgspec.json.encode(item).decode(), "gap", str(reader.cursor))
-            else:
-                _count(bridge, item[0])
-                await send(msgspec.json.encode(item[0]).decode(), "message", str(reader.cursor))
+        await _send_portion(bridge, reader, send)
         await reader.wait()
+
+
+async def _send_portion(bridge: Bridge, reader: Reader, send: SendEvent) -> None:
+    events = [(item, str(reader.cursor)) for item in await reader.read(_EVENTS_AT_ONCE, PORTION_BYTES)]
+    for index, (item, id) in enumerate(events, 1):
+        if isinstance(item, Gap):
+            name, data = "gap", msgspec.json.encode(item)
+        else:
+            _count(bridge, item[0])
+            name, data = "message", msgspec.json.encode(item[0])
+        await send(data.decode(), name, id, more=index < len(events))
 
 
 async def _send_failure(failure: object, send: SendEvent) -> None:

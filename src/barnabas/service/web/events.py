@@ -19,7 +19,8 @@ _QUIET_SECONDS: Final = 15.0
 class SendEvent(Protocol):
     """Sends one event. It waits while the browser does not read. A browser that reconnects sends the last `id`."""
 
-    async def __call__(self, text: str, event: str = "message", id: str = "") -> None: ...
+    async def __call__(self, text: str, event: str = "message", id: str = "", *, more: bool = False) -> None:
+        """`more`: the event goes out with the next one, which saves a write."""
 
 
 class EventStream(Response):
@@ -33,15 +34,19 @@ class EventStream(Response):
         self._work: Final = work
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        turn = trio.Lock()
+        turn, held = trio.Lock(), list[str]()
 
         async def write(text: str) -> None:
             async with turn:
                 await send({"type": "http.response.body", "body": text.encode(errors="replace"), "more_body": True})
 
-        async def send_event(text: str, event: str = "message", id: str = "") -> None:
+        async def send_event(text: str, event: str = "message", id: str = "", *, more: bool = False) -> None:
             lines = "".join(f"data: {line}\n" for line in re.split(r"\r\n|\r|\n", text))
-            await write(f"event: {event}\n{lines}" + (f"id: {id}\n\n" if id else "\n"))
+            held.append(f"event: {event}\n{lines}" + (f"id: {id}\n\n" if id else "\n"))
+            if not more:
+                events = "".join(held)
+                held.clear()
+                await write(events)
 
         async def keep_open() -> None:
             while True:
