@@ -67,7 +67,7 @@ def through_bridge(pid: int, port: int, batches: int) -> float:
 
 
 async def with_producer(bootstrap: str, batches: int) -> float:
-    async with Producer(bootstrap, batch_size=65536) as producer:
+    async with Producer(bootstrap) as producer:
         await producer.send(TOPIC, b"{}")
         before = time.process_time()
         for _ in range(batches):

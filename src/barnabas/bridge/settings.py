@@ -73,7 +73,7 @@ class BridgeSettings:
     acks: str = setting("`all`, or `1` for the leader alone.", name="kafka.producer.acks", default="all")
     compression: str = setting("The codec of batches.", name="kafka.producer.compression.type", default="none")
     linger: float = setting("How long a batch waits for more records.", name="kafka.producer.linger.ms", default=0.0)
-    batch_size: int = setting("The bytes of a batch.", name="kafka.producer.batch.size", default=65536, minimum=1)
+    batch_size: int = setting("The bytes of a batch.", name="kafka.producer.batch.size", default=16384, minimum=1)
     delivery_timeout: float = setting(
         "After this time, a record that is not acknowledged fails.",
         name="kafka.producer.delivery.timeout.ms",

@@ -103,8 +103,7 @@ async def create(call: Call) -> Response:
         format,
         body.key_format or format,
         auto_commit=settings.auto_commit if flag is None else flag in (True, "true"),
-        names_last_offset=settings.dialect == "confluent"
-        or (settings.dialect == "auto" and body.of_confluent is not None),
+        is_confluent=settings.dialect == "confluent" or (settings.dialect == "auto" and body.of_confluent is not None),
         poll_seconds=1.0 if body.timeout is None or body.of_strimzi is not None else int(body.timeout) / 1000,
         consumer={
             "auto_offset_reset": body.offset_reset or settings.offset_reset,
@@ -193,7 +192,7 @@ async def poll(call: Call) -> Response:
 async def commit(call: Call) -> Response:
     given = (await call.body(Offsets)).offsets
     async with _instance(call) as instance:
-        step = int(instance.options.names_last_offset)
+        step = int(instance.options.is_confluent)
         offsets = {each.place: OffsetAndMetadata(each.offset + step, each.metadata or "") for each in given or ()}
         await _check_exist(instance, [*offsets])
         await instance.commit(None if given is None else offsets)

@@ -46,8 +46,8 @@ class Options:
     format: Format
     key_format: Format
     auto_commit: bool
-    names_last_offset: bool
-    """Whether the caller commits the offset of its last record, as with Confluent's proxy, or that of the next one."""
+    is_confluent: bool
+    """A client of Confluent's proxy commits the offset of its last record, and one of Strimzi's that of the next."""
     poll_seconds: float
     consumer: Mapping[str, Any]
     """More arguments for the `Consumer`."""
@@ -172,7 +172,8 @@ class Instance:
         await self._join()
         if missing := offsets.keys() - self.consumer.assignment:
             topic, partition = min(missing)
-            raise Refused(40402, f"The partition {topic}-{partition} is not assigned to this consumer.")
+            code = 40903 if self.options.is_confluent else 40402
+            raise Refused(code, f"The partition {topic}-{partition} is not assigned to this consumer.")
         self._put_back(offsets)
         for place, offset in offsets.items():
             self.consumer.seek(*place, offset)
