@@ -67,7 +67,7 @@ def test_a_line_passes_all_parts_of_a_secure_platform(tmp_path: Path, monkeypatc
             httpx.get(dev.cluster[f"{name}.url"] + path, verify=trust, timeout=SECONDS).status_code
             for name, path in pages.items()
         ]
-        assert codes == [401, 401, 401, 303]
+        assert codes == [401, 401, 401, 303, 401]
         password = (directory / "secure" / "admin.password").read_text()
         assert not [path for path in directory.glob("*-20?/*.properties") if password in path.read_text()]
         must("topic create lines --config confluent.value.schema.validation=true")

@@ -86,6 +86,6 @@ class Decoder:
                     raise ValueError(decode)
                 setattr(record, part, decode(body))
             except ValueError as error:
-                setattr(record, f"raw_{part}", to_base64(data))
+                setattr(record, f"raw_{part}", to_base64(data or b""))
                 record.error = f"The {part} cannot be read as {format}: {error}."
         return record
