@@ -27,6 +27,7 @@ from barnabas.broker.lifecycle.early_requests import tell_once_settled
 from barnabas.broker.lifecycle.heartbeats import BrokerState
 from barnabas.broker.listeners import Listeners
 from barnabas.broker.metadata.loader import whole_image_delta
+from barnabas.broker.metrics.kafka_names import add_broker_names
 from barnabas.broker.metrics.node import BrokerStatus, add_broker_metrics
 from barnabas.broker.metrics.replicas import add_refusal_metrics, add_replica_metrics
 from barnabas.broker.metrics.topics import add_topic_metrics
@@ -39,6 +40,7 @@ from barnabas.runtime.http.node_listener import bind_pages
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.runtime.process import StopRequest
+from barnabas.server.dashboards.names import KAFKA_NAMES
 from barnabas.server.startup.voter_checks import missing_role
 
 if TYPE_CHECKING:
@@ -73,6 +75,8 @@ class Broker:
         shares = parts.share_state.local.coordinators
         add_coordinator_metrics(metrics, [parts.groups, parts.transactions.coordinators, shares])
         add_broker_metrics(metrics, parts.lifecycle, parts.cache, parts.quorum, parts.log_dirs.assignments.core)
+        if self._settings.bool(KAFKA_NAMES):
+            add_broker_names(parts, self._listeners.server)
 
     @property
     def epoch(self) -> int:

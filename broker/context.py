@@ -100,6 +100,8 @@ class BrokerContext:
         self.config_view: Final = ConfigView(settings, self.broker_id, self.image)
         self.changeable: Final = self.config_view.changeable
         self.changeable.add(is_backgrounds, lambda new: partial(self.background.configure, new.int(BACKGROUND)))
+        self.has_controller: Final = isinstance(metadata, Quorum)
+        """Whether this process is also a controller."""
         self.metadata_loader: Final = MetadataLoader(self.cache)
         self.quorum, self._follow_metadata = follow_metadata(
             settings, self.environment, directories, metadata, self.metadata_loader, self._controller_moved

@@ -21,6 +21,7 @@ from msgspec.structs import replace
 from barnabas.controller.controller import Controller
 from barnabas.controller.driver import ControllerDriver
 from barnabas.controller.handlers import broker_heartbeat, decide, envelope, quorum  # noqa: F401 - needed soon
+from barnabas.controller.kafka_names import add_controller_names
 from barnabas.controller.metrics import ControllerStatus, add_controller_metrics, add_quorum_metrics
 from barnabas.controller.parts import ControllerParts
 from barnabas.controller.self_registration import ControllerIdentity, register
@@ -39,6 +40,8 @@ from barnabas.runtime.process import StopRequest
 from barnabas.runtime.settings.endpoints import ListenerAddress, controller_listener_names
 from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authorization.setup import audit_log, permission_guard
+from barnabas.server.dashboards.names import KAFKA_NAMES
+from barnabas.server.dashboards.node import add_process_names
 from barnabas.server.listeners.listener import Server
 from barnabas.server.listeners.metrics import add_server_metrics
 from barnabas.server.listeners.node_connections import network_to
@@ -201,6 +204,9 @@ class _ControllerNode:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._timers.run)
             await nursery.start(self._quorum.run)
+            if self._settings.bool(KAFKA_NAMES):
+                add_controller_names(self._metrics, self._driver, self._server)
+                add_process_names(self._metrics, self._quorum, self._commits, nursery)
             nursery.start_soon(self._server.serve)
             if http is not None:
                 nursery.start_soon(http.serve)

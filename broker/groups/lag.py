@@ -41,6 +41,8 @@ _WATCHED_SECONDS: Final = 120.0
 
 _Lags: TypeAlias = Mapping[tuple[str, ...], float]
 """Records by group and topic."""
+_Committed: TypeAlias = dict[str, dict[str, list[tuple[int, int, int]]]]
+"""By group and topic: the index of each partition that has a commit, the committed offset, and the lag."""
 
 
 class Position(msgspec.Struct, frozen=True, gc=False):
@@ -63,6 +65,13 @@ def lags_of(spans: Iterable[tuple[Position, Span | None]], counts: Counts) -> tu
         else:
             lags[position.group, span.topic] += unread_in(span, counts, position.unfinished).records
     return {pair: lag for pair, lag in lags.items() if lag or pair not in partial}, len(partial)
+
+
+def _note_committed(committed: _Committed, spans: Iterable[tuple[Position, Span | None]], counts: Counts) -> None:
+    for position, span in spans:
+        if span is not None and position.offset is not None and position.offset >= 0:
+            of_topic = committed.setdefault(position.group, {}).setdefault(span.topic, [])
+            of_topic.append((span.partition, position.offset, unread_in(span, counts).records))
 
 
 def largest(lags: _Lags, count: int) -> _Lags:
@@ -124,6 +133,8 @@ class GroupLags:
         peers: PeerChannels,
         clock: Callable[[], float],
         most_shown: int,
+        *,
+        keeps_partitions: bool = False,
     ) -> None:
         self._look = look
         self._cache = cache
@@ -134,6 +145,9 @@ class GroupLags:
         self._most_shown = most_shown
         self._shown: _Lags = {}
         self.left_out = 0
+        self._keeps_partitions = keeps_partitions
+        self.committed: _Committed = {}
+        """Empty without `keeps_partitions`. Each measurement replaces it."""
         self._asked_at = 0.0
         self._asked = trio.Event()
 
@@ -153,7 +167,7 @@ class GroupLags:
             await trio.sleep(REFRESH_SECONDS)
             if self._clock() - self._asked_at > _WATCHED_SECONDS:
                 self._shown, self.left_out, self._asked = {}, 0, trio.Event()
-                self._counts, self.partial = {}, _NOT_MEASURED
+                self._counts, self.committed, self.partial = {}, {}, _NOT_MEASURED
 
     async def _measure(self, lists: list[list[Position]]) -> tuple[_Lags, int]:
         """No two lists may have the same group and topic. They are freed in portions too."""
@@ -177,11 +191,16 @@ class GroupLags:
         spans = [[span(each) for each in positions] async for positions in in_portions(lists)]
         self._counts = await counts_of(short, image, self._peers, self._counts)
         lags: dict[tuple[str, ...], float] = {}
+        committed: _Committed = {}
         partial = 0
         async for _ in in_portions(range(len(lists))):
-            sums, lacking = lags_of(zip(lists.pop(), spans.pop(), strict=True), self._counts)
+            pairs = list(zip(lists.pop(), spans.pop(), strict=True))
+            sums, lacking = lags_of(pairs, self._counts)
             lags |= sums
             partial += lacking
+            if self._keeps_partitions:
+                _note_committed(committed, pairs, self._counts)
+        self.committed = committed
         return lags, partial
 
 

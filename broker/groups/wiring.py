@@ -13,6 +13,7 @@ from barnabas.broker.coordinators.kinds import group_kind
 from barnabas.broker.coordinators.settings import check_assignment_interval
 from barnabas.broker.coordinators.statistics import GroupStatistics, add_group_metrics
 from barnabas.broker.groups.cut_offsets import CutOffsets
+from barnabas.broker.groups.kafka_names import write_groups
 from barnabas.broker.groups.lag import GroupLags, add_lag_metrics, consumer_positions, share_positions
 from barnabas.broker.groups.share_offsets import ShareOffsets
 from barnabas.broker.reconfiguration import (
@@ -21,6 +22,7 @@ from barnabas.broker.reconfiguration import (
     STREAMS_ASSIGNMENT_INTERVAL,
     named,
 )
+from barnabas.server.dashboards.names import KAFKA_NAMES
 
 if TYPE_CHECKING:
     from barnabas.broker.coordinators.share_states import ShareStates
@@ -54,9 +56,12 @@ def wire_offsets_and_lags(
     offsets = ShareOffsets(groups, states, context.image, peers, cuts, context.spawn)
     most = context.settings.int("barnabas.metrics.max.group.lags")
     lags = partial(GroupLags, cache=context.cache, peers=peers, clock=trio.current_time, most_shown=most)
-    of_consumers = lags(partial(consumer_positions, groups, context.cache))
+    has_kafka_names = context.settings.bool(KAFKA_NAMES)
+    of_consumers = lags(partial(consumer_positions, groups, context.cache), keeps_partitions=has_kafka_names)
     of_share_groups = lags(partial(share_positions, groups, context.cache, offsets))
     context.while_serving(of_consumers.run)
     context.while_serving(of_share_groups.run)
     add_lag_metrics(context.metrics, of_consumers, of_share_groups)
+    if has_kafka_names:
+        context.metrics.add_lines(partial(write_groups, groups, of_consumers))
     return offsets

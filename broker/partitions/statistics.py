@@ -6,6 +6,8 @@ Client activity is counted by topic, and the totals are added up on demand. So a
 
 from __future__ import annotations
 
+from operator import attrgetter
+
 
 class TopicStatistics:
     """Client activity on this broker's partitions of one topic; sizes in bytes."""
@@ -56,6 +58,13 @@ class ReplicaStatistics:
         counts, total = self.by_topic.pop(topic), self._of_removed
         for name in TopicStatistics.__slots__:
             setattr(total, name, getattr(total, name) + getattr(counts, name))
+
+    def total(self) -> TopicStatistics:
+        """Of all topics, including the removed ones."""
+        total, topics = TopicStatistics(), [self._of_removed, *self.by_topic.values()]
+        for name in TopicStatistics.__slots__:
+            setattr(total, name, sum(map(attrgetter(name), topics)))
+        return total
 
     @property
     def bytes_in(self) -> int:

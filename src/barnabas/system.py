@@ -238,6 +238,14 @@ def thread_state(thread_id: int) -> str:
     return "R"
 
 
+def disk_bytes() -> tuple[int, int] | None:
+    """The bytes that this process has read from disks and written to them. Only Linux tells."""
+    with suppress(OSError), open("/proc/self/io", "rb") as lines:
+        counts = dict(line.split(b": ") for line in lines)
+        return int(counts[b"read_bytes"]), int(counts[b"write_bytes"])
+    return None
+
+
 FORK_NEEDS_EXEC: Final = IS_MACOS
 """Apple's libraries may crash in a forked child, for example when it looks up a host or a proxy."""
 STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, *((signal.SIGHUP,) if IS_UNIX else ()))

@@ -18,6 +18,7 @@ from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.messages.describe_quorum import DescribeQuorumRequest
 from barnabas.runtime.environment import Environment
 from tests.support.clusters.in_process import READY_SECONDS, BreakableDisk, InProcessCluster, Node, in_process_cluster
+from tests.support.clusters.metrics_pages import kafka_series
 
 pytestmark = pytest.mark.cluster
 
@@ -41,6 +42,16 @@ async def quorum(cluster: InProcessCluster) -> Any:
     topic = DescribeQuorumRequest.TopicData(topic_name="__cluster_metadata", partitions=[partition])
     answer = await cluster.ask(1, DescribeQuorumRequest(topics=[topic]))
     return answer.topics[0].partitions[0]
+
+
+async def test_kafkas_names_are_on_the_page_once(tmp_path: Path) -> None:
+    async with in_process_cluster(tmp_path, controllers=0, brokers=1, barnabas_metrics_kafka_names="true") as cluster:
+        await cluster.create_topic("t", replicas=1)
+        values, _ = await trio.to_thread.run_sync(kafka_series, f"127.0.0.1:{cluster.brokers[1].handle.http_port}")
+    assert values["kafka_server_raftmetrics_current_leader", ()] == 1
+    assert values["kafka_server_replicamanager_leadercount", ()] == 1
+    assert values["kafka_controller_kafkacontroller_globaltopiccount", ()] == 1
+    assert sum(name == "kafka_server_socket_server_metrics_connection_count" for name, _ in values) == 2
 
 
 async def test_one_node_is_a_whole_cluster(tmp_path: Path) -> None:

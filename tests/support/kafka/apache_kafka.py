@@ -106,7 +106,7 @@ class ApacheKafka:
 
     layout: Layout
     jvm: tuple[str, ...]
-    """Options of Java."""
+    """Options of Java. `{http}` stands for the address at which a node of ours would serve its pages."""
     client: Callable[[str], dict[str, Any]]
     """The settings with which librdkafka connects."""
     processes: dict[int, subprocess.Popen[bytes]] = field(default_factory=dict)
@@ -123,7 +123,8 @@ class ApacheKafka:
 
     def start(self, node: NodeSpec) -> None:
         """Start one node; returns at once."""
-        command = java("kafka.Kafka", str(node.config_file), jvm=self.jvm, log_level="INFO")
+        jvm = tuple(option.replace("{http}", node.http) for option in self.jvm)
+        command = java("kafka.Kafka", str(node.config_file), jvm=jvm, log_level="INFO")
         with node.log_file.open("ab") as log:
             # In a session of its own as our nodes: Linux shares the processor among sessions.
             self.processes[node.id] = subprocess.Popen(

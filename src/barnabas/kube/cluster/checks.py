@@ -155,7 +155,7 @@ def _listener(layout: Layout, listener: Listener) -> Iterator[str]:
 
 def warnings(record: Record) -> Iterator[str]:
     spec, nodes = record.spec, record.spec.kafka
-    metrics = f"each node serves /metrics on port {names.HTTP_PORT}"
+    metrics = f"each node serves /metrics on port {names.HTTP_PORT}, in Kafka's names with barnabas.metrics.kafka.names"
     for name, value, why in (
         ("kafka.version", nodes.version, "the image decides the release"),
         ("kafka.jvmOptions", nodes.jvm_options, "there is no JVM"),

@@ -41,6 +41,7 @@ LATENCY_BOUNDS: Final = (
 )
 """Upper bounds of latency buckets, in seconds."""
 _USUAL_LENGTH: Final = 100
+_LINES_AT_ONCE: Final = 1000
 
 T = TypeVar("T")
 
@@ -106,6 +107,8 @@ class ServerStatistics:
 
 Reading: TypeAlias = float | Mapping[tuple[str, ...], float]
 """A metric's value, or its values by label values."""
+Lines: TypeAlias = dict[str, list[str]]
+"""Finished lines of Prometheus' text, by the name of their metric."""
 
 
 class Metrics:
@@ -116,6 +119,8 @@ class Metrics:
 
     def __init__(self) -> None:
         self._sources: list[Callable[[], Iterable[Metric | None]]] = []
+        self._readings: dict[str, Callable[[], Reading]] = {}
+        self._writers: list[Callable[[Lines], Iterable[None]]] = []
         self.private_labels: Sequence[str] = ()
         """Pages have aliases for their values. The series stay, so that alerts work without a login."""
         self.alias_key = b""
@@ -123,10 +128,12 @@ class Metrics:
 
     def gauge(self, name: str, text: str, read: Callable[[], Reading], labels: Sequence[str] = ()) -> None:
         """A value that goes up and down. With labels, `read` returns the values by tuples of label values."""
+        self._readings[name] = read
         self._sources.append(lambda: [_family("gauge", name, text, read(), labels)])
 
     def counter(self, name: str, text: str, read: Callable[[], Reading], labels: Sequence[str] = ()) -> None:
         """A value that only goes up; `_total` is appended to its name."""
+        self._readings[name] = read
         self._sources.append(lambda: [_family("counter", name, text, read(), labels)])
 
     def histogram(
@@ -142,9 +149,36 @@ class Metrics:
         """
         self._sources.append(read)
 
+    def add_lines(self, write: Callable[[Lines], Iterable[None]]) -> None:
+        """Metrics that write their own text. They get no aliases, and no labels from `include`.
+
+        `write` is a generator. Other tasks may run at each yield.
+        """
+        self._writers.append(write)
+
+    def value(self, name: str) -> float:
+        """The current value of a gauge or counter, summed over its labels."""
+        reading = self._readings[name]()
+        return sum(reading.values()) if isinstance(reading, Mapping) else reading
+
     def include(self, other: Metrics, **labels: str) -> None:
         """Also show the metrics of another part of the process, with these labels."""
         self._sources.append(lambda: (family and _labelled(family, labels) for family in other._read()))
+        self._writers.append(other._write)
+
+    def _write(self, lines: Lines) -> Iterator[None]:
+        for write in self._writers:
+            yield from write(lines)
+
+    def _written(self) -> Iterator[bytes]:
+        """The text of `add_lines`, in pieces that each take little time."""
+        lines: Lines = {}
+        for _ in self._write(lines):
+            yield b""
+        for of_metric in lines.values():
+            for start in range(0, len(of_metric), _LINES_AT_ONCE):
+                yield "".join(of_metric[start : start + _LINES_AT_ONCE]).encode()
+            of_metric.clear()
 
     def _read(self) -> Iterator[Metric | None]:
         for source in self._sources:
@@ -163,13 +197,14 @@ class Metrics:
 
     def render(self) -> bytes:
         """The page, in Prometheus' text format, UTF-8."""
-        return _text(filter(None, self._read_with_aliases()))
+        return _text(filter(None, self._read_with_aliases())) + b"".join(self._written())
 
     async def page(self, *, with_names: bool = False) -> bytes:
         """Like `render`, but yields to other tasks, because a page with many topics is a lot of work."""
         await in_thread(partial(import_module, "prometheus_client"))  # the first time, this takes a tenth of a second
         read = in_portions(self._read() if with_names else self._read_with_aliases())
-        return await in_thread(partial(_text, [family async for family in read if family is not None]))
+        text = await in_thread(partial(_text, [family async for family in read if family is not None]))
+        return b"".join([text, *[piece async for piece in in_portions(self._written()) if piece]])
 
 
 def _text(families: Iterable[Metric]) -> bytes:

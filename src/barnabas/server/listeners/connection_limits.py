@@ -65,6 +65,10 @@ class Room:
     def _protected(self) -> str | None:
         return self._between_brokers if len(self._listeners) > 1 else None
 
+    def by_listener(self) -> dict[str, int]:
+        """The number of open connections."""
+        return {name: self._by_listener[name] for name in self._listeners}
+
     def wait(self, listener: str, now: float) -> float:
         """The seconds until the listener may accept a connection. Infinity means that one must close first."""
         if self._by_listener[listener] >= self._limits.count_of.get(listener, _NO_LIMIT):

@@ -114,6 +114,10 @@ class Server:
         """The open listeners, with the ports that were bound."""
         return [replace(address, port=listener.port) for address, listener in self._open.items()]
 
+    def connections_by_listener(self) -> dict[str, int]:
+        """The number of open connections."""
+        return self._room.by_listener()
+
     def certificate_ends(self) -> dict[tuple[str, ...], float]:
         """When the certificate of each listener with TLS expires, in seconds since 1970."""
         return {(name,): tls.certificate_end for name, tls in self._tls.items()}

@@ -14,6 +14,7 @@ from barnabas.client.network.connection import (
     connect,
 )
 from barnabas.client.network.login_network import LoginNetwork
+from barnabas.client.network.traffic import Traffic
 from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import Network
 from barnabas.runtime.settings.endpoints import controller_listener_names, security_protocol
@@ -139,6 +140,7 @@ async def connect_node(
     nursery: trio.Nursery,
     request_timeout: float,
     connect_timeout: float = DEFAULT_CONNECT_TIMEOUT,
+    traffic: Traffic | None = None,
 ) -> ClientConnection:
     """Connect to another node, as `client.connection.connect` does. The reasons in errors name settings of nodes.
 
@@ -153,6 +155,7 @@ async def connect_node(
             nursery=nursery,
             request_timeout=request_timeout,
             connect_timeout=connect_timeout,
+            traffic=traffic,
         )
     except AuthenticationFailed as error:
         address = host_port_text(host, port)

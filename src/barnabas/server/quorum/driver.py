@@ -19,6 +19,7 @@ from typing import Final, NamedTuple, TypeVar
 
 import trio
 
+from barnabas.client.network.traffic import Traffic
 from barnabas.net.transport import Network
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
 from barnabas.protocol.message import ResponseMessage
@@ -121,6 +122,8 @@ class Quorum:
         """
         self.identity: Final = identity
         self.metadata_log: Final = log
+        self.traffic: Final = Traffic()
+        """Of the requests that this node sends."""
         self._network = network
         self._config = config
         self._clock_ms = clock_ms
@@ -296,6 +299,7 @@ class Quorum:
                     answered=self._answered,
                     failed=lambda correlation, unreachable: self._feed(RequestFailed(correlation, unreachable)),
                     closed=lambda node_id: self._feed(LeaderConnectionClosed(node_id)),
+                    traffic=self.traffic,
                 )
                 self.troubles = self._peers.troubles
                 nursery.start_soon(self._sync_log)

@@ -12,6 +12,7 @@ from collections.abc import Callable
 import trio
 
 from barnabas.client.network.connection import ClientConnection, ConnectionLost, RequestTimedOut
+from barnabas.client.network.traffic import Traffic
 from barnabas.net.addresses import host_port_text
 from barnabas.net.transport import Network
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError
@@ -40,6 +41,7 @@ class Peers:
         answered: Callable[[int, ResponseMessage], None],
         failed: Callable[[int, bool], None],
         closed: Callable[[int], None],
+        traffic: Traffic | None = None,
     ) -> None:
         """`answered(correlation, response)` or `failed(correlation, unreachable)` reports the result of a message.
         `closed(node id)` reports that the connection for fetches to that node broke (-1: its id is unknown).
@@ -51,6 +53,7 @@ class Peers:
         self._answered = answered
         self._failed = failed
         self._closed = closed
+        self._traffic = traffic
         self._connections: dict[_Place, ClientConnection] = {}
         self._node_ids: dict[_Place, int] = {}
         self._troubles: dict[_Place, str] = {}
@@ -102,7 +105,13 @@ class Peers:
             return connection
         host, port, for_fetches = place
         connection = await connect_node(
-            self._network, host, port, self._client_id, nursery=self._nursery, request_timeout=self._timeout
+            self._network,
+            host,
+            port,
+            self._client_id,
+            nursery=self._nursery,
+            request_timeout=self._timeout,
+            traffic=self._traffic,
         )
         other = self._connections.get(place)
         if other is not None and not other.closed:
