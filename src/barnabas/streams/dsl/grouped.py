@@ -21,7 +21,7 @@ from barnabas.streams.steps.aggregates.fold import Combine, Fold, counting, redu
 from barnabas.streams.steps.aggregates.hopping import HoppingAggregate
 from barnabas.streams.steps.aggregates.sessions import SessionAggregate
 from barnabas.streams.steps.aggregates.sliding import SlidingAggregate
-from barnabas.streams.steps.aggregates.totals import TumblingTotals
+from barnabas.streams.steps.aggregates.totals import HeldTotals, HoppingTotals, TumblingTotals
 from barnabas.streams.steps.aggregates.unwindowed import Aggregate, AggregateTable, Totals
 from barnabas.streams.steps.aggregates.windowed import Windowing
 from barnabas.streams.steps.stateless import Function, Map
@@ -254,8 +254,9 @@ class _InWindows(msgspec.Struct, frozen=True):
 
     def _step(self, windowing: Windowing, context: Context) -> Step:
         match self.windows:
-            case TimeWindows() if TumblingTotals.suits(context, windowing, self.windows):
-                return TumblingTotals(context, windowing, self.windows)
+            case TimeWindows() if HeldTotals.suits(context, windowing):
+                totals = TumblingTotals if self.windows.advance == self.windows.size else HoppingTotals
+                return totals(context, windowing, self.windows)
             case TimeWindows():
                 return HoppingAggregate(context, windowing, self.windows)
             case SlidingWindows():

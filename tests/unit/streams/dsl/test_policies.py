@@ -122,6 +122,15 @@ def test_a_sum_survives_amounts_that_it_cannot_add(windows):
     assert (h.values("out"), h.task.counters["in-sum"].failed) == ([b"3.5"], 3)
 
 
+def test_an_amount_that_one_hopping_window_cannot_add_counts_in_none():
+    amounts = [1.5, Decimal(1), 0]
+    app = App("app", on_error="skip")
+    app.stream("in").group_by_key().window(hopping(2, every=1, grace=5)).sum(amounts.__getitem__).final().to("out")
+    h = Harness(app)
+    h.feed("in", [("k", 0, 3000), ("k", 1, 2000), ("k", 2, 60_000)])
+    assert (h.values("out"), h.task.counters["in-sum"].failed) == ([b"1.5", b"1.5"], 1)
+
+
 def test_a_result_that_cannot_be_encoded_is_an_error_of_its_record():
     app = App("app")
     app.stream("in").map(lambda v: v or object()).to("out")

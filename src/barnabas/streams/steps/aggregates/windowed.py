@@ -61,7 +61,7 @@ class WindowedAggregate(WindowedStep):
         self._emitted_before = self._first_open
         self._final: Final = context.outlet(FINAL)
         self._per_commit: Final = PerCommit(context, PYTHON_KEY.encode, PER_COMMIT)
-        self._wants_per_commit: Final = context.outlet(PER_COMMIT) is not None
+        self._wants_per_commit = context.outlet(PER_COMMIT) is not None
 
     @abstractmethod
     def _add(self, updates: Results, row: int, key: Any, value: Any, timestamp: int) -> bool:
