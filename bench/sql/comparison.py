@@ -58,22 +58,22 @@ def compare_with_streams(contenders: Sequence[Contender], results: Results, size
 def _queries(ours: Contender, cluster: Cluster, work: streams.Work) -> list[Trial]:
     if work.kind not in QUERIES:
         return []
-    query = SqlTrial(cluster, _server_of(ours), work.kind, streams.COMMIT_MS)
+    query = SqlTrial(cluster, server_of(ours), work.kind, streams.COMMIT_MS)
     query.settings["ksql.streams.statestore.cache.max.bytes"] = 48 << 20  # as the others have
     return [query]
 
 
 def _alone(ours: Contender) -> Figures:
-    with started(ours, 1, streams.BROKER_SETTINGS) as cluster, _serving(cluster, _server_of(ours)) as trial:
+    with started(ours, 1, streams.BROKER_SETTINGS) as cluster, _serving(cluster, server_of(ours)) as trial:
         return _pull_queries(trial) | _idling(trial)
 
 
 def idle_queries(contender: Contender) -> Figures:
-    with started(contender, 1, streams.BROKER_SETTINGS) as cluster, _serving(cluster, _server_of(contender)) as trial:
+    with started(contender, 1, streams.BROKER_SETTINGS) as cluster, _serving(cluster, server_of(contender)) as trial:
         return _idling(trial) | {"their broker: % of a core": cluster.idle_cpu(_IDLE_SECONDS)}
 
 
-def _server_of(contender: Contender) -> Library:
+def server_of(contender: Contender) -> Library:
     return Library(SQL_SERVER, (contender.run[0], "sql", "server"), contender.environment)
 
 

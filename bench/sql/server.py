@@ -69,12 +69,16 @@ class SqlTrial(Trial):
 
     def add_query(self, kind: str, name: str) -> None:
         """From now on, `catch_up` waits for this query."""
-        result, select = QUERIES[kind]
+        result, select = self._statement(kind)
         before = self._groups()
         self.ask("/ksql", ksql=f"CREATE {result} {name} WITH (kafka_topic='{self.name}-{name}') AS {select};")
         self._wait(lambda: bool(self._groups() - before), "to start its query")
         (group,) = self._groups() - before
         self._watch(group)
+
+    def _statement(self, kind: str) -> tuple[str, str]:
+        """STREAM or TABLE, and the query."""
+        return QUERIES[kind]
 
     def ask(self, path: str, **body: Any) -> str:
         answer = self._http.post(path, json=body) if body else self._http.get(path)

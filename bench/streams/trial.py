@@ -128,8 +128,8 @@ class Trial:
 
         self._wait(are_shared, "to share its tasks")
 
-    def _wait(self, is_done: Callable[[], bool], what: str) -> None:
-        deadline = time.monotonic() + topics.TIMEOUT
+    def _wait(self, is_done: Callable[[], bool], what: str, seconds: float = topics.TIMEOUT) -> None:
+        deadline = time.monotonic() + seconds
         while not is_done():
             if time.monotonic() > deadline or any(process.poll() is not None for process in self.processes):
                 said = (self._folder / "log").read_text(errors="replace")[-2000:]

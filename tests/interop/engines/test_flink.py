@@ -2,33 +2,15 @@
 
 import subprocess
 from contextlib import contextmanager
-from pathlib import Path
 
 import pytest
 
 from tests.interop.engines.page import example, read, view, write_views
-from tests.support.connect.java_worker import CACHE, TEST_JVM, jars
+from tests.support.connect.java_worker import TEST_JVM
+from tests.support.flink import flink_command
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.proof
-
-RELEASE = "2.2.1"
-PARTS = ("clients", "connector-base", "json", "table-api-java-bridge", "table-planner-loader", "table-runtime")
-ARTIFACTS = (
-    *(f"org.apache.flink:flink-{part}:{RELEASE}" for part in PARTS),
-    "org.apache.flink:flink-connector-kafka:5.0.0-2.2",
-    "org.slf4j:slf4j-simple:1.7.36",
-)
-SETTINGS = (
-    *(f"{name}=127.0.0.1" for name in ("rest.address", "jobmanager.rpc.address", "taskmanager.host")),
-    *(f"{name}=127.0.0.1" for name in ("rest.bind-address", "jobmanager.bind-host", "taskmanager.bind-host")),
-    "rest.bind-port=0",
-    "web.submit.enable=false",
-    "parallelism.default=2",
-    "pekko.ask.timeout=10 min",
-    "heartbeat.timeout=10 min",
-    "execution.checkpointing.create-subdir=false",
-)
 
 
 @contextmanager
@@ -41,10 +23,7 @@ def flink(cluster, folder, *settings):
 
     folder.mkdir()
     (folder / "job.sql").write_text(example("INSERT INTO", cluster))
-    libraries = jars(CACHE / "flink" / f"flink-{RELEASE}", ARTIFACTS)
-    command = ["java", *TEST_JVM, f"-Djava.io.tmpdir={folder}", "-cp", f"{libraries}/*"]
-    command += [Path(__file__).with_name("Statements.java"), *SETTINGS, *settings]
-    command += [f"execution.checkpointing.dir={folder.as_uri()}"]
+    command = flink_command(folder, TEST_JVM, "parallelism.default=2", *settings)
     with (folder / "log").open("w") as log, subprocess.Popen(command, cwd=folder, stdout=log, stderr=log) as process:
         try:
             yield until
