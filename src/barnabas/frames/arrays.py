@@ -74,6 +74,17 @@ def merged(one: pa.DataType, other: pa.DataType) -> pa.DataType:
     return pa.binary() if {one, other} == {pa.binary(), pa.string()} else pa.string()
 
 
+def with_strings_for(is_unwanted: Callable[[pa.DataType], bool], type: pa.DataType) -> pa.DataType:
+    """The type with strings in place of the unwanted types, at any depth."""
+    if is_unwanted(type):
+        return pa.string()
+    if types.is_struct(type):
+        return pa.struct([(each.name, with_strings_for(is_unwanted, each.type)) for each in type])
+    if types.is_map(type):
+        return pa.map_(type.key_type, with_strings_for(is_unwanted, type.item_type))
+    return pa.list_(with_strings_for(is_unwanted, type.value_type)) if types.is_list(type) else type
+
+
 def conformed(array: pa.Array, type: pa.DataType) -> pa.Array:
     """The same values in this type. Raises Misfit."""
     if array.type == type:

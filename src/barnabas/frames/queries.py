@@ -19,6 +19,7 @@ _MISSING: Final = re.compile(r"Table with name (.+?) does not exist!")
 _NO_COLUMN: Final = re.compile(r"Referenced column|does not have a column|Could not find key")
 _UNQUOTED: Final = re.compile(r"\b(?:from|join|describe|summarize)\s+(\w+[.-][\w.-]+)", re.IGNORECASE)
 _QUOTED: Final = re.compile(r'"([\w.-]*\.[\w.-]*)"')
+_SHOW: Final = re.compile(r"\s*show\s+(all\s+)?(tables|topics)[\s;]*", re.IGNORECASE)
 _INSTALL: Final = re.compile(r"\b(install|update\s+extensions)\b", re.IGNORECASE)
 _HOW_TO_INSTALL: Final = """python -c 'import duckdb; duckdb.install_extension("NAME")'"""
 
@@ -28,7 +29,7 @@ class QueryError(Exception):
 
 
 class UnknownColumn(QueryError):
-    """The query names a column or a field that is unknown. Only a sample has given the columns of these topics."""
+    """A column is unknown, or has the wrong type. Only a sample has given the columns of these topics."""
 
     def __init__(self, text: str, sampled: Collection[str]) -> None:
         super().__init__(text)
@@ -41,6 +42,7 @@ class _Table:
     def __init__(self, scan: Scan) -> None:
         self._scan: Final = scan
         self.is_sampled: Final = scan._is_sampled
+        self.has_guessed: Final = scan._has_guessed
         self.error: ClientError | None = None
 
     def __arrow_c_schema__(self) -> object:
@@ -83,6 +85,9 @@ class Database:
                 if name in self._topics:
                     self._add(name)
             relation = None
+            if _SHOW.fullmatch(text):
+                yield self._connection.from_arrow(pa.table({"name": pa.array(sorted(self._topics), pa.string())}))
+                return
             for statement in self._connection.extract_statements(text):
                 is_about_extensions = statement.type.name in ("LOAD", "UPDATE_EXTENSIONS")
                 if is_about_extensions and _INSTALL.search(statement.query):
@@ -97,10 +102,12 @@ class Database:
                     raise table.error from None
             if isinstance(error, OSError) and error.errno:
                 raise
-            if isinstance(error, duckdb.BinderException) and _NO_COLUMN.search(str(error)):
-                raise UnknownColumn(
-                    str(error), [it for it, table in self._tables.items() if table.is_sampled]
-                ) from None
+            if isinstance(error, duckdb.BinderException):
+                is_unknown = _NO_COLUMN.search(str(error))
+                sampled = [
+                    name for name, it in self._tables.items() if it.has_guessed or (is_unknown and it.is_sampled)
+                ]
+                raise UnknownColumn(str(error), sampled) from None
             raise QueryError(self._quoting_advice(text) or str(error)) from None
         finally:
             self._connection.close()

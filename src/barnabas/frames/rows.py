@@ -12,7 +12,7 @@ from pyarrow import types
 
 from barnabas.client.columns import Columns
 from barnabas.client.errors import ConfigurationError
-from barnabas.frames.arrays import Misfit, fields_of
+from barnabas.frames.arrays import Misfit, conformed, fields_of
 from barnabas.frames.errors import SAMPLE_ALL, SKIP, BadRecord, ColumnMismatch
 from barnabas.frames.formats.decoder import Decoder
 
@@ -81,7 +81,11 @@ class Rows:
             cure = f'{SKIP} leaves such records out, and {part}_format="bytes" decodes none'
             on_bad(BadRecord(*place, f"the {part} cannot be read: {error}", cure))
         batch = pa.record_batch(
-            [arrays[it] if it in arrays else _of_record(it, columns) for it in schema.names], schema
+            [
+                conformed(arrays[it.name], it.type) if it.name in arrays else _of_record(it.name, columns)
+                for it in schema
+            ],
+            schema,
         )
         return batch.filter([index not in problems for index in range(len(columns))]) if problems else batch
 

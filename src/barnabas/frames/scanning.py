@@ -24,11 +24,14 @@ from barnabas.client.schemas.blocking import blocking
 from barnabas.client.schemas.formats import written_with
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import WithReferences
+from barnabas.frames.arrays import with_strings_for
+from barnabas.frames.captured import is_captured, placeholders_in
 from barnabas.frames.errors import SKIP, BadRecord, RecordsGone
 from barnabas.frames.fetching import Pass, consumer_for, fix_extent, offsets_at
 from barnabas.frames.formats.decoder import Decoder, Format, LookUp
+from barnabas.frames.latest import LatestPerKey
 from barnabas.frames.rows import Rows, fields_for
-from barnabas.frames.selection import Extent, LatestPerKey, Spans, kept
+from barnabas.frames.selection import Extent, Spans, kept
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.notation import is_duration, parse_datetime, parse_duration
 
@@ -40,6 +43,10 @@ Progress: TypeAlias = Callable[[str, int, int], None]
 
 SAMPLE: Final = 10_000
 _log: Final = logging.getLogger("barnabas.client")
+_PLACEHOLDER: Final = (
+    "%s: some rows have a placeholder in %s, because an update left its large value as it was; "
+    "give the source's table REPLICA IDENTITY FULL, and take a snapshot"
+)
 _OF_GROUPS: Final = ("group", "topics", "auto_offset_reset", "key_deserializer", "value_deserializer")
 
 
@@ -101,7 +108,6 @@ def scan(
     with source.consumer() as thread:
         numbers = None if partitions is None else list(partitions)
         extent = thread.call(lambda consumer: fix_extent(consumer, topic, numbers, first, last))
-        latest = _latest(source.read(extent), skip_bad_records) if latest_per_key else None
         if rows.has_decoders:
             rows.learn(_sample(thread, extent, sample or SAMPLE))
             for part in source.read(extent) if sample is None else ():
@@ -109,6 +115,10 @@ def scan(
         if rows.lacks_values and (first, last) != (None, None):  # a quiet hour has the same columns as any other
             whole = thread.call(lambda consumer: fix_extent(consumer, topic, numbers, None, None))
             rows.learn(_sample(thread, whole, sample or SAMPLE))
+    latest = None
+    if latest_per_key:
+        operations = Decoder("json", _look_up(registry, f"{topic}-value"), is_key=False, wanted={"op"})
+        latest = _latest(source.read(extent), values, operations, skip_bad_records)
     if rows.lacks_values and registry is not None and value_format == "auto":
         with unless_missing():
             values.learn_schema(registry.blocking.version(f"{topic}-value").id)
@@ -133,7 +143,10 @@ class Scan:
         self._rows: Final = rows
         self._latest: Final = latest
         self._skips: Final = skips
-        self._schema: Final = rows.schema(extent.topic)
+        self._schema = seen = rows.schema(extent.topic)
+        if is_sampled:  # DuckDB would answer without reading a column that can only be null
+            self._schema = pa.schema([(each.name, with_strings_for(pa.types.is_null, each.type)) for each in seen])
+        self._has_guessed: Final = self._schema != seen
         self._decoding: Final = Lock()
 
     @property
@@ -146,9 +159,12 @@ class Scan:
 
         Raises BadRecord, ColumnMismatch, RecordsGone or another ClientError.
         """
-        skipped = _Skipped(self._skips)
+        skipped, told = _Skipped(self._skips), set[str]()
         with closing(self._source.read(self._extent)) as parts, skipped.told():
             for part in parts if self._latest is None else _only(parts, self._extent.topic, self._latest):
+                for name in sorted(set(placeholders_in(part)) - told):
+                    told.add(name)
+                    _log.warning(_PLACEHOLDER, part.topic, name)
                 with self._decoding:
                     batch = self._rows.batch(part, self._schema, skipped.add)
                 yield batch
@@ -223,17 +239,24 @@ def _sample(thread: ClientThread[Consumer], extent: Extent, size: int) -> Iterat
     yield from read({partition: range(span.start, ends[partition])[-share:] for partition, span in spans.items()})
 
 
-def _latest(parts: Generator[Columns], skips: bool) -> dict[int, BitMap64]:
-    latest, skipped = LatestPerKey(), _Skipped(skips)
+def _latest(parts: Generator[Columns], values: Decoder, operations: Decoder, skips: bool) -> dict[int, BitMap64]:
+    """`operations` reads the field that shows whether a record without a key is a truncate event."""
+    latest, skipped = LatestPerKey(values.is_deletion), _Skipped(skips)
     with closing(parts), skipped.told():
         for part in parts:
-            if None in part.keys:
-                for offset in kept(part, (key is None for key in part.keys)).offsets:
-                    problem = "the record has no key, which latest_per_key needs"
-                    skipped.add(BadRecord(part.topic, part.partition, offset, problem, f"{SKIP} leaves it out"))
-                part = kept(part, (key is not None for key in part.keys))
             latest.add(part)
-    return latest.offsets()
+            if None in part.keys:
+                keyless = kept(part, (key is None for key in part.keys))
+                operations.learn(keyless.values, keyless.headers)
+                events = operations.read(keyless.values, keyless.headers)[0].to_pylist()
+                for offset, event, headers in zip(keyless.offsets, events, keyless.headers, strict=True):
+                    if event != {"op": "t"} or not is_captured(headers):
+                        problem = "the record has no key, which latest_per_key needs"
+                        skipped.add(BadRecord(part.topic, part.partition, offset, problem, f"{SKIP} leaves it out"))
+    offsets, doubts = latest.result()
+    for doubt in doubts:
+        _log.warning("%s", doubt)
+    return offsets
 
 
 def _only(parts: Iterable[Columns], topic: str, offsets: Mapping[int, BitMap64]) -> Iterator[Columns]:

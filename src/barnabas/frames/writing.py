@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext
 from typing import Any, Final, TypeAlias
@@ -34,8 +33,6 @@ Encode: TypeAlias = Callable[[pa.Array], list[bytes | None]]
 """Raises ValueError."""
 
 _ROWS_AT_ONCE: Final = 10_000
-_UNNAMED_INDEX: Final = re.compile(r"__index_level_\d+__")
-"""pandas adds this column to a frame that was filtered or sorted."""
 
 
 def write(
@@ -61,14 +58,14 @@ def write(
     """
     if not hasattr(frame, "__arrow_c_stream__"):
         raise TypeError(f"write needs a DataFrame or a table, not a {type(frame).__name__}; is it lazy?")
-    batches = pa.RecordBatchReader.from_stream(frame)
+    batches = pa.RecordBatchReader.from_stream(_without_index(frame))
     names = batches.schema.names
     if twice := [name for name in names if names.count(name) > 1]:
         raise ConfigurationError(f"the frame has two columns with the name {twice[0]!r}")
     keys = [key] if isinstance(key, str) else [*key] if key else [rows.KEY] * (rows.KEY in names)
     if unknown := [name for name in keys if name not in names]:
         raise ConfigurationError(f"key={key!r}, but the frame has no column {unknown[0]!r}")
-    fields = [name for name in names if name not in rows.RECORD_COLUMNS and not _UNNAMED_INDEX.fullmatch(name)]
+    fields = [name for name in names if name not in rows.RECORD_COLUMNS]
     registry = SchemaRegistry(registry) if isinstance(registry, str) else registry
     row_type = simplified(pa.nulls(0, pa.struct([batches.schema.field(name) for name in fields]))).type
     of_values = _json if registry is None else _registered(registry, f"{topic}-value", row_type)
@@ -87,6 +84,14 @@ def write(
             producer.send_columns(topic, **records)
             written += len(batch)
     return written
+
+
+def _without_index(frame: Any) -> Any:
+    """The named levels of pandas' index become columns. Arrow would drop a regular one, and keep an unnamed one."""
+    if not hasattr(frame, "reset_index") or not hasattr(frame, "columns"):
+        return frame
+    named = [name for name in frame.index.names if name is not None and name not in frame.columns]
+    return (frame.reset_index(named) if named else frame).reset_index(drop=True)
 
 
 def _in_parts(batches: pa.RecordBatchReader) -> Iterator[pa.RecordBatch]:

@@ -124,6 +124,21 @@ def test_a_field_beyond_the_sample_makes_it_look_at_every_record(query, kafka):
     assert objects(query("SELECT count(rare) AS n FROM logs", "--json")) == [{"n": 1}]
 
 
+@pytest.mark.costly
+def test_a_field_that_is_null_in_the_whole_sample_still_counts(query, kafka):
+    usual = [b'{"error":null,"code":null,"more":{}}'] * 6000
+    with Producer(kafka.bootstrap) as producer:
+        producer.send_columns("rare", [*usual, b'{"error":"boom","code":7}', *usual])
+    assert objects(query("SELECT count(*) AS n FROM rare WHERE error LIKE 'b%'", "--json")) == [{"n": 1}]
+    assert objects(query("SELECT sum(code) AS n FROM rare", "--json")) == [{"n": 7}]
+    query("SELECT more, [more] AS list FROM rare LIMIT 1", "-o", "out.parquet")
+    assert parquet.read_table("out.parquet").to_pylist() == [{"more": "{}", "list": ["{}"]}]
+
+
+def test_the_tables_are_the_topics(query):
+    assert {"name": "orders"} in objects(query("show tables;", "--json"))
+
+
 def test_a_failure_leaves_the_old_file(query, kafka):
     with Producer(kafka.bootstrap) as producer:
         producer.send_columns("broken", [b'{"n":1}', b"{", b'{"n":2}'])

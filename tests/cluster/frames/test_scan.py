@@ -99,6 +99,12 @@ def test_the_latest_record_of_each_key(kafka, topic):
     assert rows(kafka, topic, "v", latest_per_key=True, skip_bad_records=True) == [(3,), (6,)]
 
 
+def test_json_null_deletes_a_key(kafka, topic):
+    values = [{"v": 1}, {"v": 2}, {"v": 3}, b"null", b'{"schema":null,"payload":null}']
+    send(kafka, topic, values, keys=[b"a", b"b", b"c", b"a", b"b"])
+    assert rows(kafka, topic, "_key", "v", latest_per_key=True) == [("c", 3)]
+
+
 def test_a_key_that_compaction_replaces_after_the_scan_is_not_left_out(kafka):
     kafka.create_topic("compacted", cleanup_policy="compact")
     send(kafka, "compacted", [{"v": 1}, {"v": 2}], keys=[b"a", b"b"])

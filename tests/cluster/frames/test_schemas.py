@@ -111,6 +111,11 @@ def test_keys_and_json(kafka):
     ]
 
 
+def test_a_named_index_is_written(kafka):
+    write(pandas.DataFrame({"id": [101, 102], "n": [1, 2]}).set_index("id"), "indexed", kafka.bootstrap, key="id")
+    assert kafka.values("indexed") == [b'{"id":101,"n":1}', b'{"id":102,"n":2}']
+
+
 def test_write_keeps_to_the_topics_schema(kafka, registry, topic):
     at = {"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}}
     schema = {"type": "record", "name": "Order", "fields": [at, {"name": "unit", "type": "string", "default": "kg"}]}

@@ -115,7 +115,7 @@ def query(
                 if not sampled:
                     raise
                 problem = str(unknown).splitlines()[0]
-                say(f"barnabas: {problem} Looking for it in every record of {', '.join(sampled)}.", err=True)
+                say(f"barnabas: {problem} Taking the columns from every record of {', '.join(sampled)}.", err=True)
             except ColumnMismatch as mismatch:
                 if not options.sample_all(mismatch.topic):
                     raise CommandError(f"{mismatch.place}: {mismatch.problem}") from None

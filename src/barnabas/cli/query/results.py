@@ -17,7 +17,7 @@ from pyarrow import parquet
 from barnabas.cli.failures import UsageError
 from barnabas.cli.terminal.output import show_table
 from barnabas.cli.terminal.wrapping import say
-from barnabas.frames.arrays import JSON, json_values, simplified
+from barnabas.frames.arrays import JSON, conformed, json_values, simplified, with_strings_for
 
 _TABLE_ROWS: Final = 1000
 _BATCH_ROWS: Final = 100_000
@@ -71,11 +71,12 @@ def _json(relation: DuckDBPyRelation, path: Path) -> None:
 
 
 def _parquet(relation: DuckDBPyRelation, path: Path) -> None:
-    """DuckDB's own writer would turn a sum of integers into a float."""
+    """DuckDB's own writer would turn a sum of integers into a float. Parquet has no empty struct."""
     batches: pa.RecordBatchReader = relation.to_arrow_reader(_BATCH_ROWS)
-    with parquet.ParquetWriter(path, batches.schema) as writer:
+    schema = pa.schema([(it.name, with_strings_for(pa.struct([]).equals, it.type)) for it in batches.schema])
+    with parquet.ParquetWriter(path, schema) as writer:
         for batch in batches:
-            writer.write_batch(batch)
+            writer.write_batch(pa.record_batch(list(map(conformed, batch.columns, schema.types)), schema))
 
 
 _WRITERS: Final[dict[str, Callable[[DuckDBPyRelation, Path], None]]] = {

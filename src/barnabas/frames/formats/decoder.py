@@ -81,6 +81,12 @@ class Decoder:
         self._format = "json"
         self.type = self._projected(self._registered(id, b"\0").read([])).type
 
+    def is_deletion(self, data: bytes | None) -> bool:
+        """Connect writes JSON's null for the row of a delete that a transform has unwrapped."""
+        if data is None or self._format in ("string", "bytes"):
+            return data is None
+        return data == b"null" or (data.endswith(b'"payload":null}') and connect.unwrapped(data) is not None)
+
     def read(self, records: Sequence[bytes | None], headers: Sequence[Headers]) -> tuple[pa.Array, Problems]:
         """The column is null for each record with a problem."""
         problems: Problems = {}
@@ -120,7 +126,7 @@ class Decoder:
         try:
             reader, content = self._reader_of(data, headers)
             if isinstance(reader, JsonReader):
-                return reader is not self._plain or isinstance(parsed(content), dict | list)
+                return reader is not self._plain or isinstance(parsed(content), dict | list | None)
             reader.read([content])
         except ValueError:
             return False

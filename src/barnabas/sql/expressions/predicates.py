@@ -35,7 +35,9 @@ def compared(out: Emitter, operator: str, left: Code, right: Code, node: Express
         raise SqlError("A comparison cannot have a bare NULL. Use IS NULL or IS NOT NULL.")
     type = _compared_as(left.type, right.type)
     if type is None or (operator in ("<", "<=", ">", ">=") and (is_compound(type) or type == BOOLEAN)):
-        raise SqlError(f"The operator {operator} cannot compare {left.type} with {right.type}.")
+        is_rowtime = {str(left.type), str(right.type)} == {"BIGINT", "TIMESTAMP"}
+        cure = " FROM_UNIXTIME turns milliseconds, such as ROWTIME, into a TIMESTAMP." if is_rowtime else ""
+        raise SqlError(f"The operator {operator} cannot compare {left.type} with {right.type}.{cure}")
     left, right = _comparable(out, left, type, node), _comparable(out, right, type, node)
     if is_distinct:
         return Code(BOOLEAN, f"({left.nullable} {'==' if 'NOT' in operator else '!='} {right.nullable})")

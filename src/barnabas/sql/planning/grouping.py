@@ -47,6 +47,7 @@ from barnabas.sql.planning.windows import windows_of
 from barnabas.sql.types import MapType, contains
 
 STORE: Final = "aggregate"
+_ABOUT_NUMBERS: Final = " A number in GROUP BY is a constant, as in ksqlDB. Write the column or its alias."
 
 
 class Grouping:
@@ -88,9 +89,10 @@ class Grouping:
                 call = map_children(guarded, lambda argument: self._argument(argument, node))
                 return self._column_for(call, self._calls, "result")
             if isinstance(node, ColumnReference) and node.name not in (self._bounds or ()):
+                has_number = not self._is_one_group and any(isinstance(it, IntegerLiteral) for it in self._keys)
                 raise SqlError(
                     f"{clause} uses {self._scope.text(node)}, which is neither in GROUP BY "
-                    "nor inside an aggregate function.",
+                    "nor inside an aggregate function." + (_ABOUT_NUMBERS if has_number else ""),
                     node.position,
                 )
             return None
