@@ -16,6 +16,8 @@ from barnabas.connect.data import DataError
 from barnabas.frames.formats.decoder import Headers
 from barnabas.schemas.notes import NO_SECRET, Locked, columns_in, missing_in
 
+_SNAPSHOT: Final = "`barnabas connector snapshot`"
+
 
 class Origin(NamedTuple):
     """The state of the source's table when it made an event."""
@@ -60,12 +62,11 @@ class Origins:
         """What may still differ from the source, in the rows of these origins."""
         for own in self._by_table():
             rows, table = [each for each in own if each in kept], own[0].copy.table
-            snapshot = f"`barnabas connector snapshot CONNECTOR {table}`"
             if any(each.copy.number < max(it.copy.removal for it in own) for each in rows):
-                yield f"some rows may have left {table}; they disappear when its next snapshot has ended ({snapshot})"
+                yield f"some rows may have left {table}; they disappear once a snapshot has ended, as with {_SNAPSHOT}"
             added = frozenset().union(*(each.with_defaults for each in own))
             if lacking := sorted({name for each in rows for name in added - each.columns}):
-                yield f"older rows of {table} lack the default of {', '.join(lacking)}; {snapshot} sends them again"
+                yield f"older rows of {table} lack the default of {', '.join(lacking)}; {_SNAPSHOT} sends them again"
 
     def _by_table(self) -> Iterator[list[Origin]]:
         known = [each for each in self._known.values() if each is not None]

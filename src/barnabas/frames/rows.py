@@ -15,6 +15,7 @@ from barnabas.client.errors import ConfigurationError
 from barnabas.frames.arrays import Misfit, conformed, fields_of
 from barnabas.frames.errors import SAMPLE_ALL, SKIP, BadRecord, ColumnMismatch
 from barnabas.frames.formats.decoder import Decoder
+from barnabas.frames.formats.windows import KeyDecoder
 
 KEY, TIMESTAMP, PARTITION, OFFSET, HEADERS, TOMBSTONE = RECORD_COLUMNS = (
     "_key", "_timestamp", "_partition", "_offset", "_headers", "_tombstone",
@@ -32,7 +33,7 @@ _TYPES: Final = {
 class Rows:
     """It decodes only the part of a record that a chosen column needs."""
 
-    def __init__(self, keys: Decoder, values: Decoder, columns: Sequence[str] | None) -> None:
+    def __init__(self, keys: KeyDecoder, values: Decoder, columns: Sequence[str] | None) -> None:
         self._columns: Final = columns
         self._keys: Final = keys if columns is None or KEY in columns else None
         self._values: Final = values if columns is None or not set(columns) <= set(RECORD_COLUMNS) else None

@@ -29,6 +29,7 @@ from barnabas.frames.captured import is_captured, placeholders_in
 from barnabas.frames.errors import SKIP, BadRecord, RecordsGone
 from barnabas.frames.fetching import Pass, consumer_for, fix_extent, offsets_at
 from barnabas.frames.formats.decoder import Decoder, Format, LookUp
+from barnabas.frames.formats.windows import KeyDecoder
 from barnabas.frames.latest import LatestPerKey
 from barnabas.frames.rows import Rows, fields_for
 from barnabas.frames.selection import Extent, Spans, kept
@@ -78,16 +79,16 @@ def scan(
             `_headers` and `_tombstone`.
         latest_per_key: keep only the last record of each key, and no key whose last record is a tombstone.
         registry: the schema registry, or its URL.
-        key_format: "json", "string" or "bytes". By default the sample decides.
+        key_format: "json", "string", "bytes", or the numbers of Kafka's serializers: "int32", "int64" or "float64". By
+            default the sample chooses among the first three.
         value_format: the same for values.
         sample: how many records show the columns, from the start and the end of each partition. None means all.
         skip_bad_records: leave out the records that cannot be decoded, and log a warning with their count.
         progress: gets the topic, the offsets done and all offsets, during each pass through the topic.
         settings: for the consumer, such as `security_protocol` or `request_timeout`.
     """
-    for name, format in (("key_format", key_format), ("value_format", value_format)):
-        if format not in get_args(Format):
-            raise ConfigurationError(f"{name}={format!r}; it is one of {', '.join(get_args(Format))}")
+    check_format("key_format", key_format)
+    check_format("value_format", value_format)
     if unused := [name for name in _OF_GROUPS if name in settings]:
         raise ConfigurationError(f"scan takes no {unused[0]}: it joins no group, and decodes the records itself")
     if sample is not None and sample < 1:
@@ -100,7 +101,7 @@ def scan(
     if first is not None and last is not None and first > last:
         raise ConfigurationError(f"since={since!r} is later than until={until!r}")
     registry = SchemaRegistry(registry) if isinstance(registry, str) else registry
-    keys = Decoder(key_format, _look_up(registry, f"{topic}-key"), is_key=True)
+    keys = KeyDecoder(key_format, _look_up(registry, f"{topic}-key"))
     wanted = None if chosen is None else fields_for(chosen)
     values = Decoder(value_format, _look_up(registry, f"{topic}-value"), is_key=False, wanted=wanted)
     rows = Rows(keys, values, chosen)
@@ -289,6 +290,11 @@ class _Skipped:
                 _log.warning(
                     "bad records left out: %d. The first is in %s: %s", self._count, first.place, first.problem
                 )
+
+
+def check_format(name: str, format: str) -> None:
+    if format not in get_args(Format):
+        raise ConfigurationError(f"{name}={format!r}; it is one of {', '.join(get_args(Format))}")
 
 
 @contextmanager

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import struct
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext
+from functools import partial
 from typing import Any, Final, TypeAlias
 
 import pyarrow as pa
@@ -22,8 +24,10 @@ from barnabas.client.schemas.serializers import check_rules
 from barnabas.frames import rows
 from barnabas.frames.arrays import JSON, as_text, count_type, json_values, simplified, time_of, time_type, with_parts
 from barnabas.frames.formats.avro import parsed_schema, schema_of
+from barnabas.frames.formats.decoder import Format
 from barnabas.frames.formats.meanings import part_of
-from barnabas.frames.scanning import unless_missing
+from barnabas.frames.formats.numbers import NUMBERS
+from barnabas.frames.scanning import check_format, unless_missing
 from barnabas.schemas.avro.resolving import resolve
 from barnabas.schemas.json.numbers import read_exactly
 from barnabas.schemas.notes import without_notes
@@ -41,6 +45,7 @@ def write(
     bootstrap: Bootstrap,
     *,
     key: str | Sequence[str] | None = None,
+    key_format: Format = "auto",
     registry: SchemaRegistry | str | None = None,
     **settings: Any,
 ) -> int:
@@ -52,12 +57,15 @@ def write(
     Args:
         frame: a DataFrame of pandas or Polars, a relation of DuckDB, a scan, or any object with `__arrow_c_stream__`.
         key: the column that is also the key. Several columns make a JSON object.
+        key_format: "string", "json", or the numbers of Kafka's serializers: "int32", "int64" or "float64". By default,
+            the registry's schema for the topic's keys, or else a string. Bytes stay as they are.
         registry: write with the topic's latest schema. If it has none, register an Avro schema for the columns.
             Without a registry, values are JSON.
         settings: for the producer. With a `transactional_id`, all rows are written or none.
     """
     if not hasattr(frame, "__arrow_c_stream__"):
         raise TypeError(f"write needs a DataFrame or a table, not a {type(frame).__name__}; is it lazy?")
+    check_format("key_format", key_format)
     batches = pa.RecordBatchReader.from_stream(_without_index(frame))
     names = batches.schema.names
     if twice := [name for name in names if names.count(name) > 1]:
@@ -69,7 +77,9 @@ def write(
     registry = SchemaRegistry(registry) if isinstance(registry, str) else registry
     row_type = simplified(pa.nulls(0, pa.struct([batches.schema.field(name) for name in fields]))).type
     of_values = _json if registry is None else _registered(registry, f"{topic}-value", row_type)
-    of_keys = (_latest(registry, f"{topic}-key") if registry and keys else None) or _plain_keys
+    may_have_schema = keys and key_format == "auto"
+    of_keys = _latest(registry, f"{topic}-key") if registry and may_have_schema else None
+    of_keys = of_keys or partial(_plain_keys, key_format)
     written = 0
     with (
         Producer(bootstrap, **settings) as producer,
@@ -136,10 +146,22 @@ def _json(array: pa.Array) -> list[bytes | None]:
     return [None if each is None else JSON.encode(each) for each in json_values(array)]
 
 
-def _plain_keys(array: pa.Array) -> list[bytes | None]:
+def _plain_keys(format: Format, array: pa.Array) -> list[bytes | None]:
     if types.is_binary(array.type):
         return list(array.to_pylist())
-    return [None if text is None else text.encode() for text in map(as_text, json_values(array))]
+    encode: Callable[[Any], bytes] = JSON.encode if format == "json" else lambda key: str(as_text(key)).encode()
+    try:
+        encode = NUMBERS[format].pack if format in NUMBERS else encode
+        return [None if each is None else encode(_whole(each)) for each in json_values(array)]
+    except struct.error as error:
+        raise ValueError(f"a key is no {format}: {error}") from None
+
+
+def _whole(key: Any) -> Any:
+    """pandas makes floats of integers beside a null, but 1.0 would be another key than 1."""
+    if isinstance(key, dict):
+        return {name: _whole(each) for name, each in key.items()}
+    return int(key) if isinstance(key, float) and key.is_integer() else key
 
 
 def _registered(registry: SchemaRegistry, subject: str, row: pa.StructType) -> Encode:
@@ -189,6 +211,8 @@ def _stored(array: pa.Array, node: Node | None, path: str) -> pa.Array:
     """With times as Avro's counts. Avro's writer would cut them, and would leave out a column that it does not know."""
     if node is None or node.type in ("union", "cycle"):
         return array
+    if types.is_floating(array.type) and node.type.startswith("int"):  # pandas makes floats of integers beside a null
+        return array.cast(pa.int64())
     if types.is_temporal(array.type) and node.logical is not None and node.logical.base in ("int32", "int64"):
         kind, _ = time_of(array.type)
         counted = time_type(

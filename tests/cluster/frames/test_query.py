@@ -131,8 +131,8 @@ def test_a_field_that_is_null_in_the_whole_sample_still_counts(query, kafka):
         producer.send_columns("rare", [*usual, b'{"error":"boom","code":7}', *usual])
     assert objects(query("SELECT count(*) AS n FROM rare WHERE error LIKE 'b%'", "--json")) == [{"n": 1}]
     assert objects(query("SELECT sum(code) AS n FROM rare", "--json")) == [{"n": 7}]
-    query("SELECT more, [more] AS list FROM rare LIMIT 1", "-o", "out.parquet")
-    assert parquet.read_table("out.parquet").to_pylist() == [{"more": "{}", "list": ["{}"]}]
+    query("SELECT more, [more] AS list, INTERVAL 1 DAY AS took FROM rare LIMIT 1", "-o", "out.parquet")
+    assert parquet.read_table("out.parquet").to_pylist() == [{"more": "{}", "list": ["{}"], "took": "P0M1DT0H0S"}]
 
 
 def test_the_tables_are_the_topics(query):

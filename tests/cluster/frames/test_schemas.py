@@ -111,6 +111,46 @@ def test_keys_and_json(kafka):
     ]
 
 
+@pytest.mark.parametrize(
+    ("format", "key"),
+    [
+        ("auto", b"7"),
+        ("json", b"7"),
+        ("int32", b"\0\0\0\7"),
+        ("int64", (7).to_bytes(8)),
+        ("float64", b"@\x1c" + bytes(6)),
+    ],
+)
+def test_numbers_as_keys(kafka, registry, topic, format, key):
+    write(
+        pandas.DataFrame({"id": [7], "n": [1]}), topic, kafka.bootstrap, key="id", key_format=format, registry=registry
+    )
+    floats = pandas.DataFrame({"id": [7, None], "n": [2, None]}).dropna()
+    write(floats, topic, kafka.bootstrap, key="id", key_format=format, registry=registry)
+    assert [each.key for each in kafka.records(topic)] == [key, key]
+    table = scan(
+        topic, kafka.bootstrap, key_format=format, registry=registry, columns=["_key", "n"], latest_per_key=True
+    )
+    assert table.to_arrow().to_pylist() == [{"_key": "7" if format == "auto" else 7, "n": 2}]
+
+
+@pytest.mark.parametrize("format", ["avro", "json", "string", "int64"])
+@pytest.mark.parametrize("is_session", [False, True])
+def test_keys_with_windows(kafka, registry, topic, format, is_session):
+    id = registry.blocking.register(f"{topic}-key", Schema('"string"'))
+    key = {"avro": b"\0" + id.to_bytes(4) + b"\6tea", "json": b'"tea"', "string": b"tea", "int64": (5).to_bytes(8)}[
+        format
+    ]
+    start = NOON.replace(microsecond=0)
+    bounds = (
+        {"window_end": start + timedelta(seconds=1), "window_start": start} if is_session else {"window_start": start}
+    )
+    tail = b"".join(int(each.timestamp() * 1000).to_bytes(8) for each in bounds.values())
+    send(kafka, topic, b"{}", b"{}", keys=[key + tail, None])
+    found = scan(topic, kafka.bootstrap, registry=registry, key_format="int64" if format == "int64" else "auto")
+    assert found.to_arrow()["_key"].to_pylist() == [{"key": 5 if format == "int64" else "tea", **bounds}, None]
+
+
 def test_a_named_index_is_written(kafka):
     write(pandas.DataFrame({"id": [101, 102], "n": [1, 2]}).set_index("id"), "indexed", kafka.bootstrap, key="id")
     assert kafka.values("indexed") == [b'{"id":101,"n":1}', b'{"id":102,"n":2}']

@@ -55,6 +55,6 @@ def test_a_scan_follows_truncations_and_new_keys(postgres, skipped, caplog):
         caplog.clear()
         wait_until_equal()
     assert [each.getMessage().partition(";")[0] for each in caplog.records if each.name == "barnabas.client"] == [
-        "older rows of public.added lack the default of state",
+        "older rows of shop.public.added lack the default of state",
         "shop.public.large: some rows have a placeholder in body, because an update left its large value as it was",
     ]

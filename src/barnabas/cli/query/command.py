@@ -55,7 +55,7 @@ def query(
         typer.Option(metavar="TOPIC", help="Read this topic as a table: the last record of each key."),
     ] = None,
     key_format: Annotated[
-        list[str] | None, _each_topic("FORMAT", "json, string or bytes, if the guess is wrong.")
+        list[str] | None, _each_topic("FORMAT", "json, string, bytes, int32, int64 or float64.")
     ] = None,
     value_format: Annotated[list[str] | None, _each_topic("FORMAT", "The same for values.")] = None,
     skip_bad_records: Annotated[

@@ -71,12 +71,16 @@ def _json(relation: DuckDBPyRelation, path: Path) -> None:
 
 
 def _parquet(relation: DuckDBPyRelation, path: Path) -> None:
-    """DuckDB's own writer would turn a sum of integers into a float. Parquet has no empty struct."""
+    """DuckDB's own writer would turn a sum of integers into a float."""
     batches: pa.RecordBatchReader = relation.to_arrow_reader(_BATCH_ROWS)
-    schema = pa.schema([(it.name, with_strings_for(pa.struct([]).equals, it.type)) for it in batches.schema])
+    schema = pa.schema([(it.name, with_strings_for(_is_foreign_to_parquet, it.type)) for it in batches.schema])
     with parquet.ParquetWriter(path, schema) as writer:
         for batch in batches:
             writer.write_batch(pa.record_batch(list(map(conformed, batch.columns, schema.types)), schema))
+
+
+def _is_foreign_to_parquet(type: pa.DataType) -> bool:
+    return bool(type == pa.struct([]) or pa.types.is_interval(type))
 
 
 _WRITERS: Final[dict[str, Callable[[DuckDBPyRelation, Path], None]]] = {

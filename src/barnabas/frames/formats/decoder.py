@@ -22,13 +22,14 @@ from barnabas.frames.arrays import Misfit, conformed, fields_of, merged, struct_
 from barnabas.frames.formats import connect
 from barnabas.frames.formats.avro import AvroReader
 from barnabas.frames.formats.json import JsonReader, parsed
+from barnabas.frames.formats.numbers import NUMBERS, NumberReader
 from barnabas.schemas.json.resolving import resolve
 from barnabas.schemas.notes import COLUMNS
 
 if TYPE_CHECKING:
     from barnabas.schemas.protobuf.messages import Messages
 
-Format: TypeAlias = Literal["auto", "json", "string", "bytes"]
+Format: TypeAlias = Literal["auto", "json", "string", "bytes", "int32", "int64", "float64"]
 Headers: TypeAlias = Sequence[tuple[str, bytes | None]]
 LookUp: TypeAlias = Callable[[int | str], WithReferences | None]
 Problems: TypeAlias = dict[int, Misfit | ValueError]
@@ -53,7 +54,9 @@ class Decoder:
         self.part: Final = "key" if is_key else "value"
         self.left_out: Final[set[str]] = set()
         """The fields that were seen, and are not wanted."""
-        self._format = format
+        self._format: Format = "json" if format in NUMBERS else format
+        """Any structured data counts as json."""
+        self._numbers: Final = NumberReader(format) if format in NUMBERS else None
         self._look_up: Final = look_up
         self._is_key: Final = is_key
         self._wanted: Final = wanted
@@ -83,7 +86,7 @@ class Decoder:
 
     def is_deletion(self, data: bytes | None) -> bool:
         """Connect writes JSON's null for the row of a delete that a transform has unwrapped."""
-        if data is None or self._format in ("string", "bytes"):
+        if data is None or self._numbers or self._format in ("string", "bytes"):
             return data is None
         return data == b"null" or (data.endswith(b'"payload":null}') and connect.unwrapped(data) is not None)
 
@@ -99,7 +102,7 @@ class Decoder:
                 except Misfit as error:
                     problems[index] = error
             return pa.nulls(len(records), self.type), problems
-        if not self._schemas and not self._others and all(records):
+        if not (self._schemas or self._others or self._numbers) and all(records):
             with suppress(Misfit, ValueError):
                 return conformed(self._projected(self._plain.read(records)), self.type), problems  # type: ignore[arg-type]
         groups = self._by_reader(records, headers, problems)
@@ -126,7 +129,7 @@ class Decoder:
         try:
             reader, content = self._reader_of(data, headers)
             if isinstance(reader, JsonReader):
-                return reader is not self._plain or isinstance(parsed(content), dict | list | None)
+                return reader is not self._plain or isinstance(parsed(content), dict | list | str | None)
             reader.read([content])
         except ValueError:
             return False
@@ -188,6 +191,8 @@ class Decoder:
 
     def _reader_of(self, data: bytes, headers: Headers) -> tuple[Reader, bytes]:
         """Raises ValueError."""
+        if self._numbers is not None:
+            return self._numbers, data
         if framed := self._id_in(data, headers):
             return self._registered(*framed), framed[1]
         if envelope := connect.unwrapped(data):
