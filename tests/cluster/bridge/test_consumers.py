@@ -33,12 +33,24 @@ def test_only_delivered_records_are_committed(bridge, topic):
     bridge.write(topic, range(10))
     consumer = bridge.consumer(group := new_name(), [topic])
     assert values(bridge.get(f"{consumer}/records?max_bytes=250")) == [0, 1]
-    assert committed(bridge, group, topic) is None
+    assert committed(bridge, group, topic) == 0
     assert values(bridge.get(f"{consumer}/records?max_bytes=1")) == [2]
     assert committed(bridge, group, topic) == 2
     bridge.ok("DELETE", consumer)
     assert committed(bridge, group, topic) == 3
     assert bridge.ask("GET", f"{consumer}/records").json["error_code"] == 40403
+
+
+def test_a_successor_begins_where_an_empty_poll_has_left_off(bridge, topic):
+    bridge.write(topic, [0])
+    first = bridge.consumer(group := new_name(), [topic], **{"auto.offset.reset": "latest"})
+    assert bridge.get(f"{first}/records?timeout=0") == []
+    assert committed(bridge, group, topic) == 1
+    bridge.write(topic, [1, 2])
+    bridge.ok("POST", f"{first}/positions", {"offsets": [{"topic": topic, "partition": 0, "offset": 2}]})
+    bridge.ok("DELETE", first)
+    second = bridge.consumer(group, [topic], **{"auto.offset.reset": "latest"})
+    assert values(bridge.get(f"{second}/records")) == [2]
 
 
 def test_a_poll_that_its_caller_gave_up_takes_no_records(bridge, topic):
@@ -61,7 +73,7 @@ def test_an_offset_means_what_it_means_to_the_proxy_that_the_client_knows(bridge
     assert committed(bridge, group, topic) is None
     bridge.ok("POST", f"{consumer}/offsets", {"offsets": [{"topic": topic, "partition": 0, "offset": 1}]})
     assert committed(bridge, group, topic) == stored
-    bridge.ok("POST", f"{consumer}/offsets")
+    assert bridge.ask("POST", f"{consumer}/offsets").status == (204 if stored == 1 else 200)
     assert committed(bridge, group, topic) == 4
 
 
@@ -134,4 +146,4 @@ def test_an_idle_instance_leaves_its_group_without_a_commit(cluster, topic):
         assert values(bridge.get(f"{consumer}/records")) == [1]
         eventually(lambda: not admin.describe_groups([group])[group].members)
         assert bridge.ask("GET", f"{consumer}/records").status == 404
-        assert committed(bridge, group, topic) is None
+        assert committed(bridge, group, topic) == 0

@@ -141,3 +141,22 @@ def test_v3_responds_to_each_record_of_a_stream_before_the_next_arrives(cluster,
             send(b"")
             assert response.read() == b""
     assert sorted(cluster.values(topic)) == [b"b", b'}"{']
+
+
+def test_keys_have_the_bytes_that_javas_proxies_give_them(bridge, cluster, topic):
+    keys = ["ö😀", "\x1f\n", "\\u001f"]
+    assert bridge.produce(topic, [{"key": each, "value": 1, "partition": 0} for each in keys]).status == 200
+    assert [each.key.decode() for each in cluster.records(topic)] == [r'"ö\uD83D\uDE00"', r'"\u001F\n"', r'"\\u001f"']
+
+
+def test_what_strimzi_accepts(bridge, cluster, topic):
+    assert bridge.produce(topic, []).json == {"offsets": []}
+    assert bridge.produce(topic, [{"value": "YQ"}], "binary").status == 200
+    assert cluster.values(topic) == [b"a"]
+
+
+def test_confluents_dialect_has_null_for_no_error(cluster, topic):
+    with running_bridge(cluster.bootstrap, {"barnabas.bridge.dialect": "confluent"}) as bridge:
+        offsets = [{"partition": 0, "offset": 0, "error_code": None, "error": None}]
+        found = bridge.produce(topic, [{"value": 1, "partition": 0}]).json
+        assert found == {"offsets": offsets, "key_schema_id": None, "value_schema_id": None}

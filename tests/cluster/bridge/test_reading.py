@@ -70,7 +70,7 @@ def test_a_cursor_reports_what_it_skips(cluster, bridge, topic):
 def test_an_undecodable_record_keeps_its_place(bridge, topic):
     records = [{"key": "k", "value": each, "partition": 0} for each in ("1", "{", '{\n"a": "\\n"}')]
     bridge.produce(topic, records, "text")
-    with bridge.events(f"/topics/{topic}/events?from=earliest&key_format=text") as events:
+    with bridge.events(f"/topics/{topic}/events?from=earliest") as events:
         _, first, bad, last = (each.json for each in islice(events, 4))
     assert (first["value"], last["value"]) == (1, {"a": "\n"})
     assert (bad["key"], bad["raw_value"], "value" in bad, "json" in bad["error"]) == ("k", b64(b"{"), False, True)

@@ -76,3 +76,27 @@ def test_a_pattern_that_never_ends_is_refused(bridge, topic, monkeypatch):
     schema = json.dumps({"type": "string", "pattern": "^(a|a)*$"})
     reply = bridge.produce(topic, [{"value": "a" * 100 + "b"}], "jsonschema", value_schema=schema)
     assert "takes too long" in reply.json["message"]
+
+
+def test_a_decimal_is_a_number_and_no_string_that_looks_like_one(cluster, bridge, topic):
+    price = AVRO["fields"][2]["type"]
+    schema = {
+        "type": "record",
+        "name": "Prices",
+        "fields": [{"name": "all", "type": {"type": "array", "items": ["null", price]}}],
+    }
+
+    def produce(*prices):
+        return bridge.produce(topic, [{"value": {"all": prices}}], "avro", value_schema=json.dumps(schema))
+
+    for wrong, words in (
+        ("123.45", "without quotes"),
+        ({"bytes": "100"}, "without quotes"),
+        (0.001, "scale"),
+        (10**7, "9 digits"),
+    ):
+        assert words in produce(wrong).json["message"]
+    assert produce(123.45, {"bytes": -1.28}, 1.28, 0, None, {"bytes": "\x01"}).status == 200
+    (data,) = cluster.values(topic)
+    found = fastavro.schemaless_reader(io.BytesIO(data[5:]), schema)["all"]
+    assert list(map(str, found)) == ["123.45", "-1.28", "1.28", "0.00", "None", "0.01"]

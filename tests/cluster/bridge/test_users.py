@@ -68,3 +68,16 @@ def test_a_new_permission_works_and_a_stream_ends_with_its_permission(site):
         next(events)
         site.admin.delete_acls(AclFilter(principal="User:ben", operation="read", name="later"))
         assert [(each.name, each.json["error_code"]) for each in events] == [("failure", 40301)]
+
+
+def test_an_instance_that_has_lost_a_permission_must_be_created_again(site):
+    site.admin.create_topics([NewTopic("revoked", 1, 1)])
+    site.admin.create_acls(
+        [Acl("topic", "revoked", "User:anna", "write"), Acl("topic", "revoked", "User:anna", "read")]
+    )
+    eventually(lambda: site.anna.ask("GET", "/topics/revoked/records").status == 200)
+    path = f"{site.anna.consumer('group', ['revoked'])}/records"
+    assert site.anna.get(path) == []
+    site.admin.delete_acls(AclFilter(name="revoked", operation="read"))
+    eventually(lambda: site.anna.ask("GET", path).status == 403)
+    assert site.anna.ask("GET", path).json["error_code"] == 40403

@@ -110,3 +110,9 @@ def test_a_timestamp_is_labelled_with_who_has_set_it(bootstrap: str) -> None:
     with Consumer(bootstrap) as consumer:
         consumer.assign({("stamped", 0): 0}, stop_at_end=True)
         assert [printer.line(record).partition(b":")[0] for record in consumer] == labels
+
+
+def test_alter_says_what_it_has_changed_before_a_refusal(bootstrap: str) -> None:
+    said(bootstrap, "topic create halves --partitions 2")
+    done = run_here("topic", "alter", "halves", "--partitions=1", "--set=segment.ms=99999", "-y", "-b", bootstrap)
+    assert (done.returncode, "settings of topic halves are changed" in done.stderr) == (1, True)

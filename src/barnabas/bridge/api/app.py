@@ -52,7 +52,7 @@ class Api:
         """Browsers send a remembered password only for the pages that are listed by name."""
         if not (origins := self._http.origins):
             return self._serve
-        headers = ("authorization", "content-type", "last-event-id")
+        headers = ("authorization", "content-type", "last-event-id", "x-requested-with")
         return CORSMiddleware(self._serve, origins, self._http.methods, headers, allow_credentials="*" not in origins)
 
     async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:

@@ -196,7 +196,7 @@ async def commit(call: Call) -> Response:
         offsets = {each.place: OffsetAndMetadata(each.offset + step, each.metadata or "") for each in given or ()}
         await _check_exist(instance, [*offsets])
         await instance.commit(None if given is None else offsets)
-    return done()
+    return reply([]) if step else done()  # Confluent's clients expect 200, and Strimzi's 204
 
 
 async def committed(call: Call) -> Response:

@@ -53,7 +53,7 @@ def _operation(path: str, route: Route, schemas: dict[Any, Any]) -> dict[str, An
     responses = {"default": {"description": "An error", **content([V2, "application/json"], Error)}}
     if route.result is not None:
         responses["200"] = {"description": "The result", **content(route.returns, route.result)}
-    if route.result is None or "async" in _fields(route.query):
+    if route.result is None or route.may_be_empty:
         responses[str(route.status)] = {"description": "Done"}
     body = {} if route.body is None else {"requestBody": content(route.takes, route.body)}
     return {"summary": route.summary, "parameters": parameters, **body, "responses": responses}

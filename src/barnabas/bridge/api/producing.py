@@ -35,7 +35,7 @@ class NewRecord(Struct, forbid_unknown_fields=True, gc=False):
 
 
 class NewRecords(Struct, forbid_unknown_fields=True):
-    records: Annotated[list[NewRecord], Meta(min_length=1)]
+    records: list[NewRecord]
     key_schema: str | None = None
     key_schema_id: SchemaId | None = None
     value_schema: str | None = None
@@ -53,12 +53,9 @@ class Written(Struct, gc=False):
 
     partition: int | None
     offset: int | None
-
-
-class Failed(Written):
-    error_code: int
-    error: str
-    message: str
+    error_code: int | UnsetType | None = UNSET
+    error: str | UnsetType | None = UNSET
+    message: str | UnsetType = UNSET
 
 
 class Produced(Struct):
@@ -94,7 +91,8 @@ async def _produce(call: Call, partition: int | None) -> Response:
     if partition is not None and not named <= {None, partition}:
         raise Refused(42200, "A record names another partition than the path.")
     await check_destination(call, max(each or 0 for each in (partition, *named)))
-    result = Produced([])
+    absent = None if call.bridge.settings.dialect == "confluent" else UNSET
+    result = Produced([], absent, absent)
     if format in SCHEMA_TYPES:
         key = await _writer(call, format, "key", body.key_schema, body.key_schema_id)
         value = await _writer(call, format, "value", body.value_schema, body.value_schema_id)
@@ -111,9 +109,9 @@ async def _produce(call: Call, partition: int | None) -> Response:
     for each in await send(call, records):
         if isinstance(each, Refused):
             failures.append(each)
-            result.offsets.append(Failed(None, None, call.bridge.code_of(each), str(each), str(each)))
+            result.offsets.append(Written(None, None, call.bridge.code_of(each), str(each), str(each)))
         else:
-            result.offsets.append(Written(each.partition, each.offset))
+            result.offsets.append(Written(each.partition, each.offset, absent, absent))
     if failures:
         text = f"{len(failures)} of {len(records)} records were not acknowledged: {failures[0]}"
         raise Refused(failures[0].code, text, offsets=result.offsets)

@@ -24,13 +24,14 @@ class Route:
     takes: Sequence[str] = (V2,)
     result: Any = None
     returns: Sequence[str] = (V2,)
+    may_be_empty: bool = False
     status: int = 204
     """Of a response without a result."""
 
 
 def _producing(summary: str, handle: Callable[[Call], Awaitable[Response]]) -> Route:
     query, body, takes = producing.ProduceQuery, producing.NewRecords, [*producing.FORMATS]
-    return Route(summary, handle, "http.producer.enabled", query, body, takes, producing.Produced)
+    return Route(summary, handle, "http.producer.enabled", query, body, takes, producing.Produced, may_be_empty=True)
 
 
 def _reading(summary: str, handle: Callable[[Call], Awaitable[Response]], **more: Any) -> Route:
@@ -91,7 +92,11 @@ ROUTES: Final[Mapping[str, Route]] = {
         "Poll", consumers.poll, query=consumers.PollQuery, result=list[Record], returns=[*producing.FORMATS]
     ),
     f"POST {_INSTANCE}/offsets": _reading(
-        "Commit these offsets, or all delivered records", consumers.commit, body=consumers.Offsets
+        "Commit these offsets, or all delivered records",
+        consumers.commit,
+        body=consumers.Offsets,
+        result=list[consumers.Offset],
+        may_be_empty=True,
     ),
     f"GET {_INSTANCE}/offsets": _reading(
         "Get the committed offsets", consumers.committed, body=_PARTITIONS, result=consumers.Offsets

@@ -7,6 +7,7 @@ form of the type beneath it. Every function raises ValueError for data that does
 from __future__ import annotations
 
 import json
+import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -16,6 +17,7 @@ from typing import Any, Final, Literal
 import msgspec
 from msgspec import Raw
 
+from barnabas.bridge.clients.decimals import with_decimals_as_bytes
 from barnabas.client.schemas.formats import format_of
 from barnabas.client.schemas.schema import Schema, WithReferences
 from barnabas.operations.records.bounds import check_avro
@@ -31,6 +33,7 @@ Encode = Callable[[Raw], bytes]
 Decode = Callable[[bytes], object]
 SCHEMA_TYPES: Final[Mapping[str, str]] = {"avro": "AVRO", "protobuf": "PROTOBUF", "jsonschema": "JSON"}
 NULL: Final = Raw(b"null")
+_ESCAPED: Final = re.compile(r"\\\\|\\u([0-9a-f]{4})|[\U00010000-\U0010ffff]")
 _LONGEST_JSON: Final = 32 << 20
 _string: Final = msgspec.json.Decoder(str).decode
 
@@ -41,7 +44,7 @@ def media_type(format: str) -> str:
 
 def from_base64(text: str) -> bytes:
     try:
-        return b64decode(text, validate=True)
+        return b64decode(text + "=" * (-len(text) % 4), validate=True)
     except ValueError:
         raise ValueError("it is not base64") from None
 
@@ -56,8 +59,16 @@ def _compact(data: Any) -> bytes:
 
 
 def _json_key(given: Raw) -> bytes:
-    """Equal keys must get equal bytes, and so one partition, however their clients escape letters."""
-    return msgspec.json.encode(msgspec.json.decode(given))
+    """Equal keys must get equal bytes, and so one partition. The escapes are those that Java's proxies write."""
+    data = msgspec.json.encode(msgspec.json.decode(given))
+    return data if data.isascii() and b"\\" not in data else _ESCAPED.sub(_as_in_java, data.decode()).encode()
+
+
+def _as_in_java(found: re.Match[str]) -> str:
+    if found[0] == "\\\\":
+        return found[0]
+    digits = found[1] or found[0].encode("utf-16-be").hex(" ", 2)
+    return "".join(f"\\u{each.upper()}" for each in digits.split())
 
 
 def _embedded(data: bytes) -> Raw:
@@ -76,12 +87,26 @@ _ENCODERS: Final[Mapping[str, Encode]] = {
 DECODERS: Final[Mapping[str, Decode]] = {"binary": to_base64, "text": bytes.decode, "json": _embedded}
 
 
+def json_or_text(key: bytes) -> object:
+    """Most topics with JSON values have plain strings as keys."""
+    try:
+        return _embedded(key)
+    except ValueError:
+        return key.decode()
+
+
 def plain_encoder(format: str, *, is_key: bool) -> Encode:
     return _json_key if is_key and format == "json" else _ENCODERS[format]
 
 
 def schema_encoder(written: WithReferences, prefix: bytes) -> Encode:
     encode = format_of(_without_logical_types(written)).encode_json
+    text, references = written.texts
+    if written.schema.type == "AVRO" and any('"decimal"' in each for each in (text, *references.values())):
+        type = parse_avro(text, list(references.values())).type
+        return partial(
+            _checked, lambda given: prefix + encode(with_decimals_as_bytes(read_exactly(bytes(given)), type))
+        )
     return partial(_checked, lambda given: prefix + encode(read_exactly(bytes(given))))
 
 

@@ -24,6 +24,7 @@ from barnabas.bridge.errors import Refused
 from barnabas.bridge.settings import BridgeSettings
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.consumer import Consumer
+from barnabas.client.errors import AuthenticationFailed, BrokerError
 from barnabas.client.groups.committed import CommitFailed
 from barnabas.client.positions import ConsumerRecord, OffsetAndMetadata, Place
 from barnabas.operations.records.limits import aside
@@ -73,6 +74,7 @@ class Instance:
         self._is_assigned = False
         self._is_fresh = False
         self._undelivered: list[ConsumerRecord] = []
+        self._committed: dict[Place, int] = {}
         self._settled = trio.Event()
         """Set while the caller has no records that it may still want to commit."""
         self._settled.set()
@@ -199,10 +201,15 @@ class Instance:
 
     async def confirm(self) -> None:
         """The caller has come back, so it has the records of its last poll."""
-        if self.options.auto_commit and not self._settled.is_set():
-            with suppress(CommitFailed):  # the partitions' new owner reads those records again
-                await self.commit()
+        await self._auto_commit()
         self._settled.set()
+
+    async def _auto_commit(self) -> None:
+        """Also without records, or a successor would begin at "latest" again, and miss those in between."""
+        if self.options.auto_commit and (positions := self._positions()) != self._committed:
+            with suppress(CommitFailed):  # the partitions' new owner reads those records again
+                await self.consumer.commit(positions)
+                self._committed = positions
 
     async def poll(self, decoder: Decoder, seconds: float, most_bytes: int) -> list[Record]:
         """The caller gets what this returns, so it awaits nothing after it has counted records as delivered.
@@ -216,6 +223,7 @@ class Instance:
             self._follow(await self._matches(self._pattern))
         if not self._undelivered:
             await self._fetch(seconds)
+            await self._auto_commit()
         stored, chosen = self._undelivered, list[ConsumerRecord]()
         for each in stored:
             if (most_bytes := most_bytes - size_of(each)) < 0 and chosen:
@@ -238,7 +246,12 @@ class Instance:
         self._is_fresh = False
 
     async def _read(self, seconds: float) -> None:
-        self._undelivered = await self.consumer.read(self._settings.max_poll_records, seconds)
+        try:
+            self._undelivered = await self.consumer.read(self._settings.max_poll_records, seconds)
+        except BrokerError as error:
+            if error.code.name.endswith("AUTHORIZATION_FAILED"):  # the consumer would never ask again
+                self.expiry.cancel()
+            raise
         self.consumer._release_records()
 
 
@@ -273,6 +286,8 @@ class Instances:
                     instance.caller, instance.expiry.deadline = caller, inf
                     yield instance
                     return
+            except AuthenticationFailed:  # its token has expired, although this request has a valid one
+                instance.expiry.cancel()
             finally:
                 self._rest(instance)
         text = "There is no such consumer instance. It has expired, or another bridge has it. Create it again."

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Final
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 
-from barnabas.bridge.clients.formats import DECODERS, SCHEMA_TYPES, Decode, Format, to_base64
+from barnabas.bridge.clients.formats import DECODERS, SCHEMA_TYPES, Decode, Format, json_or_text, to_base64
 from barnabas.bridge.clients.schemas import Schemas
 from barnabas.client.positions import ConsumerRecord
 from barnabas.client.schemas.framing import split
@@ -79,7 +79,8 @@ class Decoder:
             data = getattr(stored, part)
             try:
                 if data is None or format in DECODERS:
-                    setattr(record, part, None if data is None else DECODERS[format](data))
+                    plain = json_or_text if (part, format) == ("key", "json") else DECODERS.get(format, bytes)
+                    setattr(record, part, None if data is None else plain(data))
                     continue
                 id, body = split(data, stored.headers, is_key=part == "key")
                 if isinstance(decode := found[id, f"{topic}-{part}"], str):
@@ -87,5 +88,6 @@ class Decoder:
                 setattr(record, part, decode(body))
             except ValueError as error:
                 setattr(record, f"raw_{part}", to_base64(data or b""))
-                record.error = f"The {part} cannot be read as {format}: {error}."
+                cure = " key.format or key_format gives keys a format of their own." if part == "key" else ""
+                record.error = f"The {part} cannot be read as {format}: {error}.{cure}"
         return record

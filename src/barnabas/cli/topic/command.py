@@ -15,6 +15,7 @@ from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.group.reset_offsets import parse_target
 from barnabas.cli.terminal.output import Done, show_outcomes
+from barnabas.cli.terminal.wrapping import say
 from barnabas.cli.topic import repairs
 from barnabas.cli.topic import trim as topic_trim
 from barnabas.cli.topic.view import add_moves, fetch_topics, show_compared, show_descriptions, show_list
@@ -249,6 +250,9 @@ async def _alter(admin: Admin, names: Sequence[str], change: _Change) -> dict[st
         facts["partitions"] = change.partitions
         assignments = dict.fromkeys(grown, change.assignments) if change.assignments else None
         refused |= await admin.create_partitions(dict.fromkeys(grown, change.partitions), assignments=assignments)
+        for name in grown if change.configs else ():
+            if refused[name] is not None:
+                say(f"barnabas: the settings of topic {name} are changed, but not its partitions", err=True)
     return {name: error or Done(f"altered topic {name}", facts) for name, error in refused.items()}
 
 
