@@ -144,3 +144,13 @@ async def test_a_full_collection_is_reported_and_the_other_columns_go_on(sql):
             assert await take(rows) == [("tea", [1, 2], 3)]
         assert told in trouble_text(rows)
         assert rows.skipped == 0
+
+
+@on_server
+async def test_grouping_a_windowed_table_raises_no_doubt_about_its_partitioner(sql):
+    await fill(sql)
+    await sql.run("CREATE TABLE w AS SELECT product, COUNT(*) n FROM orders WINDOW SESSION (1 DAY) GROUP BY product;")
+    await sql.until_rows("SELECT n FROM w;", [(1,)] * len(KEYS))
+    async with sql.query(f"SELECT n FROM w GROUP BY n HAVING COUNT(*) = {len(KEYS)} EMIT CHANGES LIMIT 1;") as rows:
+        assert await take(rows) == [(1,)]
+        assert not trouble_text(rows)

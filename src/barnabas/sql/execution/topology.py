@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.client.partitioner import partition_for_key
 from barnabas.schemas.notes import NO_SECRET, Seals
-from barnabas.sql.catalog import QueryPlan, plans
+from barnabas.sql.catalog import KeyWindow, QueryPlan, plans
 from barnabas.sql.execution.aggregates import aggregated, latest_per_commit, regrouped
 from barnabas.sql.execution.codecs import codecs_of, event_time, stored_keys, stored_rows
 from barnabas.sql.execution.fusion import Check, Shape, Stateless, fuse
@@ -192,7 +192,7 @@ class _Chain:
         target = step.target
         self.settle(drops_empty=False)
         key, value = codecs_of(target, self._registry)
-        partition = _by_inner_key(16 if target.window.kind == "SESSION" else 8) if target.window else None
+        partition = _by_inner_key(_window_bytes(target.window)) if target.window else None
         sink = nodes.Sink(
             target.topic,
             key,
@@ -203,6 +203,10 @@ class _Chain:
             is_rekeyed=self._has_new_keys and target.kind == "STREAM",
         )
         self.flow.graph.add_sink(self.flow.node, sink)
+
+
+def _window_bytes(window: KeyWindow | None) -> int:
+    return 0 if window is None else 16 if window.kind == "SESSION" else 8
 
 
 def _by_inner_key(window_bytes: int) -> Callable[[bytes | None, Any, int], int]:
@@ -224,6 +228,7 @@ def _read(graph: Graph, read: plans.Read, uses: Uses, registry: Registry | None,
             source.kind == "TABLE",
             is_timestamp_in_key=is_in_key,
             is_loaded_first=read.is_loaded_first,
+            window_bytes=_window_bytes(source.window),
         )
     )
     review = partial(Review, source=source, uses=uses, codec=value, seals=seals, first_units={})

@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping
 from math import log2
-from typing import Final, NoReturn, cast
+from typing import Final, NoReturn, TypeAlias, cast
 from zlib import crc32
 
 from barnabas.client.partitioner import BY_NAME
@@ -25,8 +25,10 @@ from barnabas.streams.errors import MisplacedKeys
 from barnabas.streams.steps.batch import RawColumns
 from barnabas.streams.topology.topology import Meeting, Topology
 
+_Strays: TypeAlias = Callable[[Collection[bytes], int, int], list[bytes]]
 _OURS: Final = "murmur2"
-_STRAYS: Final[Mapping[str, Callable[[Collection[bytes], int, int], list[bytes]]]] = {
+_OURS_IN_WINDOWS: Final = "murmur2 without the window"
+_STRAYS: Final[Mapping[str, _Strays]] = {
     _OURS: lambda keys, number, count: [key for key in keys if (murmur2(key) & 0x7FFFFFFF) % count != number],
     "CRC32": lambda keys, number, count: [key for key in keys if crc32(key) % count != number],
     "FNV-1a": lambda keys, number, count: [key for key in keys if BY_NAME["fnv1a"]("", key, count) != number],
@@ -38,13 +40,19 @@ _MANY_STRAYS: Final = 16
 _CONVINCING_BITS: Final = 40
 
 
+def _without_windows(size: int) -> _Strays:
+    """Kafka Streams and SQL put all windows of a key into one partition."""
+    return lambda keys, number, count: [key for key in keys if _STRAYS[_OURS]([key[:-size]], number, count)]
+
+
 class Census:
     """The tasks of one process share it. `cure` ends the text of its errors."""
 
     def __init__(self, topology: Topology, counts: Mapping[str, int], cure: str) -> None:
         self._cure: Final = cure
         spread = [(it, count) for it in topology.meetings() if (count := counts[it.topics[0]]) > 1]
-        groups = [_Group(meeting, count, cure) for meeting, count in spread]
+        windows = {node.source.topic: node.source.window_bytes for node in topology.nodes if node.source}
+        groups = [_Group(meeting, count, cure, windows[meeting.topics[0]]) for meeting, count in spread]
         self._groups: Final = {topic: group for group in groups for topic in group.strays}
         self.topics: Final = sorted(self._groups.keys() - topology.repartitions.keys())
         """The user's topics that it checks."""
@@ -52,12 +60,12 @@ class Census:
     @property
     def doubtful(self) -> list[str]:
         """The topics whose keys meet some that murmur2 has not placed."""
-        return [topic for topic in self.topics if not self._groups[topic].follows(_OURS)]
+        return [topic for topic in self.topics if not self._groups[topic].follows(_OURS, _OURS_IN_WINDOWS)]
 
     @property
     def warning(self) -> str:
         """Empty while equal keys are sure to meet."""
-        topics = ", ".join(it for it in self.topics if not any(map(self._groups[it].follows, _STRAYS)))
+        topics = ", ".join(it for it in self.topics if not self._groups[it].is_explained)
         doubt = "If their producers differ in their partitioners, results are wrong."
         return topics and f"No one known partitioner has placed all keys of {topics}. {doubt} {self._cure}"
 
@@ -68,18 +76,25 @@ class Census:
 
 
 class _Group:
-    def __init__(self, meeting: Meeting, count: int, cure: str) -> None:
+    def __init__(self, meeting: Meeting, count: int, cure: str, window_bytes: int) -> None:
         self._meeting: Final = meeting
         self._count: Final = count
         self._cure: Final = cure
-        self.strays: Final = {topic: {name: set[bytes]() for name in _STRAYS} for topic in meeting.topics}
+        self._tests: Final = {**_STRAYS, _OURS_IN_WINDOWS: _without_windows(window_bytes)} if window_bytes else _STRAYS
+        self.strays: Final = {topic: {name: set[bytes]() for name in self._tests} for topic in meeting.topics}
         self._bits: Final = dict.fromkeys(meeting.topics, 0.0)
         """How unlikely it is that a partitioner explains a topic's keys by chance."""
         self._known: Final = defaultdict[Place, set[bytes]](set)
         self._homes: dict[bytes, Place] = {}
 
-    def follows(self, partitioner: str) -> bool:
-        return not any(strays[partitioner] for strays in self.strays.values())
+    def follows(self, *partitioners: str) -> bool:
+        """Whether one of them explains all keys."""
+        tried = (name for name in partitioners if name in self._tests)
+        return any(not any(strays[name] for strays in self.strays.values()) for name in tried)
+
+    @property
+    def is_explained(self) -> bool:
+        return self.follows(*self._tests)
 
     def see(self, place: Place, column: list[bytes | None]) -> None:
         (topic, number), keys = place, cast("set[bytes]", set(column) - self._known[place])
@@ -88,7 +103,7 @@ class _Group:
             return
         for name, strays in self.strays[topic].items():
             if len(strays) < _MANY_STRAYS:
-                strays.update(sorted(_STRAYS[name](keys, number, self._count))[:_MANY_STRAYS])
+                strays.update(sorted(self._tests[name](keys, number, self._count))[:_MANY_STRAYS])
         if self._meeting.joins_repartitioned and not self.follows(_OURS):
             self._stop(f"{topic}-{number} has a key that the join looks for where Java's partitioner puts it")
         if self._is_settled(topic):
@@ -101,7 +116,7 @@ class _Group:
     def _is_settled(self, topic: str) -> bool:
         """Whether one partitioner explains more keys than are remembered."""
         has_enough = len(self._homes) >= _REMEMBERED and self._bits[topic] >= _CONVINCING_BITS
-        return has_enough and any(map(self.follows, _STRAYS))
+        return has_enough and self.is_explained
 
     def _remember(self, place: Place, keys: set[bytes]) -> None:
         homes = self._homes
@@ -117,7 +132,7 @@ class _Group:
 
     def _compare(self) -> None:
         certain = [topic for topic, bits in self._bits.items() if bits >= _CONVINCING_BITS]
-        for topic, name in [(topic, name) for topic in certain for name in _STRAYS if not self.strays[topic][name]]:
+        for topic, name in [(it, name) for it in certain for name in self._tests if not self.strays[it][name]]:
             for other, strays in self.strays.items():
                 if len(strays[name]) >= _MANY_STRAYS:
                     self._stop(f"the partitioner {name} has placed the keys of {topic}, but not those of {other}")

@@ -70,6 +70,8 @@ class Source(msgspec.Struct, frozen=True):
     """Whether the tasks of another application write it, or have written it."""
     written_by: tuple[str, ...] = ()
     """Those applications, if the user has named them."""
+    window_bytes: int = 0
+    """The size of the window at the end of each key, which a partitioner may leave out."""
     keeps_keys: bool = False
     """Whether all records of one key have come the same way."""
     has_held_results: bool = False
