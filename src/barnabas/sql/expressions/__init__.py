@@ -8,6 +8,7 @@ and calls `report`. This folder imports `sql.functions`, `sql.language` and `sql
 from barnabas.sql.expressions.aggregates import Aggregates, compile_aggregates
 from barnabas.sql.expressions.constants import constant_value
 from barnabas.sql.expressions.emitter import Report, Variable
+from barnabas.sql.expressions.row_times import with_timestamps
 from barnabas.sql.expressions.rows import (
     TableFunctions,
     compile_filter,
@@ -35,4 +36,5 @@ __all__ = [
     "function_kind",
     "resolve_type",
     "type_of",
+    "with_timestamps",
 ]

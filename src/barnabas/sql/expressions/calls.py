@@ -14,12 +14,17 @@ from barnabas.sql.functions import Function, Signature
 from barnabas.sql.functions.aggregate.base import Aggregator
 from barnabas.sql.functions.binding import Binding, parameters_for
 from barnabas.sql.functions.model import Parameter, Shape
+from barnabas.sql.functions.scalar.standard import TIME_FUNCTIONS
 from barnabas.sql.functions.scalar.times import UNITS
 from barnabas.sql.language.expressions import Call, IntervalUnit, Lambda
-from barnabas.sql.types import BIGINT, BYTES, NULL, STRING, SqlType, contains
+from barnabas.sql.types import BIGINT, BYTES, INTEGER, NULL, STRING, SqlType, contains
 from barnabas.sql.types.coercion import widens_to
 
 _FROM_TEXT = (*TIMES, BYTES)
+_ABOUT_UNITS = (
+    "a number, because it cannot know its unit. For a number x, write FROM_UNIXTIME(x) for milliseconds, "
+    "FROM_UNIXTIME(x / 1000) for microseconds, FROM_UNIXTIME(x::BIGINT * 1000) for seconds, or FROM_DAYS(x) for days."
+)
 
 Argument: TypeAlias = Code | Lambda | IntervalUnit
 CompileLambda: TypeAlias = Callable[[Lambda, Sequence[SqlType], Callable[[SqlType], SqlType]], Code]
@@ -74,6 +79,9 @@ def resolve(
                 if signature.check_types:
                     signature.check_types([a.type for a in arguments if isinstance(a, Code)])
                 return Resolved(signature, parameters, codes, _checked_result(function, signature, codes, binding))
+    has_number = any(isinstance(it, Code) and it.type in (INTEGER, BIGINT) for it in arguments)
+    if has_number and function.name in TIME_FUNCTIONS and function.origin == "builtin":
+        raise SqlError(f"{function.name.removesuffix(' FROM')} takes a time and not {_ABOUT_UNITS}")
     given = ", ".join(map(_described, arguments))
     known = "".join(f"\n  {function.name}{signature}" for signature in function.signatures)
     raise SqlError(f"{function.name} does not take ({given}). It takes:{known}")

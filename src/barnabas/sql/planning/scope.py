@@ -17,7 +17,7 @@ from barnabas.sql.catalog import Catalog, Column, Source
 from barnabas.sql.catalog.plans import Computed
 from barnabas.sql.catalog.sources import RESERVED_NAMES, WINDOW_BOUNDS
 from barnabas.sql.errors import Position, SqlError, did_you_mean
-from barnabas.sql.expressions import function_kind, type_of
+from barnabas.sql.expressions import function_kind, type_of, with_timestamps
 from barnabas.sql.language.expressions import (
     Between,
     Call,
@@ -42,6 +42,7 @@ from barnabas.sql.types import BIGINT, BOOLEAN, Field, SqlType
 from barnabas.sql.types.text import parse_timestamp
 
 _TIMES: Final = ("ROWTIME", *WINDOW_BOUNDS)
+_CLOCKS: Final = {"CURRENT_TIMESTAMP": "NOW()", "CURRENT_DATE": "NOW()::DATE", "CURRENT_TIME": "NOW()::TIME"}
 
 
 class Subquery(msgspec.Struct, frozen=True):
@@ -177,11 +178,13 @@ class Scope:
                 hint = " A subquery has only the columns that it selects."
             elif node.name in WINDOW_BOUNDS:
                 hint = " Only a windowed source, and the SELECT and HAVING of a windowed aggregate, have window bounds."
+            elif node.name in _CLOCKS:
+                hint = f" For the server's clock, write {_CLOCKS[node.name]}."
             raise SqlError(f"{clause} names the column {to_sql(node)}, which does not exist.{hint}", node.position)
         return ColumnReference(next(iter(found.values())), at=node.at)
 
     def _with_times(self, expression: Expression) -> Expression:
-        """Text that is compared with ROWTIME or a window's bound stands for a time."""
+        """Time functions take ROWTIME and a window's bounds. Text that is compared with them stands for a time."""
 
         def is_time(node: Expression) -> bool:
             if not isinstance(node, ColumnReference):
@@ -196,7 +199,7 @@ class Scope:
                 return map_children(node, lambda child: _as_time(rewrite(child, convert)))
             return None
 
-        return rewrite(expression, convert)
+        return with_timestamps(rewrite(expression, convert), is_time)
 
     def type_of(self, expression: Expression) -> SqlType:
         if isinstance(expression, ColumnReference):

@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from barnabas.operations.records.where import Decoded, Findings
 from barnabas.sql.errors import EvaluationError, SqlError, did_you_mean
-from barnabas.sql.expressions import Source, Variable
+from barnabas.sql.expressions import Source, Variable, with_timestamps
 from barnabas.sql.functions.library import CATEGORIES, built_in
 from barnabas.sql.language import expressions as tree
 from barnabas.sql.language.expressions import Expression
@@ -78,7 +78,8 @@ class _Test:
         """The first failure of the last record."""
         self._text, self._zone = to_sql(node), zone
         self._paths: Final[dict[str, _Path]] = {}
-        self._node: Final = tree.rewrite(node, self._as_column)
+        in_columns = tree.rewrite(node, self._as_column)
+        self._node: Final = with_timestamps(in_columns, lambda it: it == tree.ColumnReference("ROWTIME"))
         self._needs_types: Final = not (isinstance(node, tree.IsNull) and _path(node.operand))
         self._texts: Final = _compared_texts(self._node)
         inner = [f"->{name}" for each in tree.walk(self._node) if (name := _inner_field(each))]

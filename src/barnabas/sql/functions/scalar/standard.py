@@ -17,6 +17,11 @@ define = Category("Standard spellings")
 operators = Category("Operators")
 """The parser makes these calls. No installed function can have their names."""
 
+_PARTS: Final = {"YEAR": 2024, "MONTH": 2, "DAY": 29, "HOUR": 17, "MINUTE": 45, "SECOND": 30}
+"""The fields that have a function of their own, with the result of its example."""
+SHIFTS: Final = {"+ INTERVAL": 1, "- INTERVAL": -1}
+TIME_FUNCTIONS: Final = frozenset({"EXTRACT FROM", "DATE_PART", "DATE_TRUNC", "DATE_FORMAT", *_PARTS, *SHIFTS})
+
 _MONTHS: Final = {"YEAR": 12, "QUARTER": 3, "MONTH": 1}
 _MILLISECONDS: Final = {"WEEK": 7 * DAY, **{unit[:-1]: ms for unit, ms in times.UNITS.items()}}
 _OF_CLOCK: Final[dict[str, Callable[[int], int]]] = {
@@ -126,13 +131,13 @@ def _day_of_year(days: int) -> int:
 
 
 def _for_times(signature: str) -> list[str]:
-    return [signature.format(type) for type in ("TIMESTAMP", "DATE", "TIME", "BIGINT")]
+    return [signature.format(type) for type in ("TIMESTAMP", "DATE", "TIME")]
 
 
 @define("DATE_PART", *_for_times("field STRING, at {} -> BIGINT"), typed=True, check=_checks(0, _field))
 @operators("EXTRACT FROM", *_for_times("field STRING, at {} -> BIGINT"), typed=True, check=_checks(0, _field))
 def date_part(types: Sequence[SqlType]) -> Callable[[str, int], int]:
-    """The same as `EXTRACT(field FROM at)`. A BIGINT counts milliseconds, as ROWTIME does.
+    """The same as `EXTRACT(field FROM at)`. It also takes ROWTIME and a window's bounds, but no other number.
 
     The fields are YEAR, QUARTER, MONTH, DAY, HOUR, MINUTE and SECOND, and these: WEEK of ISO 8601, DOY for the day of
     the year, DOW from 0 on Sunday, ISODOW from 1 on Monday, MILLISECOND within the minute, and EPOCH in whole seconds.
@@ -155,19 +160,19 @@ def _define_part(field: str, example: int) -> None:
     define(field, *signatures, typed=True, doc=doc)(lambda types: partial(date_part(types), field))
 
 
-for _name, _value in ("YEAR", 2024), ("MONTH", 2), ("DAY", 29), ("HOUR", 17), ("MINUTE", 45), ("SECOND", 30):
+for _name, _value in _PARTS.items():
     _define_part(_name, _value)
 
 
 @define(
     "DATE_TRUNC",
-    *(f"unit STRING, at {type} -> TIMESTAMP" for type in ("TIMESTAMP", "DATE", "BIGINT")),
+    *(f"unit STRING, at {type} -> TIMESTAMP" for type in ("TIMESTAMP", "DATE")),
     typed=True,
     check=_checks(0, _period),
 )
 def date_trunc(types: Sequence[SqlType]) -> Callable[[str, int], int]:
     """The start of the year, quarter, month, week, day, hour, minute or second, in UTC. A week starts on Monday.
-    A BIGINT counts milliseconds, as ROWTIME does.
+    It also takes ROWTIME and a window's bounds, but no other number.
 
     DATE_TRUNC('month', '2024-02-29T17:45') => CAST('2024-02-01T00:00' AS TIMESTAMP)
     """
@@ -217,13 +222,12 @@ def _shift(sign: int, types: Sequence[SqlType]) -> Callable[[int, str], int]:
     return shift
 
 
-for _name, _sign in ("+ INTERVAL", 1), ("- INTERVAL", -1):
+for _name, _sign in SHIFTS.items():
     operators(
         _name,
         "at TIMESTAMP, interval STRING -> TIMESTAMP",
         "at DATE, interval STRING -> TIMESTAMP",
         "at TIME, interval STRING -> TIME",
-        "at BIGINT, interval STRING -> BIGINT",
         typed=True,
         check=_checks(1, _interval),
     )(partial(_shift, _sign))
