@@ -1,4 +1,4 @@
-"""A topic into pandas, beside confluent-kafka, and the memory of a sum: `python -m bench.frames [RECORDS]`
+"""A topic into pandas, beside confluent-kafka, and the memory of a sum: `python -m bench.frames [RECORDS] [--no-memory]`
 
 Each side runs in a process of its own, which reads the topic once to warm up. The CPU is that of the whole process.
 """
@@ -98,13 +98,15 @@ def _peak_of_sum(topic: str, bootstrap: str) -> None:
         print(next(line for line in Path("/proc/self/status").read_text().splitlines() if line.startswith("VmHWM")))
 
 
-def main(count: int) -> None:
+def main(count: int, *, with_memory: bool) -> None:
     import barnabas.testing
 
     with barnabas.testing.kafka(topics=dict.fromkeys(("json", "avro", "tenfold"), _PARTITIONS)) as kafka:
         for topic, registry in (("json", None), ("avro", kafka.schema_registry)):
             _fill(topic, count, kafka.bootstrap, registry)
             _compare(topic, kafka.bootstrap, kafka.schema_registry)
+        if not with_memory:
+            return
         _fill("tenfold", 10 * count, kafka.bootstrap, None)
         for topic, records in (("json", count), ("tenfold", 10 * count)):
             output = subprocess.check_output([sys.executable, "-m", "bench.frames", "sum", topic, kafka.bootstrap])
@@ -118,4 +120,4 @@ if __name__ == "__main__":
         case ["sum", *rest]:
             _peak_of_sum(*rest)
         case rest:
-            main(int(rest[0]) if rest else 500_000)
+            main(next(map(int, filter(str.isdecimal, rest)), 500_000), with_memory="--no-memory" not in rest)

@@ -39,7 +39,7 @@ _JVM: Final = (
 )
 _BLOCKS: Final = 5
 """In a turn."""
-_WARM_SECONDS: Final = 40.0
+_WARM_SECONDS: Final = 150.0
 _UNDUE_MS: Final = 1000
 """A result may wait for a later order in every partition. So those of a turn's last second may come in the next."""
 _TYPES: Final = {int: "BIGINT", float: "DOUBLE", str: "STRING"}

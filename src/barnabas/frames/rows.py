@@ -21,11 +21,12 @@ KEY, TIMESTAMP, PARTITION, OFFSET, HEADERS, TOMBSTONE = RECORD_COLUMNS = (
     "_key", "_timestamp", "_partition", "_offset", "_headers", "_tombstone",
 )  # fmt: skip
 WHOLE_VALUE: Final = "value"
+HEADERS_TYPE: Final = pa.list_(pa.struct({"key": pa.string(), "value": pa.binary()}))
 _TYPES: Final = {
     TIMESTAMP: pa.timestamp("ms", "UTC"),
     PARTITION: pa.int32(),
     OFFSET: pa.int64(),
-    HEADERS: pa.list_(pa.struct({"key": pa.string(), "value": pa.binary()})),
+    HEADERS: HEADERS_TYPE,
     TOMBSTONE: pa.bool_(),
 }
 
@@ -116,5 +117,5 @@ def _of_record(name: str, columns: Columns) -> pa.Array:
 
 def _no_headers(count: int) -> pa.Array:
     return pa.ListArray.from_arrays(
-        pa.repeat(pa.scalar(0, pa.int32()), count + 1), pa.array([], _TYPES[HEADERS].value_type)
+        pa.repeat(pa.scalar(0, pa.int32()), count + 1), pa.array([], HEADERS_TYPE.value_type)
     )

@@ -31,7 +31,7 @@ from barnabas.frames.fetching import Pass, consumer_for, fix_extent, offsets_at
 from barnabas.frames.formats.decoder import Decoder, Format, LookUp
 from barnabas.frames.formats.windows import KeyDecoder
 from barnabas.frames.latest import LatestPerKey
-from barnabas.frames.rows import Rows, fields_for
+from barnabas.frames.rows import HEADERS_TYPE, Rows, fields_for
 from barnabas.frames.selection import Extent, Spans, kept
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.notation import is_duration, parse_datetime, parse_duration
@@ -180,6 +180,7 @@ class Scan:
 
         names = ("Int8", "Int16", "Int32", "Int64", "UInt64", "boolean")
         nullable = {pa.type_for_alias(name.lower()): pandas.api.types.pandas_dtype(name) for name in names}
+        nullable[HEADERS_TYPE] = pandas.ArrowDtype(HEADERS_TYPE)  # otherwise each row gets an array of its own
         return self.to_arrow().to_pandas(types_mapper=nullable.get, integer_object_nulls=True, maps_as_pydicts="lossy")
 
     def __arrow_c_schema__(self) -> object:

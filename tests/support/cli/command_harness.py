@@ -334,9 +334,14 @@ class FakeAdmin(FakeClient):
         return {name: self.refusal(name) for name in names}
 
     async def create_partitions(
-        self, totals: Mapping[str, int], *, assignments: Mapping[str, Sequence[Sequence[int]]] | None = None
+        self,
+        totals: Mapping[str, int],
+        *,
+        assignments: Mapping[str, Sequence[Sequence[int]]] | None = None,
+        validate_only: bool = False,
     ) -> dict[str, BrokerError | None]:
-        self.calls.append(("partitions", totals, assignments))
+        if not validate_only:
+            self.calls.append(("partitions", totals, assignments))
         return {name: self.refusal(name) for name in totals}
 
     async def alter_configs(

@@ -27,6 +27,7 @@ LINES = [
     "disk list",
     "disk move t --broker 1 --to /b",
     "consume t",
+    "query SELECT(1)",
     "group list",
     "group describe g",
     "group lag g",

@@ -21,7 +21,7 @@ ON_COMMANDS += ["operate/inspect-files", "operate/tiered-storage", "operate/mirr
 ON_COMMANDS += ["console/index", "console/records", "console/pipelines", "console/team"]
 ON_COMMANDS += ["operate/move-from-kafka", "operate/topics-in-git", "connect/mirrormaker", "connect/snapshots"]
 ON_COMMANDS += ["connect/index", "connect/workers", "streams/running", "streams/state", "kubernetes/index"]
-ON_COMMANDS += ["operate/repairs", "operate/users", "connect/verify"]
+ON_COMMANDS += ["operate/repairs", "operate/users", "connect/verify", "applications/http", "operate/policies"]
 ON_COMMANDS += [f"sql/{path.stem}" for path in sorted((DOCS / "sql").glob("*.md"))]
 PAGE = "\n".join((DOCS / f"{name}.md").read_text(encoding="utf-8") for name in ON_COMMANDS)
 FOR_OPERATORS = [(DOCS / "operate" / name).read_text(encoding="utf-8") for name in ("deploy.md", "operations.md")]
@@ -48,6 +48,7 @@ COMMANDS = list(leaves(ROOT))
 def examples(page: str) -> Iterator[list[str]]:
     """The words of each example, without `barnabas` and without what the shell does with it."""
     text = "".join(re.findall(r"^```sh\n(.*?)^```$", page, re.DOTALL | re.MULTILINE))
+    text = re.sub(r"(?<=barnabas query )([\"']).*?\1", "SQL", text)  # its parentheses are not the shell's
     for line in text.replace("\\\n", " ").splitlines():
         for part in re.split(r" \| | > | && |; |until |/opt/barnabas/bin/(?=barnabas [a-z])|[()]", line):
             words = shlex.split(part, comments=True)

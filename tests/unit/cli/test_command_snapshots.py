@@ -29,5 +29,7 @@ def test_every_command_is_shown_in_both_forms() -> None:
             continue
         if names[0] == "secure":  # its --registry names a host to install, and its passwords are random
             continue
+        if names == ("query",):  # it needs a real cluster, which tests/cluster/frames/test_query.py has
+            continue
         lines = [line.split() for line in shown if line.startswith(" ".join(["barnabas", *names]))]
         assert {"--json" in line for line in lines} == {True, False}, names

@@ -12,7 +12,7 @@ from barnabas.client.schemas.schema import Schema, WithReferences
 from barnabas.operations.records.contents import Decoder
 from barnabas.operations.records.limits import Limits
 from barnabas.operations.records.slices import Batch, Entry
-from barnabas.operations.records.writer_schemas import WriterSchemas, _prepared
+from barnabas.operations.records.writer_schemas import WriterSchemas, prepared
 
 COMMIT = b"\0\1\0\7billing\0\6orders\0\0\0\2"
 AT_42 = b"\0\3" + (42).to_bytes(8) + b"\xff" * 4 + b"\0\0" + (1000).to_bytes(8)
@@ -23,7 +23,7 @@ def protobuf(*fields):
     message = {"name": "M", "field": numbered, "oneof_decl": [{"name": "one"}]}
     message["field"].append({"name": "chosen", "number": 999, "type": "TYPE_INT32", "oneof_index": 0})
     file = FileDescriptorProto(syntax="proto3", message_type=[message])
-    return _prepared(WithReferences(Schema(base64.b64encode(file.SerializeToString()).decode(), "PROTOBUF"))).decode
+    return prepared(WithReferences(Schema(base64.b64encode(file.SerializeToString()).decode(), "PROTOBUF"))).decode
 
 
 def test_protobufs_defaults_are_values_unless_the_field_has_presence():
