@@ -144,6 +144,9 @@ class SinkContext(Context, Protocol):
         Unless `tolerant`, this raises `error`, and the task fails.
         """
 
+    def drop(self, record: SinkRecord) -> None:
+        """Leave out a bad record, because a setting of the connector says so. The worker counts and logs that."""
+
     def partition_count(self, topic: str) -> int:
         """0 if it is unknown."""
         ...

@@ -35,6 +35,7 @@ from barnabas.service.renamed_topics import belongs_to_service
 State = Literal["UNASSIGNED", "RUNNING", "PAUSED", "FAILED", "RESTARTING"]
 
 _log: Final = get_logger("barnabas.connect")
+_SKIPS_SECONDS: Final = 10.0
 _FIRST_WAIT: Final = 0.3
 _LONGEST_ASKED_WAIT: Final = 86_400.0
 
@@ -116,6 +117,7 @@ class Attempt(Struct):
     """Set just before the plugin's `start`."""
     asked_to_stop: trio.Event = field(default_factory=trio.Event)
     _retries: int = 0
+    _skips_told_at: float = -inf
 
     def cluster(self, settings: ClientSettings, role: str) -> Cluster:
         return self.connect(settings, f"connector-{role}-{self.plan.name}-{self.number}")
@@ -239,8 +241,8 @@ class Attempt(Struct):
     def recovered(self) -> None:
         self._retries, self.statistics.held_since = 0, None
 
-    def note(self, failure: Failure[Any], where: str) -> None:
-        """Count and log a bad record. Raises unless the connector tolerates it."""
+    def note(self, failure: Failure[Any], where: str, *, is_place: bool = False) -> None:
+        """Count and log a bad record. Raises unless the connector tolerates it. A place shows no content."""
         common, stage = self.plan.common, failure.stage
         self.statistics.record_errors += 1
         if common.errors_log_enable:
@@ -249,6 +251,19 @@ class Attempt(Struct):
         if not self.plan.tolerant:
             text = f"Tolerance exceeded in error handler: {stage.name} ({stage.by.__name__}): {failure.error}"
             raise ConnectError(text) from failure.error
+        if not common.errors_log_enable:
+            self._tell_of_skips(stage=stage.name, **({"record": where} if is_place else {}))
+
+    def note_drop(self, place: str) -> None:
+        """A sink has left out a bad record by a setting of its own."""
+        self.statistics.record_errors += 1
+        self._tell_of_skips(record=place)
+
+    def _tell_of_skips(self, **facts: str) -> None:
+        """Without the error, which may quote the record."""
+        if (now := trio.current_time()) >= self._skips_told_at + _SKIPS_SECONDS:
+            self._skips_told_at, count = now, self.statistics.record_errors
+            _log.warning("bad records are skipped", connector=self.plan.name, task=self.number, so_far=count, **facts)
 
     def warn(self, event: str, error: BaseException, **values: object) -> None:
         text = self.secrets.scrubbed(f"{type(error).__name__}: {error}")

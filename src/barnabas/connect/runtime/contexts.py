@@ -117,6 +117,7 @@ class SinkTaskContext(TaskContext):
         super().__init__(surroundings)
         self.assignment: frozenset[Place] = frozenset()
         self.reports: Final[deque[tuple[SinkRecord, Exception]]] = deque()
+        self.drops: Final[deque[SinkRecord]] = deque()
         self.rewinds: Final[deque[tuple[Place, int]]] = deque()
         self.wants_commit = False
         self.cluster: Cluster | None = None
@@ -133,6 +134,9 @@ class SinkTaskContext(TaskContext):
         self.reports.append((record, error))
         if not self.tolerant:
             raise error
+
+    def drop(self, record: SinkRecord) -> None:
+        self.drops.append(record)
 
     def rewind(self, offsets: Mapping[Place, int]) -> None:
         if strangers := offsets.keys() - self.assignment:

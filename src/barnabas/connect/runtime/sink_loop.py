@@ -358,6 +358,9 @@ class SinkLoop:
     async def _heed_reports(self) -> None:
         if self._reporter is not None:
             await self._reporter.write()
+        while self._context.drops:
+            dropped = self._context.drops.popleft()
+            self._attempt.note_drop(f"offset {dropped.offset} of {dropped.original_topic}-{dropped.original_partition}")
         reports, stage = self._context.reports, Stage("TASK_PUT", type(self._sink))
         failures = []
         while reports:
@@ -376,7 +379,7 @@ class SinkLoop:
             if not self._attempt.plan.common.tolerant:
                 failure.error.add_note(f"at {where}")
             try:
-                self._attempt.note(failure, where)
+                self._attempt.note(failure, where, is_place=True)
             except ConnectError:
                 self._forget_from((topic, partition), failure.record[0])
                 raise

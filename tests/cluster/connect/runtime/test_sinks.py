@@ -15,6 +15,7 @@ from barnabas.testing import embedded
 from tests.support.client.suite import new_topic
 from tests.support.connect.http_server import http_server
 from tests.support.connect.tasks import committed, make_worker, records_of, running, until
+from tests.support.logs import capture_logs
 
 pytestmark = pytest.mark.cluster
 LETTERS = {"errors.tolerance": "all", "errors.deadletterqueue.context.headers.enable": "true"}
@@ -391,6 +392,27 @@ async def test_the_http_sink_reports_answers_and_refusals(bootstrap, topic, name
     assert error.value == b'"127.0.0.1 answered 400: no [hidden]"'
     assert {("input_record_offset", b"1"), ("payload", b"bad")} <= set(error.headers)
     assert dict(error.headers)["response_content"] == b"no [hidden]"
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        {"connector.class": "HttpSink", "errors.tolerance": "all"},
+        {"connector.class": "HttpSink", "behavior.on.error": "ignore"},
+        {"connector.class": "ElasticsearchSinkConnector", "drop.invalid.message": "true"},
+    ],
+)
+async def test_a_skipped_record_is_counted_and_logged(bootstrap, topic, config, settings):
+    await produce(bootstrap, topic, "secret", "secret")
+    with http_server() as server, capture_logs() as logs:
+        is_http = settings["connector.class"] == "HttpSink"
+        server.answer = lambda request: (400, {}, "secret") if is_http else (200, {}, "{}")
+        config |= settings | {"http.api.url" if is_http else "connection.url": server.url}
+        async with make_worker(bootstrap) as worker, running(worker, config) as task:
+            await until_committed(bootstrap, config, 2)
+    first, *_ = (each for each in logs if each["event"] == "bad records are skipped")
+    assert (task.statistics.record_errors, first["record"]) == (2, f"offset 0 of {topic}-0")
+    assert "secret" not in str(first)
 
 
 @pytest.fixture

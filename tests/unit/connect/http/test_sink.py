@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+from contextlib import nullcontext
 
 import pytest
 
@@ -107,12 +108,30 @@ def test_the_records_before_a_refused_one_can_be_committed_before_it_fails_the_t
             driver.send("t", "cd")
 
 
-@pytest.mark.parametrize("status", [302, 401])
+@pytest.mark.parametrize("status", [302, 401, 402, 415])
 def test_a_wrong_login_or_address_makes_no_dead_letters(server, status):
     server.answer = lambda request: (status, {"Location": "/elsewhere"}, "")
     with sink(server.url, tolerant=True) as driver, pytest.raises(ConnectError, match=f"answered {status}"):
         driver.send("t", "a")
     assert len(server.requests) == 1
+
+
+@pytest.mark.parametrize("status", [404, 410])
+@pytest.mark.parametrize(
+    ("path", "config", "is_outage"),
+    [
+        ("", {}, True),
+        ("/${topic}", {}, True),
+        ("/${n}", {}, False),
+        ("", {"bad_record_status_codes": "404-410"}, False),
+    ],
+)
+def test_a_missing_route_is_an_outage_unless_the_record_has_chosen_it(server, status, path, config, is_outage):
+    server.answer = lambda request: (status, {}, "no such route")
+    with sink(server.url + path, tolerant=True, request_body_format="json", **config) as driver:
+        with pytest.raises(RetriableError) if is_outage else nullcontext():
+            driver.send("t", [{"n": 1}])
+        assert len(driver.reported) == (not is_outage)
 
 
 def test_an_expired_token_is_renewed(server):

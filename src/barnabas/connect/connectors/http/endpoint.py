@@ -22,7 +22,7 @@ from barnabas.net.addresses import host_port_text
 
 _MOST_READ: Final = 64 * 1024
 _MOST_SHOWN: Final = 500
-_NOT_THE_RECORDS_FAULT: Final = (401, 403, 405, 407)
+_NO_SUCH_ROUTE: Final = (404, 410)
 
 
 class Answer(msgspec.Struct):
@@ -75,11 +75,12 @@ class Endpoint:
         if 200 <= answer.status < 300 or (method == "DELETE" and answer.status in (404, 410)):
             return
         text = f"{self._host} answered {answer.status}: {answer.body[:_MOST_SHOWN].decode(errors='replace').strip()}"
-        if self._settings.is_retried(answer.status):
+        is_retried = self._settings.is_retried(answer.status)
+        if not is_retried and self._settings.blames_record(answer.status):
+            raise DataError(text)
+        if is_retried or answer.status in _NO_SUCH_ROUTE:  # as from a proxy without its backend
             raise RetriableError(text, after=retry_after(answer.retry_after, time.time()))
-        if answer.status < 400 or answer.status in _NOT_THE_RECORDS_FAULT:
-            raise ConnectError(text)
-        raise DataError(text)
+        raise ConnectError(text)
 
     def _secrets(self) -> re.Pattern[bytes]:
         settings, url = self._settings, httpx2.URL(self._settings.http_api_url)

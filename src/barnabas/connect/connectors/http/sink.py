@@ -93,7 +93,9 @@ class HttpSink(ReportingSink[HttpSinkSettings]):
         self._tell([item], fault)
         if fails:
             self.context.report(record, fault)
-        elif self.settings.behavior_on_error == "log":
+            return True
+        self.context.drop(record)
+        if self.settings.behavior_on_error == "log":
             self._log("a record is skipped", record, reason=str(fault))
         return True
 

@@ -18,6 +18,8 @@ from barnabas.connect.connectors.text_values import readable_values_setting
 PLACEHOLDER: Final = re.compile(r"\$\{([^}]+)\}")
 _HEADER: Final = re.compile(r"\s*([\w!#$%&'*+.^`|~-]+)\s*:\s*([ -~]*?)\s*", re.ASCII)
 _CODES: Final = re.compile(r"(\d{3})(-(\d{3})?)?")
+_ABOUT_THE_BODY: Final = (400, 409, 412, 413, 422)
+_ABOUT_THE_URL: Final = (404, 410, 414)
 _AN_ADDRESS: Final = "give an address such as https://example.com/events"
 _OF_FILES: Final = (".location", ".password")
 _BATCHES, _LOGIN, _RETRIES, _TLS = "Batches", "Login", "Retries", "TLS"
@@ -55,6 +57,12 @@ class HttpSinkSettings(ReporterSettings):
     retry_on_status_codes: list[str] = setting(
         "The answers that mean: try again. Codes, or ranges such as 500-504 or 500-.",
         default=["408", "425", "429", "500-"],
+        group=_RETRIES,
+    )
+    bad_record_status_codes: list[str] = setting(
+        "The answers that mean: this record is bad. By default 400, 409, 412, 413 and 422, and also 404, 410 and 414 if "
+        "the URL has a record's key or field.",
+        default=[],
         group=_RETRIES,
     )
     retry_backoff_ms: int | None = setting(
@@ -107,8 +115,9 @@ class HttpSinkSettings(ReporterSettings):
             raise SettingError("http.proxy.host", "give only the host; its port goes into http.proxy.port")
         if not (self.bearer_token.isascii() and self.bearer_token.isprintable()):
             raise SettingError("bearer.token", "a header takes only one line of ASCII")
-        if not all(map(_CODES.fullmatch, self.retry_on_status_codes)):
-            raise SettingError("retry.on.status.codes", "give codes or ranges, such as 429,500-504")
+        for name in "retry.on.status.codes", "bad.record.status.codes":
+            if not all(map(_CODES.fullmatch, getattr(self, name.replace(".", "_")))):
+                raise SettingError(name, "give codes or ranges, such as 429,500-504")
         needed = {"BASIC": "connection.user", "BEARER": "bearer.token", "OAUTH2": "oauth2.token.url"}
         for kind, name in needed.items():
             if bool(getattr(self, name.replace(".", "_"))) != (self.auth_type == kind):
@@ -132,12 +141,23 @@ class HttpSinkSettings(ReporterSettings):
         return pairs
 
     def is_retried(self, status: int) -> bool:
-        ranges = (found for text in self.retry_on_status_codes if (found := _CODES.fullmatch(text)))
-        return any(int(each[1]) <= status <= int(each[3] or (999 if each[2] else each[1])) for each in ranges)
+        return _is_among(status, self.retry_on_status_codes)
+
+    def blames_record(self, status: int) -> bool:
+        """Any other answer would meet every record."""
+        if self.bad_record_status_codes:
+            return _is_among(status, self.bad_record_status_codes)
+        records_choose_url = any(name != "topic" for name in PLACEHOLDER.findall(self.http_api_url))
+        return status in _ABOUT_THE_BODY or (records_choose_url and status in _ABOUT_THE_URL)
 
     def tls_properties(self) -> dict[str, str]:
         values = {each.name: getattr(self, each.attribute) for each in self.definitions() if each.group == _TLS}
         return {name.removeprefix("https."): str(value) for name, value in values.items() if value}
+
+
+def _is_among(status: int, codes: list[str]) -> bool:
+    ranges = (found for text in codes if (found := _CODES.fullmatch(text)))
+    return any(int(each[1]) <= status <= int(each[3] or (999 if each[2] else each[1])) for each in ranges)
 
 
 def _has_login(url: str) -> bool:

@@ -202,11 +202,10 @@ class SearchSink(Sink[SearchSettings]):
         return None
 
     def _give_up(self, record: SinkRecord, error: DataError, behaviour: str) -> None:
-        try:
+        if self.context.tolerant or behaviour == "fail":
             self.context.report(record, error)
-        except DataError:
-            if behaviour == "fail":
-                raise
+        else:
+            self.context.drop(record)
             say = log.warning if behaviour == "warn" else log.info
             place = f"{record.original_topic}-{record.original_partition}@{record.offset}"
             say("record skipped", connector=self.context.connector, record=place, reason=str(error))
