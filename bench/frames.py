@@ -1,4 +1,4 @@
-"""A topic into pandas, beside confluent-kafka, and the memory of a sum: `python -m bench.frames [RECORDS] [--no-memory]`
+"""A topic into pandas beside confluent-kafka, and a sum's memory: `python -m bench.frames [RECORDS] [--no-memory]`
 
 Each side runs in a process of its own, which reads the topic once to warm up. The CPU is that of the whole process.
 """

@@ -60,8 +60,8 @@ class HttpSinkSettings(ReporterSettings):
         group=_RETRIES,
     )
     bad_record_status_codes: list[str] = setting(
-        "The answers that mean: this record is bad. By default 400, 409, 412, 413 and 422, and also 404, 410 and 414 if "
-        "the URL has a record's key or field.",
+        "The answers that mean: this record is bad. By default 400, 409, 412, 413 and 422, and also 404, 410 and 414 "
+        "if the URL has a record's key or field.",
         default=[],
         group=_RETRIES,
     )
