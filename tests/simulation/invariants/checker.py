@@ -167,7 +167,7 @@ class Invariants(trio.abc.Instrument):
         check_files(node)
         with node.sound_disks():
             for name, replica in _whole_replicas(node):
-                if replica.log.is_changing:  # its files follow its memory in a thread
+                if getattr(replica.log, "is_changing", False):  # since 0.5 its files follow its memory in a thread
                     continue
                 check_indexes(name, replica.log)
                 found = self._transactions[replica].follow(replica.log)
