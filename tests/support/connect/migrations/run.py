@@ -77,6 +77,7 @@ def _copies(life, sessions, folder):
 
 
 def connectors_of(life, name, source, sessions, folder):
+    SqlCatalog("iceberg", uri=f"sqlite:///{folder}/catalog.db").close()  # or a reader races the sink to create it
     converters = {f"{part}.converter": _CLASSES[life.converter] for part in ("key", "value")}
     if life.converter == "plain":
         converters |= {f"{each}.schemas.enable": "false" for each in converters}
