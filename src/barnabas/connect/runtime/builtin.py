@@ -35,6 +35,12 @@ SOURCES: Final[tuple[Entry, ...]] = (
         )
         for name, target in (("mysql.MySql", "MysqlSource"), ("mariadb.MariaDb", "MariadbSource"))
     ),
+    Entry(
+        "source",
+        "io.debezium.connector.mongodb.MongoDbConnector",
+        ".connectors.mongodb.source:MongodbSource",
+        "connect-mongodb",
+    ),
     Entry("source", "org.apache.kafka.connect.file.FileStreamSourceConnector", ".connectors.file.source:FileSource"),
     Entry("source", "io.confluent.kafka.connect.datagen.DatagenConnector", ".connectors.datagen.source:Datagen"),
     Entry("source", "barnabas.connect.http.WebhookSourceConnector", ".connectors.http.webhook:Webhook"),
@@ -70,6 +76,8 @@ SINKS: Final[tuple[Entry, ...]] = (
     Entry(
         "sink", "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector", ".connectors.search.sink:SearchSink"
     ),
+    Entry("sink", "com.clickhouse.kafka.connect.ClickHouseSinkConnector", ".connectors.clickhouse.sink:ClickHouseSink"),
+    Entry("sink", "com.splunk.kafka.connect.SplunkSinkConnector", ".connectors.splunk.sink:SplunkSink"),
 )
 
 _KAFKA: Final = "org.apache.kafka.connect"
@@ -125,6 +133,12 @@ TRANSFORMS: Final[tuple[Entry, ...]] = (
     *(
         Entry("transformation", f"io.debezium.transforms.{name}", f".transforms.debezium:{name}")
         for name in ("ExtractNewRecordState", "UnwrapFromEnvelope", "ByLogicalTableRouter", "ToLogicalTopicRouter")
+    ),
+    Entry(
+        "transformation",
+        "io.debezium.connector.mongodb.transforms.ExtractNewDocumentState",
+        ".transforms.mongodb:ExtractNewDocumentState",
+        "connect-mongodb",
     ),
     Entry("transformation", "io.debezium.transforms.outbox.EventRouter", ".transforms.outbox:EventRouter"),
     Entry("transformation", "io.confluent.connect.transforms.TombstoneHandler", ".transforms.routing:TombstoneHandler"),
