@@ -11,12 +11,13 @@ from barnabas.bridge.extra import missing_extra
 from barnabas.cli import without_typer
 from barnabas.cli.broker.start import Overrides
 from barnabas.cli.failures import CommandError
+from barnabas.cli.help.plain import PlainCommand
 from barnabas.local import handover
 
 app = typer.Typer(add_completion=False, rich_markup_mode=None, pretty_exceptions_enable=False)
 
 
-@app.command()
+@app.command(cls=PlainCommand)
 def bridge(
     config: Annotated[
         Path | None, typer.Option("--config", metavar="FILE", help="The bridge's properties file.")

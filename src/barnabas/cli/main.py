@@ -23,6 +23,7 @@ from barnabas.cli.arguments.aliases import Group
 from barnabas.cli.broker.start import Config, Overrides
 from barnabas.cli.broker.start import app as broker
 from barnabas.cli.ending import run_to_end
+from barnabas.cli.help.plain import PlainCommand
 from barnabas.local import handover
 from barnabas.protocol.records.loops import describe
 
@@ -204,7 +205,7 @@ def root(
 app.add_typer(broker, name="broker")
 
 
-@app.command()
+@app.command(cls=PlainCommand)
 def server(
     config: OptionalConfig = None,
     override: Overrides = None,
@@ -221,13 +222,13 @@ def server(
     handover.exec_program(without_typer.node_command(None, config), overrides)
 
 
-@app.command()
+@app.command(cls=PlainCommand)
 def controller(config: Config, override: Overrides = None) -> None:
     """Run a controller in the foreground, until SIGTERM or Ctrl-C."""
     handover.exec_program(without_typer.node_command("controller", config), override or [])
 
 
-@app.command()
+@app.command(cls=PlainCommand)
 def registry(config: RegistryConfig, override: Overrides = None) -> None:
     """Run a schema registry in the foreground, until SIGTERM or Ctrl-C.
 

@@ -11,6 +11,7 @@ from typing import Annotated, Final
 import typer
 
 from barnabas.cli.failures import CommandError, UsageError
+from barnabas.cli.help.plain import PlainCommand, PlainGroup
 from barnabas.installation import install_command
 
 _IMAGE: Final = "barnabas:latest"
@@ -19,7 +20,7 @@ _DNS_DOMAIN: Final = "cluster.local"
 _DNS_VARIABLE: Final = "KUBERNETES_SERVICE_DNS_DOMAIN"
 _LABEL: Final = r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?"
 
-app = typer.Typer(invoke_without_command=True, add_completion=False, rich_markup_mode=None)
+app = typer.Typer(cls=PlainGroup, invoke_without_command=True, add_completion=False, rich_markup_mode=None)
 
 Watched = Annotated[
     list[str] | None,
@@ -66,7 +67,7 @@ def operator(
     )
 
 
-@app.command()
+@app.command(cls=PlainCommand)
 def manifests(
     image: Annotated[str, typer.Option(metavar="NAME", help="The image of the operator and of its pods.")] = _IMAGE,
     watch: Watched = None,

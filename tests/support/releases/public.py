@@ -16,12 +16,12 @@ from typing import Any, Final
 from unittest.mock import MagicMock
 
 from docgen import DOCS, ROOT, python_api
-from docgen.commands import choices
 from typer.main import get_command
 
 from barnabas.bridge import settings as bridge_settings
 from barnabas.bridge.api import routes as bridge_routes
 from barnabas.broker import test_controls
+from barnabas.cli.help.words import choices
 from barnabas.cli.kafka_tools.command import PROGRAMS
 from barnabas.cli.main import app
 from barnabas.connect import properties as connect_properties

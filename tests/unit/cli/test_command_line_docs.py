@@ -77,6 +77,10 @@ def test_every_command_has_an_example(names: tuple[str, ...]) -> None:
 @pytest.mark.parametrize("words", [*EXAMPLES, *OTHERS], ids=" ".join)
 def test_every_example_is_understood(words: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
+    understand(words, tmp_path)
+
+
+def understand(words: list[str], tmp_path: Path) -> None:
     command, arguments = find(words)
     local = [argument.removeprefix("/") for argument in arguments]
     for argument in local:

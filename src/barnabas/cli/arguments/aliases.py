@@ -11,8 +11,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from typer.core import TyperCommand, TyperGroup
-
+from barnabas.cli.help.plain import PlainCommand, PlainGroup, path_of
 from barnabas.operations.notation import is_duration, parse_duration
 
 _PLURALS: Final[Mapping[str, str]] = {
@@ -132,7 +131,7 @@ _ARGUMENTS: Final[Mapping[str, str]] = {
 _NODE: Final = re.compile(r"(broker|controller)-(\d+)")
 
 
-class Verb(TyperCommand):
+class Verb(PlainCommand):
     """A command that understands the options of other tools.
 
     The types are Any because newer versions of typer bundle click, and older ones import it.
@@ -140,10 +139,10 @@ class Verb(TyperCommand):
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Translate the arguments, and then let click parse them."""
-        return super().parse_args(ctx, in_our_words(self, _path(ctx), args))
+        return super().parse_args(ctx, in_our_words(self, path_of(ctx), args))
 
 
-class Group(TyperGroup):
+class Group(PlainGroup):
     """The commands of one noun. Their options may come before them, and other tools' verbs are understood."""
 
     synonyms: Mapping[str, Sequence[str]] = VERBS
@@ -162,15 +161,6 @@ class Group(TyperGroup):
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Move the command in front of its options, and then let click parse them."""
         return super().parse_args(ctx, command_first(args, self.list_commands(ctx) if self.verbs_as_options else ()))
-
-
-def _path(ctx: Any) -> str:
-    """The names of a command without the program's: `topic create`."""
-    names: list[str] = []
-    while ctx.parent is not None:
-        names.insert(0, ctx.info_name or "")
-        ctx = ctx.parent
-    return " ".join(names)
 
 
 def command_first(words: Sequence[str], verbs: Collection[str]) -> list[str]:

@@ -14,6 +14,7 @@ from barnabas import system
 from barnabas.cli import without_typer
 from barnabas.cli.arguments.aliases import Verb
 from barnabas.cli.dev.background import run_on
+from barnabas.cli.help.plain import PlainGroup
 from barnabas.cli.terminal.wrapping import say
 from barnabas.local import control, handover
 from barnabas.local.control import cluster_of, nodes_of
@@ -34,6 +35,7 @@ _STATUS_SECONDS: Final = 2.0
 """A busy node answers late, and a paused one never."""
 
 app = typer.Typer(
+    cls=PlainGroup,
     help="Run a whole cluster on this machine, with a process for each node.",
     invoke_without_command=True,
     add_completion=False,

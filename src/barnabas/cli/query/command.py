@@ -73,10 +73,7 @@ def query(
     *,
     access: Access,
 ) -> None:
-    """Answer a question about topics in standard SQL. DuckDB runs it in this process, and topics are its tables.
-
-    Example: barnabas query "SELECT product, count(*) FROM orders GROUP BY 1" --since 2h
-    """
+    """Answer a question about topics in standard SQL. DuckDB runs it in this process, and topics are its tables."""
     if not all(map(find_spec, ("duckdb", "pyarrow", "fastavro"))):
         raise CommandError(f"`barnabas query` needs an extra: {install_command('frames')}")
     from barnabas.cli.query.results import publish  # noqa: PLC0415 - the extra `frames`

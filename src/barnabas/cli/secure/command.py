@@ -67,10 +67,7 @@ def init(
     bridge: _Bridge = None,
     as_json: AsJson = False,
 ) -> None:
-    """Create a CA, certificates, users, ACLs and all files for a new cluster. Prints the next steps.
-
-    Example: `barnabas secure init node-1 node-2 node-3 --services node-3`
-    """
+    """Create a CA, certificates, users, ACLs and all files for a new cluster. Prints the next steps."""
     from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
     from barnabas.local.secure.files import new_password  # noqa: PLC0415
 
@@ -116,10 +113,7 @@ def add(
     bridge: _Bridge = None,
     as_json: AsJson = False,
 ) -> None:
-    """Add brokers or services to a cluster from `secure init`. For a new service, the cluster must be running.
-
-    Example: `barnabas secure add node-4 --connect node-4`
-    """
+    """Add brokers or services to a cluster from `secure init`. For a new service, the cluster must be running."""
     from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
 
     brokers, placed = parse_hosts(hosts or ()), _placed(services, registry, connect, sql, console, bridge)
@@ -150,10 +144,7 @@ def remove(
     yes: Yes = False,
     as_json: AsJson = False,
 ) -> None:
-    """Take instances of services out of the cluster's files. Their schemas, connectors and queries stay in Kafka.
-
-    Example: `barnabas secure remove --connect node-4`
-    """
+    """Take instances of services out of the cluster's files. Their schemas, connectors and queries stay in Kafka."""
     from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
 
     folder, placed = Folder(directory), _placed(services, registry, connect, sql, console, bridge)
@@ -182,7 +173,7 @@ def install(
     """Install a host's folder, as root: system users, files, the data directory and systemd units. Starts the units.
 
     Run it again after the folder or Barnabas has changed. It restarts only the units concerned, and never overwrites
-    data. Example: `sudo barnabas secure install node-1`
+    data.
     """
     system.require_unix("`barnabas secure install`")
     from barnabas.cli.secure.install_steps import steps_for, unit_of  # noqa: PLC0415
@@ -209,10 +200,7 @@ def client(
     directory: _Directory = _DEFAULT,
     as_json: AsJson = False,
 ) -> None:
-    """Write a client's properties file for a user from `user set`. Prompts for the password, as that command does.
-
-    Example: `barnabas secure client anna`
-    """
+    """Write a client's properties file for a user from `user set`. Prompts for the password, as that command does."""
     from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
 
     _check_name(user, "the user")
@@ -231,10 +219,7 @@ def rotate(
     directory: _Directory = _DEFAULT,
     as_json: AsJson = False,
 ) -> None:
-    """Give a service a new Kafka user and password. The old user works until you remove it.
-
-    Example: `barnabas secure rotate connect`
-    """
+    """Give a service a new Kafka user and password. The old user works until you remove it."""
     from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
 
     folder = Folder(directory)

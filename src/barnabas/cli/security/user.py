@@ -106,8 +106,6 @@ def remove(
 
     The connectors and queries that the user owns stop, unless you name a new owner. The command lists them first.
     It finds the services as `doctor` does, for example in the file of --command-config.
-
-    Example: `barnabas user remove anna --new-owner ben`
     """
     services = list(find_services({"connect": connect, "sql": sql}, authority, access))
     if new_owner == name:

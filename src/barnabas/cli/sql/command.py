@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Annotated, Any
 
 import typer
-from typer.core import TyperGroup
 
 from barnabas.cli import without_typer
 from barnabas.cli.arguments.aliases import in_our_words
@@ -14,12 +13,13 @@ from barnabas.cli.arguments.options import Bootstrap, CommandConfig, Noun, Profi
 from barnabas.cli.broker.start import Overrides
 from barnabas.cli.connection.access import Asked
 from barnabas.cli.failures import UsageError
+from barnabas.cli.help.plain import PlainGroup
 from barnabas.cli.sql.extra import require_extra
 from barnabas.cli.sql.test import run_test
 from barnabas.local import handover
 
 
-class _Group(TyperGroup):
+class _Group(PlainGroup):
     """Either a command comes first, or the shell's options. The types are Any for the reason that `Verb` gives."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
