@@ -32,7 +32,7 @@ class LogDirectories:
         own = own_log_directories(settings)
         self.logs = LogManager([disks[path] for path in dict.fromkeys(own)])
         for directory in self.logs.directories:
-            directory.warn = lambda note: log.warning("log directory may be damaged", what=note)
+            directory.warn = lambda note: log.warning("log directory may be corrupt", what=note)
         apart = paths[0] not in own
         self._apart = LogDirectory(self.metadata_disk) if apart else None
         self.cluster_id = ""
@@ -81,7 +81,7 @@ class LogDirectories:
         try:
             return MetaProperties.from_file(data).cluster_id
         except CorruptCheckpoint as error:
-            raise WrongDirectory(f"{self.metadata_disk.directory}/{META_PROPERTIES} is damaged: {error}") from None
+            raise WrongDirectory(f"{self.metadata_disk.directory}/{META_PROPERTIES} is corrupt: {error}") from None
 
     def begin_loading(self) -> None:
         """From now on the directories change. Only `close` marks them as cleanly shut down."""

@@ -85,7 +85,7 @@ class RefusedBatch(BrokerError, UnreadableRecords):
     """The broker has found the damage, and not the consumer."""
 
     def __init__(self, what: str) -> None:
-        super().__init__(ErrorCode.CORRUPT_MESSAGE, what, "the broker's copy of the next batch is damaged")
+        super().__init__(ErrorCode.CORRUPT_MESSAGE, what, "the broker's copy of the next batch is corrupt")
 
 
 class LogTruncated(ClientError):

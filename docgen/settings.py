@@ -16,6 +16,7 @@ from barnabas.metadata.topic_configs import TopicConfig, topic_configs
 from barnabas.runtime.settings.definitions import Definition, node_definitions, value_text
 from docgen import markdown, without_effect
 from docgen.markdown import code
+from docgen.topic_meanings import MEANINGS
 
 _FACTS: Final = ["setting", "type", "default", "legal values"]
 _IN_WORDS: Final[Mapping[str | None, str]] = {"non-null string": "", "text in requests": "at most 32767 bytes"}
@@ -44,9 +45,7 @@ barnabas topic alter orders --set retention.ms=86400000
 ```
 
 If a topic does not set a value, the first [node setting](node-settings.md) in the last column that is set applies.
-The settings mean the same as in Apache Kafka, whose documentation explains them. The `confluent.` settings make
-[brokers check schemas](../applications/schema-registry.md#brokers-that-check-schemas). Only
-`barnabas tier restore` sets the `barnabas.restore.` settings."""
+[Retention and compaction](../operate/retention.md) is the guide to the settings that you will change most often."""
 
 _OF_GROUPS: Final = """\
 Every setting of a group can change while the cluster runs:
@@ -68,7 +67,7 @@ def node_page() -> str:
     effective = [each for name, each in definitions.items() if without_effect.of_node(name) is None]
     own = [[*_node_row(each), each.meaning] for each in effective if each.meaning]
     return markdown.page(
-        "Settings of nodes",
+        "Broker and controller configuration",
         "the definitions in `server/settings/`",
         _OF_NODES,
         "## Settings that Barnabas adds",
@@ -88,16 +87,18 @@ def node_page() -> str:
 def topic_page() -> str:
     configs = topic_configs()
     facts = {name: _facts(name, each.type, each.default, _legal_for_topic(each)) for name, each in configs.items()}
-    rows = [
-        [*facts[name], _names(synonym for synonym, _ in each.synonyms)]
-        for name, each in configs.items()
-        if without_effect.of_topic(name) is None
-    ]
+    sections = []
+    for title, meanings in MEANINGS.items():
+        rows = [
+            [code(name), meaning, *facts[name][1:], _names(synonym for synonym, _ in configs[name].synonyms)]
+            for name, meaning in meanings.items()
+        ]
+        sections += [f"## {title}", markdown.table(["setting", "meaning", *_FACTS[1:], "node settings"], rows)]
     return markdown.page(
-        "Settings of topics",
-        "the definitions in `metadata/schema/`",
+        "Topic configuration",
+        "the definitions in `metadata/schema/`, and from `docgen/topic_meanings.py`",
         _OF_TOPICS,
-        markdown.table([*_FACTS, "node settings"], rows),
+        *sections,
         *_without_effect(facts, without_effect.of_topic),
     )
 
@@ -107,7 +108,7 @@ def group_page() -> str:
     facts = {name: _facts(name, each.type, each.default, _legal_for_group(each)) for name, each in configs.items()}
     rows = [[*facts[name], _names([each.synonym] if each.synonym else [])] for name, each in configs.items()]
     return markdown.page(
-        "Settings of groups",
+        "Group configuration",
         "the definitions in `metadata/schema/`",
         _OF_GROUPS,
         markdown.table([*_FACTS, "node setting"], rows),

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from bench.report.results import UNSTEADY, Figures, Outcome, Results, is_unsteady
 from bench.servers.contenders import BARNABAS, KAFKA, LIMIT, PURE
-from bench.workloads.catalog import LIBRDKAFKA_LOADS, LOADS, Load
+from bench.workloads.catalog import LOADS, Load
 
 NODE_TABLE, CLIENT_TABLE = "nodes", "python-clients"
 OUR_CLIENT, RIVAL_CLIENT = "barnabas.client", "aiokafka"
@@ -18,6 +18,7 @@ STREAMS_TABLE, JAVA_STREAMS, QUIX = "streams", "Kafka Streams", "Quix"
 MIRROR_TABLE, MIRROR_MAKER = "mirror", "MirrorMaker 2"
 SQL_TABLE, SQL_SERVER, BY_HAND = "sql", "SQL", "by hand"
 START = "cold start of one node until a record is acknowledged, s"
+HEADLINE_LOADS = ("one-at-a-time", "1kb")
 FAILOVER = "a producer's pause after `kill -9` of its leader, three cold nodes, s"
 EVENT_TABLE = "events"
 FENCED, LONGEST_TURN, LONGEST_PAUSE = "nodes fenced", "longest turn, ms", "producer's longest pause, ms"
@@ -217,15 +218,11 @@ def figures(results: Results, table: str) -> str:
 
 
 def headline(results: Results) -> str:
-    """The README's table: one broker's CPU under each load, then memory, start and failover."""
-    pairs = list(zip(*(_load_rows(results, 1, row, LIBRDKAFKA_LOADS) for row in (_cpu_row, _rate_row)), strict=True))
-    others = _table_rows(results, NODE_TABLE)
-    pairs += [(row, Row("", {})) for row in others if row.title in (START, memory_title(1), FAILOVER)]
-    lines = [
-        [row.title, row.cell(BARNABAS), row.cell(KAFKA), row.ratio(BARNABAS, KAFKA), rate.ratio(BARNABAS, KAFKA)]
-        for row, rate in pairs
-    ]
-    return markdown(["less is better", BARNABAS, KAFKA, "ours ÷ Kafka", "rate: ours ÷ Kafka"], lines)
+    """The README's table: one broker's CPU for a small and a large request, then memory, start and failover."""
+    rows = _load_rows(results, 1, _cpu_row, HEADLINE_LOADS)
+    rows += [row for row in _table_rows(results, NODE_TABLE) if row.title in (START, memory_title(1), FAILOVER)]
+    lines = [[row.title, row.cell(BARNABAS), row.cell(KAFKA), row.ratio(BARNABAS, KAFKA)] for row in rows]
+    return markdown(["less is better", BARNABAS, KAFKA, "ours ÷ Kafka"], lines)
 
 
 def setting(results: Results) -> str:

@@ -30,13 +30,13 @@ def add_cleaner_metrics(metrics: Metrics, cleaner: LogCleaner) -> None:
     )
     metrics.gauge(
         "barnabas_uncleanable_partitions",
-        "Replicas here whose log is damaged, so that it cannot be compacted",
+        "Replicas here whose log is corrupt, so that it cannot be compacted",
         lambda: {directory: count for directory, (count, _) in cleaner.uncleanable().items()},
         ["directory"],
     )
     metrics.gauge(
         "barnabas_uncleanable_bytes",
-        "Bytes in damaged logs that should be compacted",
+        "Bytes in corrupt logs that should be compacted",
         lambda: {directory: size for directory, (_, size) in cleaner.uncleanable().items()},
         ["directory"],
     )

@@ -141,7 +141,7 @@ class ReplicaMoves:
                 return
         except (CorruptRecords, MissingSegment) as error:
             name = f"{partition.topic}-{partition.index}"
-            log.error("replica not moved, because its log is damaged", replica=name, source=source, reason=str(error))
+            log.error("replica not moved, because its log is corrupt", replica=name, source=source, reason=str(error))
         finally:
             self.current = None
         if self._targets.get(partition) is target:

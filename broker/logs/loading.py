@@ -210,8 +210,8 @@ class LogLoader:
         loads: list[LogLoad] = []
         try:
             find = partial(self._logs.find_wanted_again, self._wanted, directories)
-            for directory, name, folder in await self._patiently(find, "logs that were set aside"):
-                log.warning("taking back a log that was set aside", directory=directory.path, folder=name)
+            for directory, name, folder in await self._patiently(find, "logs that were quarantined"):
+                log.warning("taking back a log that was quarantined", directory=directory.path, folder=name)
                 take_back = partial(self._logs.take_back, directory, name, folder, self._log_config, now_ms)
                 loads.append(await self._threads(take_back))
         except StorageError as error:
@@ -228,7 +228,7 @@ class LogLoader:
         found = [each for each in found if not self._is_moving(each.folder)]
         if found:
             log.warning(
-                "logs are set aside",
+                "logs are quarantined",
                 directory=directory.path,
                 folders=len(found),
                 bytes=sum(each.size for each in found),
@@ -267,7 +267,7 @@ class LogLoader:
                     removals.append(self._logs.delete(unwanted))
                 else:
                     folder = self._logs.set_aside(unwanted)
-                    log.warning("log set aside", topic=unwanted.topic, partition=unwanted.partition, folder=folder)
+                    log.warning("log quarantined", topic=unwanted.topic, partition=unwanted.partition, folder=folder)
             except StorageError as error:
                 self._fail(error)
         return removals

@@ -64,7 +64,7 @@ class Repairs:
         metrics = context.metrics
         metrics.gauge(
             "barnabas_damaged_replicas",
-            "Replicas here that are damaged, and whose repair waits",
+            "Replicas here that are corrupt, and whose repair waits",
             lambda: sum(bool(each.waits_for) for each in self.described()),
         )
         metrics.counter(
@@ -90,7 +90,7 @@ class Repairs:
         name = (log.topic, log.partition)
         if name not in self._running and self._replicas.logs.get(*name) is log:
             logger.warning(
-                "a replica is damaged", directory=log.disk.directory, log=log.directory, reason=log.findings.flaw
+                "a replica is corrupt", directory=log.disk.directory, log=log.directory, reason=log.findings.flaw
             )
             bucket = self._bucket_of(log) if self._bucket_of is not None and log.config.remote_storage_enable else None
             repair = self._running[name] = ReplicaRepair(self._context, self._log_dirs, self.copies, log, bucket)
@@ -107,7 +107,7 @@ class Repairs:
                 await trio.sleep(pause)
                 pause = min(2 * pause, _LONGEST_PAUSE)
             self._repaired += 1
-            logger.warning("a damaged replica is used again", log=repair.log.directory)
+            logger.warning("a corrupt replica is used again", log=repair.log.directory)
         except Gone:
             if replicas.logs.get(*repair.name) is repair.log and not replicas.logs.is_used(*repair.name):
                 replicas.drop(repair.log, keeps_files=repair.key in replicas.held_back)

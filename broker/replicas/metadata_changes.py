@@ -393,7 +393,7 @@ class ReplicaChanges:
                 manager.logs.claim(found, state.topic_id)
         if found is not None and found.topic_id != state.topic_id:
             folder = manager.logs.set_aside(found)
-            log.warning("the log of another topic is set aside", topic=topic, partition=state.index, folder=folder)
+            log.warning("the log of another topic is quarantined", topic=topic, partition=state.index, folder=folder)
             found = None
         if found is not None:
             self._check_is_newest(found, state)

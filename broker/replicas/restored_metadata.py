@@ -319,7 +319,7 @@ class RestoredMetadata:
             if state is None or partition.error:
                 continue
             log.warning(
-                "a log is set aside: the other replicas went on without it, and may lack acknowledged records",
+                "a log is quarantined: the other replicas went on without it, and may lack acknowledged records",
                 topic=partition.topic,
                 partition=partition.index,
                 log_ended_at=str(_end_of(partition)),

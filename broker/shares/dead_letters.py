@@ -143,7 +143,7 @@ class DeadLetters:
         await context.threads(lambda: built.append(build()))
         letters, index = built[0], key.partition % len(topic.partitions)
         if (size := len(letters.batch)) > max_bytes:
-            raise _NotAllowed(f"a letter needs max.message.bytes and segment.bytes of at least {size} in {name}")
+            raise _NotAllowed(f"a dead letter needs max.message.bytes and segment.bytes of at least {size} in {name}")
         await self._produce(topic.partitions[index].leader, name, topic.id, index, letters.batch)
         self._statistics.dead_letters += letters.count
         if letters.without_copy:

@@ -15,7 +15,7 @@ from barnabas.storage.disk.disk import LogSlice
 
 _REJECTED: Final = b"Offset rejected by client."
 _TOO_OFTEN: Final = b"Offset delivery count exceeded the threshold."
-_MISSING: Final = ("__barnabas.errors.record.missing", b"The record was deleted or damaged before it could be copied.")
+_MISSING: Final = ("__barnabas.errors.record.missing", b"The record was deleted or corrupt before it could be copied.")
 _RECORD_OVERHEAD: Final = 48
 """The most bytes that the lengths and deltas of a record and its headers take."""
 _MOST_LETTERS: Final = 2000

@@ -48,7 +48,7 @@ class ShareDelivery:
     def letter_obstacle(self, key: ShareKey) -> str | None:
         """Why this partition's dead letters wait, given that it has some and this broker leads it."""
         if self._shares is None or (share := self._shares.partitions.get(key)) is None:
-            return "the partition's leader has changed, and writes the waiting letters only once a worker runs"
+            return "the partition's leader has changed, and writes the waiting dead letters only once a worker runs"
         return self._shares.dead_letters.obstacles.get(share)
 
     def _add_metrics(self, metrics: Metrics) -> None:

@@ -48,7 +48,7 @@ _OF_READS: Final[tuple[tuple[str, str, Callable[[ReadStatistics], int]], ...]] =
     ("fetch_bytes", "Bytes downloaded from the bucket for readers", lambda r: r.bytes),
     ("fetch_requests", "Requests to the bucket for readers", lambda r: r.requests),
     ("fetch_errors", "Failed attempts to read or search records in the bucket", lambda r: r.errors),
-    ("damaged_objects", "Failed reads that met a damaged or missing object", lambda r: r.damaged),
+    ("damaged_objects", "Failed reads that met a corrupt or missing object", lambda r: r.damaged),
     ("cache_hits", "Reads of remote records that the cache served", lambda r: r.cache_hits),
     ("cache_misses", "Reads of remote records that waited for a download", lambda r: r.cache_misses),
     (

@@ -45,7 +45,7 @@ _LONGEST_PAUSE: Final = 60.0
 _FIRST_VERSION_WITH_NODE: Final = 5
 """The first version of ApiVersions in which the client says which node it expects."""
 _HUNG_UP: Final = "the node closed the connection"
-_OTHER_SECURITY: Final = "it may want TLS or a login on this port (security_protocol)"
+_OTHER_SECURITY: Final = "it may want TLS or SASL authentication on this port (security_protocol)"
 _SILENT: Final = "it accepts connections but does not answer: the broker hangs, or something else uses this port"
 _RETIRED: Final = "the client replaced it with a new connection"
 _MAX_VERSIONS_BYTES: Final = 1 << 20

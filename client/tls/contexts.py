@@ -50,7 +50,7 @@ def trust(context: ssl.SSLContext, authorities: Authorities) -> None:
         try:
             context.load_verify_locations(cadata=b"".join(each.encoded for each in authorities))
         except ssl.SSLError as error:
-            raise TlsMistake("ssl_cafile", f"(its content) has a damaged certificate: {error}") from None
+            raise TlsMistake("ssl_cafile", f"(its content) has a corrupt certificate: {error}") from None
 
 
 def identify(context: ssl.SSLContext, identity: Identity, settings: TlsSettings) -> None:

@@ -44,7 +44,7 @@ def read_jks(content: bytes, password: str | None, key_password: str | None, *, 
     except BadStore:
         raise
     except (ValueError, IndexError) as error:
-        raise BadStore(f"is a damaged {kind} store: {error}") from None
+        raise BadStore(f"is a corrupt {kind} store: {error}") from None
     return Store(tuple(opened), (*trusted, *(chain[0] for _, _, chain in keys)))
 
 

@@ -28,7 +28,7 @@ def certificates_in(text: str) -> tuple[Certificate, ...]:
     try:
         return tuple(read_certificate(_decoded(body)) for _, body in _blocks(text, "CERTIFICATE"))
     except ValueError as error:
-        raise BadStore(f"has a damaged certificate: {error}") from None
+        raise BadStore(f"has a corrupt certificate: {error}") from None
 
 
 def key_in(text: str) -> str | None:
@@ -39,7 +39,7 @@ def key_in(text: str) -> str | None:
                 return pem_text(label, _decoded(_HEADER.sub("", body)), f"{headers}\n")
             return key_text(_decoded(body), label)
     except ValueError as error:
-        raise BadStore(f"has a damaged private key: {error}") from None
+        raise BadStore(f"has a corrupt private key: {error}") from None
     return None
 
 

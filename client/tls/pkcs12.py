@@ -50,7 +50,7 @@ def read_pkcs12(content: bytes, password: str | None, key_password: str | None, 
     if store is None and (password is None or (encrypted and (key_password != password or not with_keys))):
         store = _open(without_keys, password)
     if store is None:
-        why = "needs its password" if password is None else "cannot be opened with its password, or is damaged"
+        why = "needs its password" if password is None else "cannot be opened with its password, or is corrupt"
         raise BadStore(f"is a PKCS12 store that {why}")
     found = [each.certificate for each in (store.cert, *store.additional_certs) if each is not None]
     certificates = {each: read_certificate(each.public_bytes(serialization.Encoding.DER)) for each in found}

@@ -78,7 +78,7 @@ class _Brokers(msgspec.Struct, frozen=True):
         for brokers, state in ((self.gone, "gone"), (self.drained, "drained")):
             if found := left & brokers:
                 return f"broker {min(found)} is {state}"
-        return "to even out the brokers"
+        return "to rebalance the brokers"
 
     def order(self, move: Move[PartitionKey]) -> tuple[bool, bool, int]:
         """Replicas that are missing come first, then those on drained brokers, and small ones before large ones."""

@@ -125,7 +125,7 @@ groups:
         expr: sum by (instance) (barnabas_damaged_replicas) > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "{{ $value }} logs on {{ $labels.instance }} are damaged, and their repairs wait"}
+        annotations: {summary: "{{ $value }} logs on {{ $labels.instance }} are corrupt, and their repairs wait"}
       - alert: BarnabasLostRecords
         expr: sum by (instance) (barnabas_unacknowledged_losses) > 0
         labels: {severity: critical}
@@ -133,7 +133,7 @@ groups:
       - alert: BarnabasDamagedObject
         expr: sum by (instance) (increase(barnabas_remote_damaged_objects_total[10m])) > 0
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.instance }} has met a damaged or missing object in the bucket"}
+        annotations: {summary: "{{ $labels.instance }} has met a corrupt or missing object in the bucket"}
       - alert: BarnabasMirrorStopped
         expr: sum by (link, topic) (barnabas_mirror_stopped_partitions) > 0
         labels: {severity: critical}
@@ -147,7 +147,7 @@ groups:
         expr: sum by (instance) (barnabas_uncleanable_partitions) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "{{ $value }} damaged logs on {{ $labels.instance }} cannot be compacted, and grow"}
+        annotations: {summary: "{{ $value }} corrupt logs on {{ $labels.instance }} cannot be compacted, and grow"}
       - alert: BarnabasUnusableSettings
         expr: max(barnabas_unusable_settings) > 0
         for: 5m

@@ -274,7 +274,7 @@ def test_a_run_of_the_loads_on_one_node_keeps_the_other_figures(results, copies,
     results.figures = {tables.NODE_TABLE: {"Barnabas": {tables.memory_title(1): 50.0}}}
     pages.publish(results, copies, parts)
     readme, manual = (page.read_text(encoding="utf-8") for page in copies)
-    assert "| consume 1 KB, µs a record | 30.0 | 60.0 |" in readme
+    assert "| 1 KB, batches of 128 KB, µs a record | 30.0 | 60.0 |" in readme
     assert readme.count(tables.START) == readme.count(tables.FAILOVER) == 1
     assert f"{tables.blocks(results)['loads-1']}\n\n{tables.setting(results)}" in manual
     blanks = {"loads-1": "", "warm-up": ""}
@@ -289,10 +289,12 @@ def test_a_secure_run_leaves_the_plain_tables_alone(results, copies, parts):
 
 
 def test_publishing_fills_the_real_pages_and_changes_nothing_else(results, copies, parts):
+    results.loads[1]["one-at-a-time"] = results.loads[1]["pipelined"]
     pages.publish(results, copies, parts)
     readme, manual = (page.read_text(encoding="utf-8") for page in copies)
-    assert "| one record a request, pipelined, µs a request | 30.0 | 60.0 | 0.50 | **0.80** |" in readme
-    assert f"| {tables.START} | 0.500 | 5.00 | 0.10 |  |" in readme
+    assert "| one record at a time, µs a request | 30.0 | 60.0 | 0.50 |" in readme
+    assert "pipelined" not in readme
+    assert f"| {tables.START} | 0.500 | 5.00 | 0.10 |" in readme
     assert tables.cpu(results, 3) in manual
     blanks = dict.fromkeys(tables.blocks(results), "")
     for page, text in zip(pages.PAGES, (readme, manual), strict=True):

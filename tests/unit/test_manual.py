@@ -8,9 +8,11 @@ import tokenize
 from functools import cache
 
 import pytest
-from docgen import DOCS, ROOT, markdown, navigation, python_api, settings
+from docgen import DOCS, ROOT, markdown, navigation, python_api, settings, without_effect
 from docgen.pages import GENERATED
+from docgen.topic_meanings import MEANINGS
 
+from barnabas.metadata.topic_configs import topic_configs
 from barnabas.runtime.settings.definitions import node_definitions
 
 MANUAL = sorted(DOCS.rglob("*.md"))
@@ -126,6 +128,11 @@ def test_every_public_class_and_method_has_a_docstring():
 def test_every_setting_that_kafka_lacks_has_a_meaning():
     own = [each for name, each in node_definitions().items() if name.startswith(("barnabas.", "confluent.", "http."))]
     assert [each.name for each in own if not each.meaning] == []
+
+
+def test_every_setting_of_a_topic_has_a_meaning():
+    effective = [name for name in topic_configs() if without_effect.of_topic(name) is None]
+    assert sorted(name for meanings in MEANINGS.values() for name in meanings) == sorted(effective)
 
 
 @pytest.mark.parametrize(

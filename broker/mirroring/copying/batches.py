@@ -85,7 +85,7 @@ def _checked(records: memoryview, position: int, magic: int, offset: int) -> Rec
             for record in batch.records():
                 end_txn_marker(record)
     except CorruptRecords as error:
-        raise CannotCopy(StopReason.UNREADABLE, offset, f"the source's batch at {offset} is damaged: {error}") from None
+        raise CannotCopy(StopReason.UNREADABLE, offset, f"the source's batch at {offset} is corrupt: {error}") from None
     return batch
 
 

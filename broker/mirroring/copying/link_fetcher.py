@@ -185,7 +185,7 @@ class LinkFetcher:
         if error == ErrorCode.OFFSET_OUT_OF_RANGE:
             self._out_of_range[copy] = None
         elif error == ErrorCode.CORRUPT_MESSAGE and copy.is_copying:
-            copy.stop(StopReason.UNREADABLE, copy.end_offset, f"the source's batch at {copy.end_offset} is damaged")
+            copy.stop(StopReason.UNREADABLE, copy.end_offset, f"the source's batch at {copy.end_offset} is corrupt")
         elif error not in _ROUTINE:
             copy.problem = str(BrokerError(error, f"the source's {copy.partition.topic}-{copy.partition.index}"))
         self._work.set()

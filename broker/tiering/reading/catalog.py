@@ -87,7 +87,7 @@ class Catalog:
             self._said.clear()
         if damaged not in self._said:  # all other failures count as one
             self._said.add(damaged)
-            event = "an object in the bucket is damaged or missing" if damaged else "remote records cannot be read"
+            event = "an object in the bucket is corrupt or missing" if damaged else "remote records cannot be read"
             log.error(event, topic=remote.partition.topic, partition=remote.partition.index, reason=reason)
         return reason
 

@@ -26,8 +26,8 @@ _NEEDLESS: Final[Mapping[str, str]] = {
     "inter.worker.": "workers speak only to the brokers, never to each other; remove it",
     "rest.advertised.listener": "workers speak only to the brokers, never to each other; remove it",
     "connect.protocol": "workers always rebalance cooperatively; remove it",
-    "rest.extension.classes": f"Java's extensions cannot run here; {USERS} gives the API a login",
-    "metric.reporters": "Java's reporters cannot run here, and /metrics has the figures; remove it",
+    "rest.extension.classes": f"Java's extensions cannot run here; {USERS} turns on authentication for the API",
+    "metric.reporters": "Java's reporters cannot run here, and /metrics has the metrics; remove it",
     "admin.listeners": "the routes below /admin are on the one listener; remove it",
 }
 """Settings of Java's workers, by the beginning of their names."""

@@ -327,7 +327,7 @@ def _reason(error: ssl.SSLError) -> str:
             return f"its certificate is for somebody else: {why}; use a name that is in it, or ssl_check_hostname=False"
         if error.verify_code in (9, 10):  # not valid yet, or expired
             return f"its certificate is not trusted: {why}; the server needs a new one, unless a clock is wrong"
-        return f"its certificate is not trusted: {why}; give the authority that signed it as ssl_cafile"
+        return f"its certificate is not trusted: {why}; give the CA that signed it as ssl_cafile"
     reason = error.reason or str(error)
     if reason in _OTHER_PROTOCOL:
         return "it answered with something that is not TLS: security_protocol may have to be PLAINTEXT there"

@@ -53,7 +53,7 @@ class RegistrySettings:
     """Whether clients connect with TLS."""
     permissions_file: str = setting("Which user may do what.", name="barnabas.http.permissions.file", default="")
     threads: int = setting("For the work on long schemas.", name="barnabas.schema.threads", default=2, minimum=1)
-    skips_damage_before: int = setting("Damaged batches before this offset are given up.", name=SKIP_DAMAGE, default=0)
+    skips_damage_before: int = setting("Corrupt batches before this offset are given up.", name=SKIP_DAMAGE, default=0)
     min_id: int = setting("The lowest id for a new schema.", name=_MIN_ID, default=1, minimum=1)
     roles: frozenset[str] | None = None
     """A user needs one of these roles. None: roles have no meaning."""

@@ -43,7 +43,7 @@ async def producers_before(bucket: AsyncBucket, name: str, index: SegmentIndex, 
     try:
         states = ProducerStates.from_snapshot(snapshot, at) if snapshot else ProducerStates(at)
     except CorruptSnapshot as error:
-        raise DamagedObject(name, f"the producers in its index are damaged: {error}") from None
+        raise DamagedObject(name, f"the producers in its index are corrupt: {error}") from None
     if at < offset:
         await read_batches(bucket, name, index, range(at, offset), states.replay)
     return states

@@ -89,7 +89,7 @@ class Witness:
         news = await self._news() if self._is_allowed else None
         if news == {} and not self._known and not self._guest:
             log.info(
-                "starting from nothing: either this is the first start, or the topics were lost with their witness",
+                "no saved state, as is normal on a first start; if the service has run before, restore its topics",
                 topics=list(self._topics),
             )
         await self.note()
@@ -128,12 +128,12 @@ class Witness:
         needed = {on_topic(each, self._name) for each in (AclOperation.READ, AclOperation.WRITE)}
         self._is_allowed = await granted_to(self._cluster, needed) == needed
         if not self._is_allowed:
-            self._warn("the service needs CREATE, READ and WRITE on the witness, and then a restart")
+            self._warn("the service needs CREATE, READ and WRITE on the checkpoint topic, and then a restart")
         elif (await _extent(self._cluster, self._name)).ends:
             try:
                 await Cursor(self._name).read_to_end(self._cluster, self._learn, anew=True)
             except (UnreadableRecords, msgspec.DecodeError):
-                raise UnreadableRecords(f"the topic {self._name} is damaged. Delete it, and start again") from None
+                raise UnreadableRecords(f"the topic {self._name} is corrupt. Delete it, and start again") from None
 
     async def note(self, seconds: float = _PATIENCE) -> None:
         """Store the present ends. A failure is only logged: the records are committed, and `watch` tries again."""
@@ -212,7 +212,9 @@ class Witness:
 
     def _warn(self, reason: str) -> None:
         if reason != self._trouble:
-            log.warning("the witness against lost records is not kept", witness=self._name, reason=reason)
+            log.warning(
+                "the checkpoint topic, which detects lost records, is not written", witness=self._name, reason=reason
+            )
         self._trouble = reason
 
 

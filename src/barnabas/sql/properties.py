@@ -28,7 +28,7 @@ CONNECTIONS: Final[Mapping[str, tuple[str, str]]] = {
     _BOOTSTRAP: ("localhost:9092", "One or more brokers."),
     f"{_REGISTRY}url": ("", "The schema registry, for AVRO, PROTOBUF and JSON_SR."),
     f"{_REGISTRY}basic.auth.user.info": ("", "`name:password` for the registry."),
-    _SOURCE: ("USER_INFO", "With `SASL_INHERIT`, the registry gets the server's Kafka login instead."),
+    _SOURCE: ("USER_INFO", "With `SASL_INHERIT`, the registry gets the server's Kafka credentials instead."),
     f"{_CONNECT}url": ("", "A Connect worker, for CREATE CONNECTOR."),
     f"{_CONNECT}basic.auth.user.info": ("", "`name:password` for the worker."),
     SECRETS: ("", "The workers' setting of this name, to read the headers of captured rows."),
@@ -48,7 +48,7 @@ REFUSED: Final[Mapping[str, str]] = {
     "authentication.roles": "Kafka's ACLs say what each user may do",
     "ksql.connect.worker.config": "run the worker with `barnabas connect`, and set ksql.connect.url",
     "ksql.streams.num.stream.threads": "a server has one thread; start more servers with the same ksql.service.id",
-    "metric.reporters": "Java's reporters cannot run here, and /metrics has the figures",
+    "metric.reporters": "Java's reporters cannot run here, and /metrics has the metrics",
 }
 
 

@@ -272,7 +272,7 @@ async def test_a_worker_with_only_a_users_file_says_so_and_doctor_lists_its_conn
         old.auth = ("old", "right")
         old.ok("POST", "/connectors", {"name": "early", "config": READER, "initial_state": "STOPPED"})
         (report,) = await check_services([("connect", HttpEndpoint(old.url, "old:right", None, ""))], 60)
-        assert "runs early with its own rights" in [each.problem for each in report.findings]
+        assert "runs early with its own permissions" in [each.problem for each in report.findings]
         with pytest.raises(AuthenticationFailed, match="does not take Kafka's users"):
             await ConnectClient(old.url, login="anna:right").connectors()
 

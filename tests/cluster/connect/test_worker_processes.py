@@ -34,7 +34,7 @@ def append(path, numbers):
 @pytest.mark.parametrize(
     ("changes", "text"),
     [
-        ({"listeners": "HTTP://:8083"}, "could use the cluster without a login"),
+        ({"listeners": "HTTP://:8083"}, "could use the cluster without authentication"),
         ({"listeners": "http://a:1,http://b:2"}, "is not one address"),
         ({"barnabas.http.users.file": "no-such-file"}, "No such file"),
         ({"listeners.https.ssl.keystore.location": "a.pem"}, "must then begin with https://"),
@@ -45,7 +45,7 @@ def append(path, numbers):
         ({"rebalance.timeout.ms": "5000"}, "more than task.shutdown.graceful.timeout.ms"),
         ({"sesion.timeout.ms": "1"}, "did you mean session.timeout.ms?"),
         ({"offset.storage.file.filename": "offsets"}, "keeps offsets in offset.storage.topic"),
-        ({"metric.reporters": "a.B"}, "/metrics has the figures"),
+        ({"metric.reporters": "a.B"}, "/metrics has the metrics"),
         ({"client.dns.lookup": "resolve_canonical_bootstrap_servers_only"}, "cannot be changed from use_all_dns_ips"),
         ({"rest.extension.classes": "a.B"}, "barnabas.http.users.file"),
     ],

@@ -95,8 +95,8 @@ def test_a_console_with_logins_refuses_a_worker_without(secure_kafka, worker):
         Browser(url) as browser,
     ):
         browser.log_in(access.username, access.password)
-        assert "has no login" in browser.get("/connectors", 403).text
-        browser.until("/", "The Connect worker has no login")
+        assert "has no authentication" in browser.get("/connectors", 403).text
+        browser.until("/", "The Connect worker has no authentication")
 
 
 def test_the_passwords_that_javas_worker_shows_are_hidden():

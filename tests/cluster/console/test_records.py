@@ -95,7 +95,7 @@ def test_the_url_chooses_the_records(console, orders, query, first):
         ({"from": "time", "at": MARKUP}, "is not a time"),
         ({"partition": "3"}, "has 3 partitions"),
         ({"partition": "2-1"}, "not a list of partitions"),
-        ({"after": "0-x"}, "damaged"),
+        ({"after": "0-x"}, "link is invalid"),
         ({"field": "= 1"}, "not a field"),
         ({"field": "n != 1 AND n > 100"}, "Column 8: this is SQL"),
         ({"field": "city = 'Oslo'"}, "Read it as SQL"),

@@ -29,8 +29,8 @@ def settings_of(*lines):
     ("lines", "text"),
     [
         ([], "kafka.bootstrap.servers is required"),
-        ([CLUSTER, "listeners=0.0.0.0:8080"], "could use the cluster without a login"),
-        ([CLUSTER, "listeners=:8080"], "could use the cluster without a login"),
+        ([CLUSTER, "listeners=0.0.0.0:8080"], "could use the cluster without authentication"),
+        ([CLUSTER, "listeners=:8080"], "could use the cluster without authentication"),
         ([CLUSTER, "listeners=8080"], "is not one address"),
         ([CLUSTER, "barnabas.console.login=true"], "users cannot log in to local"),
         ([CLUSTER, "barnabas.console.readonly=true"], "did you mean barnabas.console.read.only"),

@@ -62,7 +62,7 @@ def test_topics_of_the_backup_take_records_and_others_are_set_aside(
             for controller in running.controllers:
                 restored = metadata("restore", backup, "--config", config_of(controller))
                 if controller is not running.controllers[-1]:
-                    assert "records are set aside: unknown\n- topics deleted" in restored.err, restored
+                    assert "records are quarantined: unknown\n- topics deleted" in restored.err, restored
             for controller in running.controllers:
                 controller.start(wait=False)
             for broker in running.brokers:

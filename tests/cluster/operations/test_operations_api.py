@@ -177,6 +177,6 @@ def test_a_backup_is_restored_only_into_a_stopped_controller(tmp_path, no_output
             trio.run(operations.prepare_restore, backup, config)
         controller.kill()
         ready = trio.run(operations.prepare_restore, backup, config)
-        assert ready.losses == ["- topics created since, whose records are set aside: newer"]
+        assert ready.losses == ["- topics created since, whose records are quarantined: newer"]
         assert ready.run().is_dir()
         assert [each.name for each in operations.Backup.take(controller.directory).image.topics] == ["older"]

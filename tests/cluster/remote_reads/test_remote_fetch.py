@@ -156,7 +156,7 @@ async def test_a_damaged_object_is_named_and_never_skipped(tmp_path, ending, har
             contents[name] = good[:-1] + (b"" if harm == "cut" else bytes([good[-1] ^ 1]))
         with capture_logs() as logs:
             assert await tiers.refused(0) == ErrorCode.KAFKA_STORAGE_ERROR
-        [said] = [each for each in logs if each["event"] == "an object in the bucket is damaged or missing"]
+        [said] = [each for each in logs if each["event"] == "an object in the bucket is corrupt or missing"]
         assert f"memory://bucket/{name}" in said["reason"]
         assert tiers.statistics().last_damaged == name
         await tiers.read(2, 4)

@@ -114,7 +114,7 @@ async def test_a_refused_letter_waits_and_the_doctor_says_why(tmp_path):
             await a.acknowledge((0, 1, REJECT))
             await until(lambda: bool(queue.shares().dead_letters.obstacles))
             [problem] = await problems()
-            assert "dlq.jobs gets no letters: INVALID_RECORD" in problem
+            assert "dlq.jobs gets no dead letters: INVALID_RECORD" in problem
             await queue.configure(TOPIC, "dlq.jobs", cleanup_policy="delete")
             await passed(queue, 2)
             assert (len(letters(queue)), await problems()) == (2, [])

@@ -176,4 +176,4 @@ def test_every_feature_survives_the_further_steps_from_the_third_release(site):
         assert "the log was written by a newer one" in node.refusal("previous")
         node.start("this")
     users.work("finalised")
-    assert [name for name, service in site.services.items() if "is not kept" in service.log()] == []
+    assert [name for name, service in site.services.items() if "the checkpoint topic" in service.log()] == []

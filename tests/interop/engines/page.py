@@ -1,4 +1,4 @@
-"""The examples of the manual's page, and their input."""
+"""The examples of the manual's pages, and their input."""
 
 import json
 import re
@@ -6,7 +6,7 @@ import re
 from barnabas.client.blocking import Consumer, Producer
 from tests.support.kafka.apache_kafka import ROOT
 
-PAGE = (ROOT / "docs/streams/flink-and-spark.md").read_text()
+PAGE = "".join((ROOT / "docs" / name).read_text() for name in ("streams/flink-and-spark.md", "connect/java-workers.md"))
 
 
 def example(containing, cluster):

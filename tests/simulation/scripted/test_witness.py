@@ -201,7 +201,7 @@ def test_only_a_start_from_nothing_says_so_and_a_new_leader_epoch_is_no_loss():
         for is_first in True, False, False:
             with patch("barnabas.service.witness.log") as log:
                 await registry(cluster, client)
-            assert ("starting from nothing" in str(log.mock_calls)) == is_first
+            assert ("no saved state" in str(log.mock_calls)) == is_first
             await cluster.brokers[0].kill()
             cluster.brokers[0].start()
             await until(cluster.is_ready, 60.0, "the broker is not back")

@@ -28,7 +28,7 @@ def test_a_bridge_for_kafkas_users_needs_no_password_of_its_own():
 @pytest.mark.parametrize(
     ("given", "says"),
     [
-        ({"http.host": "0.0.0.0"}, "without a login"),
+        ({"http.host": "0.0.0.0"}, "without authentication"),
         ({"http.port": "1", "listeners": "127.0.0.1:2"}, "either"),
         ({"http.cors.enabled": "true"}, "allowedOrigins"),
         ({"kafka.producer.acks": "0"}, "none of all"),

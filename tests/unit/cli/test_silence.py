@@ -112,7 +112,10 @@ async def test_one_that_resets_connections_may_want_tls(
 
     nursery.start_soon(serve)
     early, _ = await ask(network, capsys)
-    assert "the connection was lost: it may want TLS or a login on this port (security_protocol); trying for" in early
+    assert (
+        "the connection was lost: it may want TLS or SASL authentication on this port (security_protocol); trying for"
+        in early
+    )
 
 
 async def test_one_that_is_silent(capsys: pytest.CaptureFixture[str], autojump_clock: MockClock) -> None:

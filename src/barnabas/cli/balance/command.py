@@ -54,7 +54,7 @@ def even_out(
     *,
     access: Access,
 ) -> None:
-    """Even out leaders, replicas, data and traffic over brokers and racks, and copy as little as possible.
+    """Rebalance leaders, replicas, data and traffic over brokers and racks. It copies as little as possible.
 
     Shows the plan and asks before it moves anything. With --json, it moves partitions only if you add --yes.
     """

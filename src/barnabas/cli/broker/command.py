@@ -55,7 +55,7 @@ def drain_broker(
     *,
     access: Access,
 ) -> None:
-    """Empty a broker before you remove it.
+    """Decommission a broker: empty it, so that you can remove it.
 
     All its replicas move to other brokers, and it gets no new partitions. The broker may already be down. If the
     command is interrupted, run it again to continue.
@@ -129,7 +129,7 @@ def _undo(access: Access, broker: int) -> tuple[dict[str, object], str]:
     stayed = operate(access, lambda admin, report: undo_drain(admin, broker, report=report))
     places = [{"topic": topic, "partition": index} for topic, index in stayed]
     kept = f", and keeps {counted(len(stayed), 'partition')} that had not left yet" if stayed else ""
-    text = f"broker {broker} takes replicas again{kept}; `barnabas broker add {broker}` gives it a fair share"
+    text = f"broker {broker} takes replicas again{kept}; `barnabas broker add {broker}` moves partitions to it"
     return {"broker": broker, "partitions_kept": places}, text
 
 
@@ -144,7 +144,7 @@ def add_broker(
     *,
     access: Access,
 ) -> None:
-    """Give a new broker its fair share.
+    """Rebalance partitions onto a new broker.
 
     This also works for a broker that was drained. Shows the plan and asks before it moves anything. With --json, it
     moves partitions only if you add --yes.

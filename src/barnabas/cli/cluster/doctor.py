@@ -51,7 +51,7 @@ def doctor(
         str | None, typer.Option(metavar="URL,...", help="HTTP bridges to check. Or BARNABAS_BRIDGE_URL.")
     ] = None,
     authority: Annotated[
-        Path | None, typer.Option("--ca-file", metavar="FILE", help="The authority that signed their certificates.")
+        Path | None, typer.Option("--ca-file", metavar="FILE", help="The CA that signed their certificates.")
     ] = None,
     as_json: AsJson = False,
     *,

@@ -131,7 +131,7 @@ def status(
     else:
         show_table(("PART", "STATE", "WORKER"), [(part, job["state"], job["worker_id"]) for part, job in jobs.items()])
         if "owner" in found:
-            typer.echo(on_one_line(f"It has the rights of {found['owner'] or 'the worker'}."))
+            typer.echo(on_one_line(f"It has the permissions of {found['owner'] or 'the worker'}."))
         _show_tables(found["tasks"])
         for part, job in jobs.items():
             if job.get("trace"):
@@ -215,7 +215,7 @@ def offsets(
     alter: Annotated[
         Path | None, typer.Option(metavar="FILE", help="Set the offsets in this file, which is like --json's output.")
     ] = None,
-    reset: Annotated[bool, typer.Option("--reset", help="Forget them all, to start from the beginning.")] = False,
+    reset: Annotated[bool, typer.Option("--reset", help="Delete them all, to start from the beginning.")] = False,
     yes: Yes = False,
     as_json: AsJson = False,
     url: Url = None,
@@ -273,7 +273,7 @@ def delete(
     profile: Profile = None,
     command_config: CommandConfig = None,
 ) -> None:
-    """Delete a connector. Its offsets stay, so a new one of the same name goes on from them."""
+    """Delete a connector. Its offsets stay, so a new one of the same name continues from them."""
     ask(f"Delete connector {name} and its settings?", yes=yes)
     with_worker(url, authority, Asked(None, None, profile, command_config), lambda client: client.delete(name))
     _show({"name": name}, f"deleted connector {name}", as_json=as_json)

@@ -28,12 +28,12 @@ Url = Annotated[
     typer.Option(
         "--url",
         metavar="URL",
-        help=f"Any worker, with user:password@ if it has a login. Or {_VARIABLE}.",
+        help=f"Any worker, with user:password@ if it needs authentication. Or {_VARIABLE}.",
         show_default=f"`barnabas dev` in this directory, or {DEFAULT_URL}",
     ),
 ]
 Authority = Annotated[
-    Path | None, typer.Option("--ca-file", metavar="FILE", help="The authority that signed the worker's certificate.")
+    Path | None, typer.Option("--ca-file", metavar="FILE", help="The CA that signed the worker's certificate.")
 ]
 
 

@@ -39,7 +39,7 @@ def export(
 ) -> None:
     """Print topics, users, ACLs, quotas, schemas and connectors as a YAML file for `barnabas apply`.
 
-    Environment variables stand in the place of secrets. With --json, every value is a text.
+    Environment variables stand in the place of secrets. With --json, every value is a string.
     """
     session = session_for(only or (), access, registry_url, connect_url, authority)
     text = session.run(lambda platform: export_yaml(platform, scope=scope or (), only=only or ()))

@@ -30,7 +30,7 @@ ConnectUrl = Annotated[
     typer.Option(
         "--connect",
         metavar="URL",
-        help=f"A Connect worker, with user:password@ if it has a login. Or {_VARIABLE}.",
+        help=f"A Connect worker, with user:password@ if it needs authentication. Or {_VARIABLE}.",
         show_default=_OF_DEV,
     ),
 ]

@@ -181,7 +181,7 @@ def stop(
 @app.command(cls=Verb)
 def fail(
     api: Annotated[str, typer.Argument(help="The API in Kafka's protocol, as in `Produce`, or `all`.")],
-    error: Annotated[str | None, typer.Option(help="The error in the answer, as in NOT_LEADER_OR_FOLLOWER.")] = None,
+    error: Annotated[str | None, typer.Option(help="The error in the response, as in NOT_LEADER_OR_FOLLOWER.")] = None,
     times: Annotated[int, typer.Option(help="How many requests each broker refuses. 0: all, until `heal`.")] = 1,
     topic: Annotated[str | None, typer.Option(help="Only requests that name this topic.")] = None,
     client_id: Annotated[str | None, typer.Option(help="Only requests of this client.")] = None,

@@ -52,7 +52,7 @@ def dump(
     """Show the contents of segments, indexes, snapshots and checkpoints. Nodes may be running; nothing is changed.
 
     Records of __consumer_offsets, __transaction_state, __share_group_state and __cluster_metadata are decoded. Exits
-    with 1 if something is damaged.
+    with 1 if something is corrupt.
     """
     watched, damaged = is_watched(prints=True), list[Path]()
     done, total = 0, sum(file.stat().st_size for file in _all_files(paths)) if watched else 0
@@ -73,7 +73,7 @@ def dump(
     if damaged:
         more = f" and {len(damaged) - 1} more" if len(damaged) > 1 else ""
         say(
-            f"barnabas: {damaged[0]}{more}: damaged; a node cuts its log at the first bad batch when it recovers",
+            f"barnabas: {damaged[0]}{more}: corrupt; a node cuts its log at the first bad batch when it recovers",
             err=True,
         )
         raise typer.Exit(EXIT_FAILED)

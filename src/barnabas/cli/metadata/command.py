@@ -53,7 +53,7 @@ def dump(
 ) -> None:
     """Print the records of the newest snapshot, and those after it in the log. The node may be running.
 
-    Exits with 1 if something is damaged. Records at the end of the log may not be committed. Secrets are left out.
+    Exits with 1 if something is corrupt. Records at the end of the log may not be committed. Secrets are left out.
     """
     files, file = MetadataFiles.find(path), None
     try:
@@ -116,7 +116,7 @@ def show(
 ) -> None:
     """Print the state of the cluster that a node's files describe: brokers, topics, settings and the rest.
 
-    Exits with 1 if something is damaged.
+    Exits with 1 if something is corrupt.
     """
     files = MetadataFiles.find(path)
     try:
@@ -189,6 +189,6 @@ def _print(found: Any, indent: str) -> None:
 
 def _damaged(reasons: list[str] | tuple[str, ...]) -> None:
     for reason in reasons:
-        say(f"barnabas: damaged: {reason}", err=True)
+        say(f"barnabas: corrupt: {reason}", err=True)
     if reasons:
         raise typer.Exit(EXIT_FAILED)

@@ -173,14 +173,14 @@ def alter(
 
 @app.command()
 def pause(link: Link, as_json: AsJson = False, *, access: Access) -> None:
-    """Stop copying for now. The source's retention goes on, and may delete records that are not copied yet."""
+    """Stop copying for now. The source's retention continues, and may delete records that are not copied yet."""
     changed = with_admin(access, lambda admin: links.change_link(admin.cluster, link, LinkSettings(paused=True)))
     view.show_changed(changed, f"paused mirror link {link}", as_json)
 
 
 @app.command()
 def resume(link: Link, as_json: AsJson = False, *, access: Access) -> None:
-    """Go on after `pause`."""
+    """Continue after `pause`."""
     changed = with_admin(access, lambda admin: links.change_link(admin.cluster, link, LinkSettings(paused=False)))
     view.show_changed(changed, f"resumed mirror link {link}", as_json)
 
@@ -278,7 +278,7 @@ def recover(
     *,
     access: Access,
 ) -> None:
-    """Go on after a stop, by making the copy like the source again.
+    """Continue after a stop, by making the copy like the source again.
 
     This may delete records that only the copy has. To keep them instead, use `failover` for the topic.
     """

@@ -67,7 +67,9 @@ def replay(
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only say what would be sent.")] = False,
     send_newer: Annotated[
         bool | None,
-        typer.Option("--send-newer/--skip-newer", help="For letters that point to a record newer than themselves."),
+        typer.Option(
+            "--send-newer/--skip-newer", help="For dead letters that point to a record newer than themselves."
+        ),
     ] = None,
     yes: Yes = False,
     as_json: AsJson = False,

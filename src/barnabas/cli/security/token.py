@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from barnabas.client import Admin
     from barnabas.client.admin.delegation_tokens import DelegationToken
 
-app = noun("Tokens that let programs log in as their owner for a limited time.")
+app = noun("Delegation tokens, which let programs authenticate as their owner for a limited time.")
 
 _Id = Annotated[str, typer.Argument(metavar="ID", show_default=False)]
 
@@ -28,7 +28,7 @@ _Id = Annotated[str, typer.Argument(metavar="ID", show_default=False)]
 @app.command()
 def create(
     owner: Annotated[
-        str | None, typer.Option(metavar="USER", help="The user that the token logs in as.", show_default="you")
+        str | None, typer.Option(metavar="USER", help="The user that the token stands for.", show_default="you")
     ] = None,
     renewer: Annotated[list[str] | None, typer.Option(metavar="USER", help="Another user who may renew it.")] = None,
     lifetime: Annotated[

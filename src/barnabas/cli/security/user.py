@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from barnabas.client import Admin
     from barnabas.client.network.http_endpoint import HttpEndpoint
 
-app = noun("Users who log in with a password (SCRAM).")
+app = noun("Users and their passwords, for SASL/SCRAM authentication.")
 
 _JOBS: Final = {"connect": "connectors", "sql": "queries"}
 _Name = Annotated[str, typer.Argument(metavar="USER", show_default=False)]

@@ -95,7 +95,7 @@ def delete_offsets(
     *,
     access: Access,
 ) -> None:
-    """Make a share group that has no members forget topics."""
+    """Delete the offsets of topics from a share group that has no members."""
     confirm(
         access,
         f"Delete the offsets of share group {group} for {named('topic', topic)}",

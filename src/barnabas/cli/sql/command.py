@@ -45,7 +45,9 @@ def sql(
     file: Annotated[
         list[Path] | None, typer.Option("--file", "-f", metavar="FILE", help="Run this script before any -e, and exit.")
     ] = None,
-    as_json: Annotated[bool, typer.Option("--json", help="Print a line of JSON for each row and each answer.")] = False,
+    as_json: Annotated[
+        bool, typer.Option("--json", help="Print a line of JSON for each row and each response.")
+    ] = False,
     setting: Annotated[
         list[str] | None, typer.Option("--set", metavar="NAME=VALUE", help="A property, as with SET.")
     ] = None,
@@ -58,13 +60,13 @@ def sql(
             "--url",
             "--server",
             metavar="URL",
-            help="An SQL server, with user:password@ if it has a login. Or BARNABAS_SQL_URL.",
+            help="An SQL server, with user:password@ if it needs authentication. Or BARNABAS_SQL_URL.",
             show_default="`barnabas dev --sql` in this directory, or no server",
         ),
     ] = None,
     authority: Annotated[
         Path | None,
-        typer.Option("--ca-file", metavar="FILE", help="The authority that signed the server's certificate."),
+        typer.Option("--ca-file", metavar="FILE", help="The CA that signed the server's certificate."),
     ] = None,
     registry: Annotated[str | None, typer.Option(metavar="URL", help="The cluster's schema registry.")] = None,
     bootstrap: Bootstrap = None,

@@ -59,8 +59,8 @@ _ADVICE: Final = (
     ),
     (
         re.compile(r"\b(security_protocol|ssl_\w+)\b"),
-        "--command-config names a file with the settings for TLS and the login; clients and nodes may have ports of "
-        "their own",
+        "--command-config names a file with the settings for TLS and authentication; clients and nodes may have "
+        "ports of their own",
     ),
 )
 _USUAL: Final = "is the cluster running, and is --bootstrap right?"

@@ -51,7 +51,7 @@ class ClientSettings(Settings):
     request_timeout_ms: int = setting("How long a request may take, with retries.", default=30_000, minimum=1000)
     metadata_max_age_ms: int | None = setting("How often to look for new topics.", default=None, minimum=1)
     security: dict[str, str] = setting("`security.protocol`.", default={})
-    sasl: dict[str, str] = setting("The login, as for Kafka's clients.", default={}, secret=True)
+    sasl: dict[str, str] = setting("The credentials, as for Kafka's clients.", default={}, secret=True)
     ssl: dict[str, str] = setting("TLS, as for Kafka's clients.", default={}, secret=True)
 
     def check(self) -> None:

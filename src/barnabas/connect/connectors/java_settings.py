@@ -83,7 +83,7 @@ MYSQL: Final = (
         "one driver serves both servers",
         "connector.adapter database.protocol database.jdbc.driver database.allowPublicKeyRetrieval",
     ),
-    *harmless("a PEM file of authorities has no password", "database.ssl.truststore.password"),
+    *harmless("a PEM file of CAs has no password", "database.ssl.truststore.password"),
     *refused("use database.ssl.mode", "database.useSSL database.requireSSL database.sslMode database.sslmode driver.*"),
     *refused("use database.include.list or database.exclude.list", "database.whitelist database.blacklist"),
     *refused("the transactions of all servers are read", "gtid.source.*"),

@@ -100,7 +100,9 @@ class Rights:
             try:
                 await OwnerRights(self._worker.owners, owner).require(needs.permissions)
             except AccessError as error:
-                raise AccessError(403, f"{error} To run it with the worker's rights, add {OWNER}=worker.") from None
+                raise AccessError(
+                    403, f"{error} To run it with the worker's permissions, add {OWNER}=worker."
+                ) from None
 
         validation = await self._worker.validate(with_owner(config, owner), authorise)
         return with_owner(config, owner), validation

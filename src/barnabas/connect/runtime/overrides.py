@@ -41,7 +41,7 @@ def overridden(
     own = {name: value for name, value in inherited.items() if name in _HARMLESS or not name.startswith(lent)}
     settings = CLIENTS[role].parse_under(prefix, without_fallback({**own, **overrides}))
     if not has_login(settings):
-        raise SettingError(prefix + JAAS, "a connector that connects in its own way needs its own login")
+        raise SettingError(prefix + JAAS, "a connector that connects in its own way needs its own credentials")
     return settings
 
 

@@ -367,9 +367,9 @@ class Reading:
                         with self._about(prefix + name):
                             check(path)
         if len(self.problems) == earlier and not self._lends_login:  # to find a login, a plugin may open its files
-            advice = f", or lend the worker's own login with {LENDS_LOGIN}=true in its file"
+            advice = f", or lend the worker's credentials with {LENDS_LOGIN}=true in its file"
             if self._owner:
-                advice = f": only a user with {ADMINISTER} may borrow the worker's own login"
+                advice = f": only a user with {ADMINISTER} may borrow the worker's credentials"
             with self._about(prefix):
                 for name in settings.borrowed_logins():
                     is_switch = config.get(name, "").strip().lower() == "true"

@@ -30,7 +30,7 @@ _BASES: Final[Mapping[Kind, type]] = {
     "transformation": Transform,
     "predicate": Predicate,
 }
-_JAVAS_WORKERS: Final = "docs/streams/flink-and-spark.md"
+_JAVAS_WORKERS: Final = "docs/connect/java-workers.md"
 _SUFFIXES: Final = ("Connector", "Converter", "Transformation", "Predicate")
 
 

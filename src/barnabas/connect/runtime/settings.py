@@ -132,7 +132,7 @@ class WorkerSettings(ClientSettings):
             if not self.schema_registry.get("url"):
                 raise SettingError(_REGISTRY + name, f"it needs {REGISTRY_URL}")
         if "@" in self.schema_registry.get("url", ""):
-            raise SettingError(REGISTRY_URL, f"the login belongs in {_REGISTRY}basic.auth.user.info")
+            raise SettingError(REGISTRY_URL, f"the credentials belong in {_REGISTRY}basic.auth.user.info")
         if self.override_policy not in _POLICIES:
             raise SettingError("connector.client.config.override.policy", f"choose from {', '.join(_POLICIES)}")
         if self.exactly_once and not (self.group_id and self.offset_storage_topic):

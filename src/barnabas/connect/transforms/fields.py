@@ -112,7 +112,7 @@ def _each_once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 class MaskFieldSettings(DefaultsSettings):
     fields: list[str] = setting("The fields to mask.")
-    replacement: str | None = setting("The value for masked texts and numbers. By default empty or 0.", default=None)
+    replacement: str | None = setting("The value for masked strings and numbers. By default empty or 0.", default=None)
     mask_defaults: bool = setting("Whether to mask the fields' defaults in the schema too.", default=True)
 
 

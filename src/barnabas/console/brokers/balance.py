@@ -82,7 +82,7 @@ async def _plan_fill(visit: Visit, form: Form) -> Plan:
         return _nothing_to_move(load)
     command = ["broker", "add", str(broker), "--watch", str(seconds), *options, "--yes"]
     cordoned = broker if await is_cordoned(visit.admin, broker) else None
-    return _moving(visit, f"Give broker {broker} its share", command, load, moves, rate, cordoned)
+    return _moving(visit, f"Rebalance onto broker {broker}", command, load, moves, rate, cordoned)
 
 
 def _moving(
@@ -169,6 +169,6 @@ BALANCE: Final = Action(
     "balance", "Balance the cluster", AS_USER, _plan_balance, fields=[_TOPICS, plans.THROTTLE, _WATCH]
 )
 FILL: Final = Action(
-    "broker-fill", "Give a broker its share", AS_USER, _plan_fill, fields=[plans.BROKER, plans.THROTTLE, _WATCH]
+    "broker-fill", "Rebalance onto a broker", AS_USER, _plan_fill, fields=[plans.BROKER, plans.THROTTLE, _WATCH]
 )
 ELECT: Final = Action("elect-leaders", "Elect the preferred leaders", AS_USER, _plan_elect, fields=[])

@@ -135,7 +135,7 @@ async def _plan_undo(visit: Visit, form: Form) -> Plan:
         changes=[
             "The cordon is lifted.",
             *cancelled,
-            "Replicas that have left come back only if you give it its share.",
+            "Replicas that have left come back only if you rebalance onto it.",
         ],
     )
 
@@ -166,7 +166,7 @@ async def _plan_forget(visit: Visit, form: Form) -> Plan:
         command=["cluster", "forget-broker", str(broker), "--yes"],
         run=run,
         then=visit.url("brokers"),
-        changes=["The cluster forgets the broker, which is down and has no replicas."],
+        changes=["The cluster unregisters the broker, which is down and has no replicas."],
         confirm=str(broker),
     )
 

@@ -47,7 +47,7 @@ def outlook(row: GroupRow | None) -> tuple[str, str, str]:
         return "caught up", "", ""
     if row.in_doubt:
         return "may be caught up", "the console cannot fetch the rest", ""
-    return "nobody reads" if row.members == 0 else "steady" if row.trend == "steady" else "measuring", "", ""
+    return "no active consumers" if row.members == 0 else "steady" if row.trend == "steady" else "measuring", "", ""
 
 
 async def group_list(visit: Visit) -> Response:

@@ -215,7 +215,7 @@ def read_position(text: str) -> dict[int, int]:
     offsets: dict[int, int] = {}
     for part in text.split(".") if text else ():
         if (found := _POSITION.fullmatch(part)) is None:
-            raise Problem("The position in this link is damaged.", advice="Check that the whole link was copied.")
+            raise Problem("The position in this link is invalid.", advice="Check that the whole link was copied.")
         offsets[int(found[1])] = int(found[2])
     return offsets
 

@@ -23,7 +23,7 @@ async def server_of(visit: Visit) -> SqlClient:
     except AuthenticationFailed:
         return SqlClient(client.url, **credentials.for_api(), **arguments)
     advice = "Every user of this console could use the server's permissions. Give it `authentication.method=BASIC`."
-    raise Problem("The SQL server has no login.", 403, advice)
+    raise Problem("The SQL server has no authentication.", 403, advice)
 
 
 def check_records(visit: Visit) -> None:

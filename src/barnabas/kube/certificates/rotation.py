@@ -59,7 +59,7 @@ class Rotation:
         try:
             return msgspec.json.decode(entries(secret).get(STATE, ""), type=cls)
         except msgspec.DecodeError as error:
-            raise Unusable(f"the Secret {secret['metadata']['name']} is damaged: {error}") from None
+            raise Unusable(f"the Secret {secret['metadata']['name']} is corrupt: {error}") from None
 
     def as_entries(self) -> dict[str, str]:
         """The content of its Secret."""

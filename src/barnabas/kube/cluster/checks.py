@@ -94,7 +94,7 @@ def _setting(name: str, value: Any) -> Iterator[str]:
     elif name == "barnabas.cores":
         yield "a pod runs one broker, so raise the number of replicas instead"
     elif value is None or isinstance(value, dict):
-        yield "needs a text, a number, true or false"
+        yield "needs a string, a number, true or false"
     elif definition is None:
         if not name.startswith(_OPEN) and not is_unneeded(name):
             near = get_close_matches(name, node_definitions(), 1)

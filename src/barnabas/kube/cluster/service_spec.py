@@ -23,7 +23,7 @@ class Service(Spec, frozen=True):
     config: dict[str, str | int | float | bool] = field(default_factory=dict)
     resources: dict[str, Any] = field(default_factory=dict)
     template: ServiceTemplate = field(default_factory=ServiceTemplate)
-    allow_anonymous: Annotated[bool, Meta(description="Let everybody in without a login.")] = False
+    allow_anonymous: Annotated[bool, Meta(description="Let everybody in without authentication.")] = False
 
 
 class SchemaRegistry(Service, frozen=True):

@@ -42,11 +42,9 @@ class Authority:
             self.certificate: Final = x509.load_pem_x509_certificate(self.file.read_bytes())
             key = serialization.load_pem_private_key((directory / _KEY_FILE).read_bytes(), None)
         except OSError as error:
-            raise CertificateError(
-                f"{error.filename}: {error.strerror}; `barnabas secure init` makes an authority"
-            ) from None
+            raise CertificateError(f"{error.filename}: {error.strerror}; `barnabas secure init` makes a CA") from None
         except ValueError as error:
-            raise CertificateError(f"the authority in {directory} cannot be used: {error}") from None
+            raise CertificateError(f"the CA in {directory} cannot be used: {error}") from None
         if not isinstance(key, ec.EllipticCurvePrivateKey):
             raise CertificateError(f"{directory / _KEY_FILE} is not a key made by `barnabas secure init`")
         self._key: Final = key

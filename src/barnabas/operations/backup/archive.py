@@ -67,7 +67,7 @@ class Backup:
         try:
             facts, image = files.log_facts(), files.image()
         except MetadataRecordError as error:
-            raise OperationError(f"the metadata in {directory} is damaged: {error}") from None
+            raise OperationError(f"the metadata in {directory} is corrupt: {error}") from None
         if facts.voters is None:
             raise InvalidInput(f"{directory} does not say who the controllers are; name the directory of a controller")
         end = EpochOffset(image.epoch, image.offset + 1)
@@ -172,7 +172,7 @@ def losses(backup: MetadataImage, now: MetadataImage) -> Iterator[str]:
     created = sorted(name for topic_id, name in present.items() if topic_id not in then)
     deleted = sorted(name for topic_id, name in then.items() if topic_id not in present)
     if created:
-        yield f"topics created since, whose records are set aside: {listed(created, most=10)}"
+        yield f"topics created since, whose records are quarantined: {listed(created, most=10)}"
     if deleted:
         yield f"topics deleted since, which come back without records: {listed(deleted, most=10)}"
     copies = {id_ for id_ in then.keys() & present.keys() if backup.mirrors.is_read_only(id_)}
@@ -206,7 +206,7 @@ def owner_of(directory: Path) -> MetaProperties | None:
     except FileNotFoundError:
         return None
     except CorruptFile as error:
-        raise OperationError(f"{directory / META_PROPERTIES} is damaged: {error}") from None
+        raise OperationError(f"{directory / META_PROPERTIES} is corrupt: {error}") from None
 
 
 def _claim(disk: RealDisk, wanted: MetaProperties, *, is_broker: bool) -> None:

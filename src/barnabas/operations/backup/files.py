@@ -138,4 +138,4 @@ def _batches_in(segment: Path) -> Iterator[RecordBatch]:
         count += 1
         yield batch
     if count < len(whole):
-        raise CorruptCheckpoint(f"{segment.name}: the batch at offset {whole[count].base_offset} is damaged")
+        raise CorruptCheckpoint(f"{segment.name}: the batch at offset {whole[count].base_offset} is corrupt")

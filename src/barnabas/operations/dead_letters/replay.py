@@ -95,8 +95,8 @@ async def replay_dead_letters(
                 await letters.commit({place: done.after(choice, end).to_commit()})
                 if doubtful is not None:
                     raise OperationError(
-                        f"the letter at offset {doubtful} of {survey.topic}-{number} points to a record that is newer "
-                        "than itself, so the one that failed may have been replaced. The letters before it are "
+                        f"the dead letter at offset {doubtful} of {survey.topic}-{number} points to a record that "
+                        "is newer than itself, so the one that failed may have been replaced. Those before it are "
                         "replayed. Go on with `barnabas dead-letters replay`, and --skip-newer or --send-newer"
                     )
                 if progress is not None:

@@ -24,7 +24,7 @@ def reason_vital(name: str, access: RealAccess) -> str | None:
     if name.startswith(SERVICE_USERS):
         return "a service logs in as this user"
     if _allowed(access, name, AclResource.CLUSTER, AclOperation.CLUSTER_ACTION):
-        return "it has the rights of a node"
+        return "it has the permissions of a node"
     return None
 
 

@@ -29,7 +29,7 @@ def check(seen: Examination) -> Iterator[Finding]:
                 "lost-dead-letters",
                 f"group {group}",
                 f"its dead-letter topic {topic} {problem}",
-                "records that fail wait for their letters, and soon hold up their partitions; Apache Kafka drops them",
+                "failed records wait for their dead letters, and soon block their partitions; Apache Kafka drops them",
                 advice,
             )
 
@@ -40,7 +40,7 @@ def _reported(seen: Examination, group: str) -> tuple[str, str] | None:
     if progress is None or progress.letter_obstacle is None:
         return None
     advice = f"barnabas config alter group {quote(group)} --set {_NAME}=TOPIC"
-    return f"gets no letters: {progress.letter_obstacle}", f"remove that cause, or name another topic: {advice}"
+    return f"gets no dead letters: {progress.letter_obstacle}", f"remove that cause, or name another topic: {advice}"
 
 
 def _obstacle(seen: Examination, group: str, topic: str, broker: _Settings) -> tuple[str, str] | None:

@@ -95,7 +95,7 @@ def _way_to_a_leader(seen: Examination, topic: TopicDescription, numbers: list[i
 
 def _way_into_sync(topic: TopicDescription, numbers: list[int]) -> str:
     is_offline = any(topic.partitions[number].offline_replicas for number in numbers)
-    other = "see the finding about its disk or its damaged log" if is_offline else "read its log and the leader's"
+    other = "see the finding about its disk or its corrupt log" if is_offline else "read its log and the leader's"
     return f"bring {named_brokers(_missing(topic, numbers))} back into sync: start any broker that is down, or {other}"
 
 

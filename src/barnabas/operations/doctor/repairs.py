@@ -58,7 +58,7 @@ def advice(repairs: list[ReplicaRepair]) -> str:
     if not waits_for:
         return "wait until the repair has ended"
     if waits_for.startswith("room for"):
-        return f"make room, or give up the whole damaged segment: `barnabas topic repair {topics} --accept-loss`"
+        return f"make room, or give up the whole corrupt segment: `barnabas topic repair {topics} --accept-loss`"
     if waits_for.startswith(("room", "a sound disk")):
         return f"provide {waits_for}; `barnabas topic repair {topics}` then tries again"
     return (

@@ -88,7 +88,7 @@ class _Visit:
                 raise _Trouble("not checked", reason, _ASK_FOR_ACCESS)
             if (b"barnabas-users", b"file") in (await self.ask("/", logs_in=False)).headers:
                 self.has_users_file = True
-                why = "its users have the service's own rights, whatever the cluster's ACLs say"
+                why = "its users have the service's own permissions, whatever the cluster's ACLs say"
                 advice = "on a secure cluster, let Kafka's users log in instead; see docs/operate/services.md"
                 self.found(Severity.NOTE, "service-users-file", self.name, "has a file of users", why, advice)
             self.report.state = await check(self)
@@ -117,7 +117,7 @@ class _Visit:
             with trio.fail_after(self._patience), closing(await to.connect()) as transport:
                 return await exchange(transport, to.authority, request)
         except TlsError as error:
-            advice = "check its certificate, and name the authority that signed it with --ca-file"
+            advice = "check its certificate, and name the CA that signed it with --ca-file"
             raise _Trouble("unreachable", str(error), advice) from None
         except OSError as error:
             advice = f"start it with `barnabas {start} --config FILE`, or give its address with --{self._role}"
@@ -160,7 +160,7 @@ async def _console(visit: _Visit) -> str:
 def _note_ownerless(visit: _Visit, owners: Mapping[str, str | None]) -> None:
     """An owner is empty if the answer has none. Only Kafka's users are told None."""
     if jobs := [job for job, owner in owners.items() if owner is None or (visit.has_users_file and not owner)]:
-        problem = f"runs {reason_line(listed(sorted(jobs)))} with its own rights"
+        problem = f"runs {reason_line(listed(sorted(jobs)))} with its own permissions"
         why = "what an administrator or an earlier release has created goes on when its creator is removed"
         advice = "to tie one to a user's ACLs, let that user replace it with a Kafka login; see docs/connect/rights.md"
         visit.found(Severity.NOTE, "no-owner", visit.name, problem, why, advice)

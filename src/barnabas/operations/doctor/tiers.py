@@ -87,7 +87,7 @@ def _failing(topic: TopicTiers) -> Finding:
         f"{counted(len(numbers), 'partition')} cannot use the bucket: {topic.error}",
         f"old records may be unreadable; if uploads fail, {_DISKS_FILL}",
         "check that the brokers reach the store, and that it accepts their keys; "
-        f"`barnabas tier verify {topic.topic} --deep` finds damaged and missing objects",
+        f"`barnabas tier verify {topic.topic} --deep` finds corrupt and missing objects",
     )
 
 

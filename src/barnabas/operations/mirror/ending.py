@@ -242,6 +242,6 @@ async def _writable(cluster: Cluster, name: str, names: Sequence[str]) -> list[T
     waiting = [topic.name for topic in link.chosen(names) if topic.is_read_only]
     why = next((f" ({text})" for text in link.troubles()), "")
     raise OperationError(
-        f"not writable yet: {listed(waiting)}{why}. The brokers go on by themselves; `barnabas mirror status {name}` "
+        f"not writable yet: {listed(waiting)}{why}. The brokers keep trying; `barnabas mirror status {name}` "
         f"shows how far they are. If the source is gone, run `barnabas mirror failover {name}`"
     )

@@ -80,7 +80,7 @@ async def reach_source(source: Cluster) -> None:
         await source.refresh()
     except ClientError as error:
         raise OperationError(
-            f"this machine cannot read the source: {error}; --source-config gives its address, TLS and login"
+            f"this machine cannot read the source: {error}; --source-config gives its address, TLS and credentials"
         ) from None
 
 

@@ -136,7 +136,7 @@ def _entries(batch: RecordBatch, partition: int, span: range, max_bytes: int, la
     except DecompressionLimitExceeded as error:
         problem = f"is too large to show: {error}"
     except (CorruptRecords, ValueError, IndexError) as error:
-        problem = f"is damaged: {error}"
+        problem = f"is corrupt: {error}"
     if first < (end := min(batch.next_offset, span.stop)):
         text = f"The batch of offsets {batch.base_offset} to {batch.last_offset} {problem}."
         yield Entry(partition, first, end, batch.max_timestamp, None, None, [], facts, text)

@@ -192,7 +192,7 @@ def _check_batches(data: bytes, offset: int, name: str) -> tuple[int, bytes]:
     try:
         for batch in iter_batches(data):
             if batch.base_offset < offset or not batch.verify_crc():
-                raise DamagedObject(name, f"the batch after offset {offset - 1} is damaged")
+                raise DamagedObject(name, f"the batch after offset {offset - 1} is corrupt")
             offset, used = batch.last_offset + 1, used + batch.size
     except CorruptRecords as error:
         raise DamagedObject(name, f"after offset {offset - 1}: {error}") from None

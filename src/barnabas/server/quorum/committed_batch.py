@@ -26,6 +26,6 @@ class CommittedBatch(msgspec.Struct, frozen=True):
 def committed_batch(batch: RecordBatch) -> CommittedBatch:
     """The batch in the form that the application gets."""
     if not batch.verify_crc():
-        raise NodeFailure(f"the metadata log is damaged at offset {batch.base_offset}")
+        raise NodeFailure(f"the metadata log is corrupt at offset {batch.base_offset}")
     values = [] if batch.is_control else [record.value or memoryview(b"") for record in batch.records()]
     return CommittedBatch(batch.base_offset, batch.last_offset, batch.leader_epoch, batch.max_timestamp, values)

@@ -166,9 +166,9 @@ class MetadataLog:
                 check_not_emptied(disk, METADATA_FOLDER)
             log, start = _open_log(disk, snapshots, config, now_ms, is_voter=checkpoint is not None)
         except WrongChecksum as error:
-            raise NodeFailure(f"{disk.directory}/{_path(QUORUM_STATE)} is damaged: {error}. {_REMEDY}") from None
+            raise NodeFailure(f"{disk.directory}/{_path(QUORUM_STATE)} is corrupt: {error}. {_REMEDY}") from None
         except (CorruptCheckpoint, CorruptElectionState) as error:
-            raise NodeFailure(f"{disk.directory}/{METADATA_FOLDER} is damaged: {error}. {_REMEDY}") from None
+            raise NodeFailure(f"{disk.directory}/{METADATA_FOLDER} is corrupt: {error}. {_REMEDY}") from None
         if not disk.exists(_path(PARTITION_METADATA)):
             disk.write_file(_path(PARTITION_METADATA), format_partition_metadata(METADATA_TOPIC_UUID))
         log.flush(now_ms)

@@ -81,7 +81,7 @@ class SnapshotFiles:
     def _set_aside(self, end: EpochOffset, reason: str) -> None:
         name = checkpoint_name(end)
         self._disk.rename(self.path(end), self.path(end) + _DAMAGED)
-        self.notes.append(f"{name} is damaged, and is now {name}{_DAMAGED}; an older snapshot is used: {reason}")
+        self.notes.append(f"{name} is corrupt, and is now {name}{_DAMAGED}; an older snapshot is used: {reason}")
 
     def path(self, end: EpochOffset) -> str:
         return f"{self._folder}/{checkpoint_name(end)}"

@@ -181,7 +181,7 @@ class SnapshotKeeper:
         except CorruptCheckpoint as error:
             if view.snapshot != end:
                 return applied  # the log now begins after another snapshot
-            raise NodeFailure(f"a snapshot of the metadata is damaged: {error}") from None
+            raise NodeFailure(f"a snapshot of the metadata is corrupt: {error}") from None
         take_over()
         if source is None:
             self._new_bytes, self._timestamp_ms = 0, timestamp_ms
@@ -203,7 +203,7 @@ class SnapshotKeeper:
         try:
             checkpoint = await self._threads(partial(self._files.check, end))
         except (CorruptCheckpoint, RemoteProtocolError) as error:
-            log.warning("the leader's snapshot is damaged, and is fetched again", offset=end.offset, reason=str(error))
+            log.warning("the leader's snapshot is corrupt, and is fetched again", offset=end.offset, reason=str(error))
             self._files.discard(end)
             self._feed(SnapshotInstalled(end, None))
             return

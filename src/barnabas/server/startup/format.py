@@ -200,7 +200,7 @@ def _refuse_a_second_cluster(disks: Sequence[Disk]) -> None:
                 f"{disk.directory} has been in use, but no listed directory has the metadata log"
                 f"{'' if former is None else f', which was in {former}'}. Mount and list its directory again. If it is "
                 "lost, use --no-initial-controllers to fetch it from other controllers, or barnabas metadata restore. "
-                f"To begin an empty cluster, which sets all logs aside, add --override log.dirs={disks[0].directory}"
+                f"To begin an empty cluster, which quarantines all logs, add --override log.dirs={disks[0].directory}"
             )
 
 
@@ -228,7 +228,7 @@ def owner_of(disk: Disk) -> MetaProperties | None:
                 "the file, or remove the directory if its data is not needed"
             )
     except CorruptCheckpoint as error:
-        raise NodeFailure(f"{disk.directory}/{META_PROPERTIES} is damaged: {error}") from None
+        raise NodeFailure(f"{disk.directory}/{META_PROPERTIES} is corrupt: {error}") from None
     except StorageError as error:
         raise NodeFailure(f"cannot format: {error}") from None
     return None

@@ -211,7 +211,7 @@ async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | N
         + ")",
         advice="; if it is formatted again, it forgets its votes and records, and committed metadata may be lost. "
         f"If its disk is lost, format it with --no-initial-controllers, and start it. Without barnabas.auto.rejoin, "
-        f"then give it its vote back: barnabas quorum add {node_id}@HOST:PORT",
+        f"then let it rejoin the quorum: barnabas quorum add {node_id}@HOST:PORT",
     )
 
 

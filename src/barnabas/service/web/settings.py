@@ -23,7 +23,7 @@ class WebSettings:
     host: str = "127.0.0.1"
     port: int = 0
     encrypts: bool = False
-    allows_anonymous: bool = setting("Lets other machines connect without a login.", name=OPEN, default=False)
+    allows_anonymous: bool = setting("Lets other machines connect without authentication.", name=OPEN, default=False)
     allowed_hosts: tuple[str, ...] = setting("More names for the Host header, or `*`.", name=HOSTS, default=())
     public_url: str = setting("Where a reverse proxy offers the application.", name=PUBLIC_URL, default="")
     max_connections: int = setting("The most at once.", name="barnabas.http.max.connections", default=1000, minimum=1)
@@ -58,7 +58,7 @@ class WebSettings:
         """Raises ValueError if other machines could use the application without a login, and nobody asked for that."""
         if not (has_login or self.allows_anonymous or is_loopback(self.host)):
             raise ValueError(
-                f"everybody who reaches {self.host} could use the cluster without a login: {how_to_log_in}, "
+                f"everybody who reaches {self.host} could use the cluster without authentication: {how_to_log_in}, "
                 f"listen on 127.0.0.1, or set {OPEN}=true"
             )
 

@@ -100,7 +100,7 @@ SETTINGS: Final = {
     "ksql.advertised.listener": Setting("", str, "Where the other servers reach that listener, if it differs."),
     "barnabas.sql.internal.ssl.certfile": Setting("", str, "A PEM file with a certificate: that listener uses TLS."),
     "barnabas.sql.internal.ssl.keyfile": Setting("", str, "Its key, unless it is in the same file."),
-    "barnabas.sql.internal.ssl.cafile": Setting("", str, "The authorities of the other servers' certificates."),
+    "barnabas.sql.internal.ssl.cafile": Setting("", str, "The CAs of the other servers' certificates."),
     "ksql.streams.state.dir": Setting(".barnabas/sql", str, "The folder for the state of queries."),
     "ksql.streams.auto.offset.reset": Setting(
         "", _one_of("", "earliest", "latest"), "Where a new query begins. By default, at the end of streams.", True

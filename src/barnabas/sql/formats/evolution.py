@@ -81,7 +81,7 @@ class Evolution:
                     found.append(layout)
         except SchemaRegistryError as error:
             if error.status == HTTPStatus.FORBIDDEN:
-                _log.warning("without the right to read the subject, changed columns go unnoticed", subject=subject)
+                _log.warning("without permission to read the subject, changed columns go unnoticed", subject=subject)
             elif error.status != HTTPStatus.NOT_FOUND:
                 raise
         return []

@@ -37,7 +37,7 @@ def check_names(properties: Properties, known: frozenset[str]) -> None:
 def text_of(properties: Properties, name: str) -> str | None:
     value = properties.get(name)
     if value is not None and (not isinstance(value, str) or not value.strip()):
-        raise SqlError(f"{name} must be a text in single quotes that is not empty.")
+        raise SqlError(f"{name} must be a string in single quotes that is not empty.")
     return value
 
 

@@ -129,7 +129,7 @@ def decoded(data: bytes, shape: type[T]) -> T:
 def texts(values: Mapping[str, object]) -> dict[str, str]:
     for name, value in values.items():
         if isinstance(value, dict | list) or value is None:
-            raise bad_request(f"The value of {name:.200} must be a text, a number, true or false.")
+            raise bad_request(f"The value of {name:.200} must be a string, a number, true or false.")
     return {name: value if isinstance(value, str) else encode(value).decode() for name, value in values.items()}
 
 

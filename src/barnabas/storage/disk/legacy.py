@@ -107,7 +107,10 @@ def _set_disputed_aside(disk: Disk, folder: str, start: int, warn: Callable[[str
         whole += (name for name, following in pairwise(segments) if int(following[:20]) <= start)
         shared = [name for name in segments if int(name[:20]) < start and name not in whole]
     if whole or shared:
-        warn(f"{disk.directory}/{folder} had a disputed start: its records before {start} are set aside in {target}")
+        warn(
+            f"{disk.directory}/{folder} had a log start offset mismatch: "
+            f"its records before {start} are quarantined in {target}"
+        )
         disk.make_directory(target)
         disk.fsync_directory()
     for name in whole:

@@ -147,7 +147,7 @@ class LogDirectory:
         try:
             found = MetaProperties.from_file(data)
         except CorruptCheckpoint as error:
-            raise WrongDirectory(f"{self.path}/{META_PROPERTIES} is damaged: {error}") from None
+            raise WrongDirectory(f"{self.path}/{META_PROPERTIES} is corrupt: {error}") from None
         if cluster_id is not None and found.cluster_id != cluster_id:
             raise WrongDirectory(f"{self.path} belongs to cluster {found.cluster_id}, not to {cluster_id}")
         if found.node_id != node_id:

@@ -18,7 +18,7 @@ _ABORT: Final = b"\x08\0\0\0\0\x0c"
 def check_indexes(segments: list[Segment], notes: list[str]) -> None:
     for segment in segments:
         if not segment.has_indexes:
-            notes.append(f"{segment.name}: an index is missing or damaged; both are rebuilt")
+            notes.append(f"{segment.name}: an index is missing or corrupt; both are rebuilt")
             segment.rebuild_indexes()
 
 

@@ -417,7 +417,7 @@ class _Recovery:
         if number == len(self.segments):
             return
         for segment in self.segments[number:]:
-            self.notes.append(f"{segment.name}{LOG_SUFFIX} is removed, because the log before it is damaged")
+            self.notes.append(f"{segment.name}{LOG_SUFFIX} is removed, because the log before it is corrupt")
         self.segments.remove_from(number, self.markers)
         self.disk.fsync_directory(self.directory)
 

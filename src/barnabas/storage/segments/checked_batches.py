@@ -44,7 +44,7 @@ class DamagedBatch(WireError, CorruptRecords):
     """A batch on the disk is not as it was written."""
 
     def __init__(self, path: str, position: int) -> None:
-        super().__init__(ErrorCode.CORRUPT_MESSAGE, f"{path}: the batch at byte {position} is damaged")
+        super().__init__(ErrorCode.CORRUPT_MESSAGE, f"{path}: the batch at byte {position} is corrupt")
         self.path, self.position = path, position
 
     def __str__(self) -> str:

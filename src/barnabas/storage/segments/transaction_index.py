@@ -120,7 +120,7 @@ class TransactionIndex(FileIndex):
     def _entries(self) -> bytearray:
         if self._verified is None:
             if crc32(data := self._bytes(0, len(self))) != self._crc:
-                raise Unreadable(self._disk.directory, self.path, OSError(errno.EIO, "the file is damaged"))
+                raise Unreadable(self._disk.directory, self.path, OSError(errno.EIO, "the file is corrupt"))
             self._verified = bytearray(data)
         return self._verified
 

@@ -103,7 +103,7 @@ def _secret_of_this_host(folder: Path) -> str:
     except OSError as error:
         raise ConfigurationError(f"the secret for queries cannot be kept in {path}: {error.strerror}") from None
     if len(secret) < _MIN_SECRET_LENGTH:
-        raise ConfigurationError(f"{path} is damaged: delete it, and start the processes on this host again")
+        raise ConfigurationError(f"{path} is corrupt: delete it, and start the processes on this host again")
     return secret
 
 

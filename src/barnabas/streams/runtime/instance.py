@@ -269,7 +269,7 @@ class Instance:
             log.warning("starting over: %s", why)
         except DamagedState as why:
             assert self._folder is not None
-            log.warning("rebuilding damaged state from the changelogs: %s", why)
+            log.warning("rebuilding corrupt state from the changelogs: %s", why)
             await worker.run(self._folder.rebuild)
         finally:
             self.session = None

@@ -103,7 +103,7 @@ class StateFolder:
                     shutil.rmtree(self.path / name)
             self._damaged.unlink()
         except OSError as error:
-            raise StateError(f"the damaged state in {self._stores} cannot be deleted: {error}") from None
+            raise StateError(f"the corrupt state in {self._stores} cannot be deleted: {error}") from None
 
     def close(self) -> None:
         """Let another process have the folder."""
@@ -136,7 +136,7 @@ class StateFolder:
             if self._is_ours():
                 self._damaged.touch()
         except OSError as error:  # a step would take it for an error of the user's code, which a policy may skip
-            raise StateError(f"the state in {self.path} is damaged, and cannot be written: {error}") from None
+            raise StateError(f"the state in {self.path} is corrupt, and cannot be written: {error}") from None
 
     def _is_stale(self, saved_at: float) -> bool:
         return (self._clock() - saved_at) * 1000 > STALE_AFTER_MS
@@ -146,7 +146,7 @@ class StateFolder:
             try:
                 self._load()
             except DamagedState as error:
-                log.warning("rebuilding damaged state from the changelogs: %s", error)
+                log.warning("rebuilding corrupt state from the changelogs: %s", error)
                 self.rebuild()
                 self._load()
         assert self._database is not None
@@ -182,7 +182,7 @@ class StateFolder:
             try:
                 database.close()
             except DamagedState as error:  # it is closed all the same, and the next process rebuilds it
-                log.warning("closed damaged state: %s", error)
+                log.warning("closed corrupt state: %s", error)
 
 
 def _lock_first_free(parent: Path) -> tuple[Path, BinaryIO]:

@@ -158,7 +158,7 @@ class Database:
         if any(words in why for words in _NOT_DAMAGE):
             raise StateError(f"the state in {self._path} cannot be used: {why}")
         self._on_damage()
-        raise DamagedState(f"the state in {self._path} is damaged: {why}")
+        raise DamagedState(f"the state in {self._path} is corrupt: {why}")
 
 
 class RocksBackend:

@@ -120,7 +120,7 @@ class SqliteDatabase:
 
     def _damage(self, why: object) -> DamagedState:
         self._on_damage()
-        return DamagedState(f"the state in {self._path} is damaged: {why}")
+        return DamagedState(f"the state in {self._path} is corrupt: {why}")
 
     @contextmanager
     def _alone(self) -> Iterator[None]:

@@ -78,8 +78,8 @@ def test_a_console_with_logins_refuses_a_server_without(url):
         Browser(address) as browser,
     ):
         browser.log_in(secure.access.username, secure.access.password)
-        assert "has no login" in browser.get("/sql/queries", 403).text
-        assert events(browser, "SELECT * FROM sold;") == [("failed", "The SQL server has no login.")]
+        assert "has no authentication" in browser.get("/sql/queries", 403).text
+        assert events(browser, "SELECT * FROM sold;") == [("failed", "The SQL server has no authentication.")]
         assert "FROM sold" in browser.get("/sql/history").html
         browser.log_in(secure.access.username, secure.access.password)
         assert "FROM sold" not in browser.get("/sql/history").html

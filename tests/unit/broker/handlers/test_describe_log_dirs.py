@@ -78,4 +78,4 @@ async def test_damage_is_told_once_a_reader_has_met_it(filled: BrokerHarness, tm
     filled.fetch(("t", 0, 0))
     log = filled.partition().log
     log.release_idle()
-    assert (await described(filled)).damaged == [f"{tmp_path}/data/t-0/{0:020}.log: the batch at byte 0 is damaged"]
+    assert (await described(filled)).damaged == [f"{tmp_path}/data/t-0/{0:020}.log: the batch at byte 0 is corrupt"]

@@ -327,7 +327,7 @@ def test_each_disputed_start_is_an_error() -> None:
 
 def test_a_damaged_log() -> None:
     (finding,) = judge(seen(HEALTHY, disks={2: BrokerDisks([], damaged=["/a/t-0/0.log: at byte 5"])}))
-    assert str(finding) == "error damaged-log: broker 2: has 1 damaged log: /a/t-0/0.log: at byte 5"
+    assert str(finding) == "error damaged-log: broker 2: has 1 corrupt log: /a/t-0/0.log: at byte 5"
 
 
 @pytest.mark.parametrize(
@@ -342,7 +342,7 @@ def test_a_damaged_log() -> None:
 def test_repairs_that_wait_for_the_same_are_one_finding(waits_for, severity, advice):
     disks = BrokerDisks([], damaged=["bad"], repairs=[ReplicaRepair(name, 0, "bad", waits_for) for name in "tu"])
     (finding,) = judge(seen(HEALTHY, disks={2: disks}))
-    assert str(finding) == f"{severity} damaged-log: broker 2: has 2 damaged logs: t-0, u-0 (bad)"
+    assert str(finding) == f"{severity} damaged-log: broker 2: has 2 corrupt logs: t-0, u-0 (bad)"
     assert advice in finding.advice
 
 

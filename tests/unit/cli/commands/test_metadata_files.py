@@ -103,7 +103,7 @@ def test_a_backup_of_a_record_that_cannot_be_read_is_refused(run: Run, controlle
     with (controller / FOLDER / "00000000000000000002.log").open("ab") as log:
         log.write(build_batch([(0, None, b"\xc1")], base_offset=5, leader_epoch=3))
     result = run("metadata", "backup", str(controller), str(tmp_path / "backup.tar"))
-    assert (result.code, "is damaged" in result.err) == (1, True)
+    assert (result.code, "is corrupt" in result.err) == (1, True)
     assert not (tmp_path / "backup.tar").exists()
 
 
@@ -120,7 +120,7 @@ def test_a_backup_brings_back_what_has_changed_since(controller: Path, tmp_path:
     with (controller / FOLDER / "00000000000000000002.log").open("ab") as log:
         log.write(later)
     assert [*losses(backup.image, MetadataFiles.find(controller).image())] == [
-        "topics created since, whose records are set aside: new",
+        "topics created since, whose records are quarantined: new",
         "changes since the backup that are undone: settings",
     ]
     aside = backup.restore(controller, 1, is_broker=True)

@@ -92,4 +92,4 @@ def test_nothing_is_overwritten(run: Run, files: Path) -> None:
 
 def test_a_directory_without_an_authority(run: Run, tmp_path: Path) -> None:
     ended = run("secure", "renew", "a.example", "--dir", str(tmp_path))
-    assert (ended.code, "`barnabas secure init` makes an authority" in ended.err) == (1, True)
+    assert (ended.code, "`barnabas secure init` makes a CA" in ended.err) == (1, True)

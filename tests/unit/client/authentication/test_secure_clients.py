@@ -177,7 +177,7 @@ async def test_plain_text_to_a_port_with_tls(brokers: FakeCluster, autojump_cloc
     brokers.network = TlsMemoryNetwork()
     await brokers.start()
     async with cluster_of(brokers) as cluster, Admin(cluster) as admin:
-        with pytest.raises(TimedOut, match="it may want TLS or a login on this port"):
+        with pytest.raises(TimedOut, match="it may want TLS or SASL authentication on this port"):
             await admin.list_topics()
 
 
@@ -311,7 +311,7 @@ def test_settings_that_make_no_sense(settings: dict[str, Any], complaint: str) -
 
 def test_a_certificate_that_is_cut_off_is_named(ca: str) -> None:
     Path(ca).write_text(Path(ca).read_text()[:200])
-    with pytest.raises(ConfigurationError, match=f"ssl_cafile={ca} has a damaged certificate"):
+    with pytest.raises(ConfigurationError, match=f"ssl_cafile={ca} has a corrupt certificate"):
         Producer("127.0.0.1:9092", security_protocol="SSL", ssl_cafile=ca)
 
 

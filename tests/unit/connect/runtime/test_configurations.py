@@ -240,7 +240,7 @@ def test_an_override_cannot_send_the_workers_login_elsewhere():
 
     assert login({"acks": "1"}) == "workers"
     assert login({"bootstrap.servers": "other:1", "sasl.jaas.config": JAAS.format("own")}) == "own"
-    with pytest.raises(SettingError, match="needs its own login"):
+    with pytest.raises(SettingError, match="needs its own credentials"):
         login({"bootstrap.servers": "other:1"})
 
 
@@ -262,7 +262,7 @@ def test_an_override_gets_neither_the_login_of_the_process_nor_a_weaker_connecti
     monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config={tmp_path / 'jaas'}")
     worker = WorkerSettings.parse({"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN"})
     assert worker.secured()["sasl_password"] == "workers"
-    with pytest.raises(SettingError, match="needs its own login"):
+    with pytest.raises(SettingError, match="needs its own credentials"):
         overridden(worker, "producer", overrides, AllowedPaths([]))
 
 

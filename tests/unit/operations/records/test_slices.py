@@ -43,7 +43,7 @@ def test_a_damaged_batch_is_reported():
     batch[-3] ^= 1
     assert [each.problem for each in read_all(between(batch), range(3))] == [
         None,
-        "The batch of offsets 1 to 1 is damaged: its checksum is wrong.",
+        "The batch of offsets 1 to 1 is corrupt: its checksum is wrong.",
         None,
     ]
 

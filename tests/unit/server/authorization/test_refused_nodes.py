@@ -45,7 +45,7 @@ class Distrusted(MemoryNetwork):
     """A network on which every certificate has ended."""
 
     async def connect(self, host: str, port: int) -> Any:
-        raise TlsError(f"{host}:{port}: its certificate is not trusted: expired; give the authority as ssl_cafile")
+        raise TlsError(f"{host}:{port}: its certificate is not trusted: expired; give the CA as ssl_cafile")
 
 
 async def connected(network: Any, port: int, nursery: trio.Nursery) -> ClientConnection:
@@ -97,7 +97,7 @@ async def test_a_bad_token_is_logged_once_even_if_the_client_does_not_answer(har
 
 
 async def test_a_certificate_that_has_ended_is_told_by_the_nodes_settings(nursery: trio.Nursery) -> None:
-    with pytest.raises(CannotConnect, match=r"^a:1: its certificate .* give the authority as ssl\.truststore\.locatio"):
+    with pytest.raises(CannotConnect, match=r"^a:1: its certificate .* give the CA as ssl\.truststore\.locatio"):
         await connect_node(Distrusted(), "a", 1, "node", nursery=nursery, request_timeout=5)
 
 

@@ -136,7 +136,7 @@ def test_the_election_state_is_a_file_beside_the_log(tmp_path: Path) -> None:
 def test_a_node_does_not_start_without_knowing_its_vote_or_its_voters(tmp_path: Path, name: str) -> None:
     folder = formatted(tmp_path)
     (folder / name).write_bytes(b"{")
-    with pytest.raises(NodeFailure, match="is damaged"):
+    with pytest.raises(NodeFailure, match="is corrupt"):
         opened(tmp_path)
 
 
@@ -193,7 +193,7 @@ def test_a_voter_refuses_a_flipped_bit_and_changes_nothing(tmp_path: Path, name:
     data = file.read_bytes()
     for position in range(len(data)):
         file.write_bytes(data[:position] + bytes([data[position] ^ 1]) + data[position + 1 :])
-        with pytest.raises(NodeFailure, match="damaged"):
+        with pytest.raises(NodeFailure, match="corrupt"):
             opened(tmp_path)
     file.write_bytes(data)
     assert opened(tmp_path).view().end == EpochOffset(5, 7)
@@ -206,7 +206,7 @@ def test_a_voter_that_was_killed_does_not_cut_its_log_at_a_flipped_bit(tmp_path:
     data = file.read_bytes()
     for position in range(len(data)):
         file.write_bytes(data[:position] + bytes([data[position] ^ 4]) + data[position + 1 :])
-        with pytest.raises(NodeFailure, match="damaged"):
+        with pytest.raises(NodeFailure, match="corrupt"):
             opened(tmp_path)
 
 
@@ -223,5 +223,5 @@ def test_a_voter_that_was_killed_notices_a_flipped_epoch(tmp_path: Path, number:
     data = bytearray(file.read_bytes())
     data[sum(map(len, batches[:number])) + 15] ^= 1 << bit
     file.write_bytes(data)
-    with pytest.raises(NodeFailure, match="damaged"):
+    with pytest.raises(NodeFailure, match="corrupt"):
         opened(tmp_path)

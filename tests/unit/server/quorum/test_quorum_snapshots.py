@@ -108,7 +108,7 @@ async def test_a_damaged_snapshot_is_set_aside_and_the_one_before_it_used(
     await cell.start()
     await cell.elected()
     assert (member.records, snapshots(member)) == (written, [older])
-    assert member.log.notes[0].startswith(f"{file.name} is damaged, and is now {file.name}.damaged")
+    assert member.log.notes[0].startswith(f"{file.name} is corrupt, and is now {file.name}.damaged")
     nursery.cancel_scope.cancel()
 
 

@@ -43,7 +43,7 @@ def test_each_part_gets_its_settings():
 @pytest.mark.parametrize(
     ("name", "value", "words"),
     [
-        ("listeners", "http://0.0.0.0:8088", "without a login"),
+        ("listeners", "http://0.0.0.0:8088", "without authentication"),
         ("listeners", "http://a:1,http://b:2", "is not one address"),
         ("authentication.method", "BASIC", "needs security.protocol=SASL_SSL"),
         ("authentication.method", "BEARER", "none of NONE, BASIC"),

@@ -310,7 +310,7 @@ def test_a_damaged_batch_is_not_made_a_good_one(compacted):
     append(compacted, (b"b", b"2"))
     compacted.segments[0].file().pwritev((b"\xff",), 70)
     before = bytes(compacted.segments[0].file().read(0, 1000))
-    with pytest.raises(CorruptRecords, match=r"00000000000000000000.log: the batch at byte 0 is damaged"):
+    with pytest.raises(CorruptRecords, match=r"00000000000000000000.log: the batch at byte 0 is corrupt"):
         roll_and_clean(compacted)
     assert bytes(compacted.segments[0].file().read(0, 1000)) == before
     assert not [entry.name for entry in compacted.disk.scan("t-0") if "cleaned" in entry.name]

@@ -204,7 +204,7 @@ def test_a_committed_marker_is_not_cut_off_for_its_epoch(bit):
 def test_a_damaged_batch_at_the_end_of_a_segment_is_not_called_a_missing_segment():
     machine = Machine("rrr|r")
     machine.log.segments[0].file().inode.data[140 + 6] ^= 1
-    assert "byte 140 is damaged" in machine.restart_without().findings.flaw
+    assert "byte 140 is corrupt" in machine.restart_without().findings.flaw
 
 
 def test_an_upgrade_keeps_a_last_batch_after_a_gap():

@@ -75,7 +75,7 @@ def test_properties_of_another_kind_are_refused(data):
         (None, 1, r"/memory has no meta.properties: mount its disk, or format it first \(barnabas format\)"),
         (b"cluster.id=other\nversion=1\nnode.id=1\n", 1, f"/memory belongs to cluster other, not to {CLUSTER}"),
         (f"cluster.id={CLUSTER}\nversion=1\nnode.id=2\n".encode(), 1, "/memory belongs to node 2, not to node 1"),
-        (b"version=1\n", 1, "/memory/meta.properties is damaged: cluster.id is missing"),
+        (b"version=1\n", 1, "/memory/meta.properties is corrupt: cluster.id is missing"),
     ],
 )
 def test_another_nodes_directory_is_refused(memory_disk, content, node_id, message):

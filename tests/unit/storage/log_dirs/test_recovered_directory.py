@@ -46,7 +46,7 @@ def test_a_directory_that_works_is_taken_as_after_a_crash(failed: LogDirectory, 
     [
         (shutil.rmtree, "not mounted"),
         (lambda path: (path / "meta.properties").unlink(), "not mounted"),
-        (lambda path: (path / "meta.properties").write_text("nonsense"), "is damaged"),
+        (lambda path: (path / "meta.properties").write_text("nonsense"), "is corrupt"),
         (lambda path: format_again(path, cluster="another"), "belongs to cluster another"),
         (lambda path: format_again(path, node=2), "belongs to node 2"),
         (lambda path: format_again(path, directory_id=OTHER), "has a new directory id"),

@@ -75,7 +75,9 @@ class HttpSinkSettings(ReporterSettings):
         "When to give up on a request. By default never.", default=None, minimum=0, group=_RETRIES
     )
 
-    auth_type: Literal["NONE", "BASIC", "BEARER", "OAUTH2"] = setting("How to log in.", default="NONE", group=_LOGIN)
+    auth_type: Literal["NONE", "BASIC", "BEARER", "OAUTH2"] = setting(
+        "How to authenticate.", default="NONE", group=_LOGIN
+    )
     connection_user: str = setting("The user, for BASIC.", default="", group=_LOGIN)
     connection_password: str = setting("The password, for BASIC.", default="", secret=True, group=_LOGIN)
     bearer_token: str = setting("The token, for BEARER.", default="", secret=True, group=_LOGIN)
@@ -95,7 +97,7 @@ class HttpSinkSettings(ReporterSettings):
     https_ssl_truststore_type: str = setting("Not needed: the file shows its type.", default="", group=_TLS)
     https_ssl_keystore_type: str = setting("Not needed either.", default="", group=_TLS)
     https_ssl_truststore_location: Path | None = setting(
-        "The authorities to trust, as PEM, PKCS12 or JKS. By default the system's.", default=None, group=_TLS
+        "The CAs to trust, as PEM, PKCS12 or JKS. By default the system's.", default=None, group=_TLS
     )
     https_ssl_truststore_password: str = setting("Its password.", default="", secret=True, group=_TLS)
     https_ssl_keystore_location: Path | None = setting("The client's certificate and key.", default=None, group=_TLS)
@@ -126,11 +128,15 @@ class HttpSinkSettings(ReporterSettings):
             _check_url("oauth2.token.url", self.oauth2_token_url)
         if _has_login(self.http_api_url):
             if self.auth_type != "NONE":
-                raise SettingError("http.api.url", f"give a login in the URL or auth.type={self.auth_type}, not both")
+                raise SettingError(
+                    "http.api.url", f"give credentials in the URL or auth.type={self.auth_type}, not both"
+                )
             if any(name.lower() == "authorization" for name, _ in self.header_pairs()):
-                raise SettingError("http.api.url", "give a login in the URL or an Authorization header, not both")
+                raise SettingError("http.api.url", "give credentials in the URL or an Authorization header, not both")
         if _has_login(self.oauth2_token_url) and (self.oauth2_client_id or self.oauth2_client_secret):
-            raise SettingError("oauth2.token.url", "give a login in the URL or the client's id and secret, not both")
+            raise SettingError(
+                "oauth2.token.url", "give credentials in the URL or the client's id and secret, not both"
+            )
 
     def header_pairs(self) -> list[tuple[str, str]]:
         pairs = []

@@ -32,7 +32,7 @@ _LOGIN, _TLS = "Login", "TLS"
 class WebhookSettings(Settings):
     topic: str = setting("The topic to write to.")
     listener: str = setting(
-        "The host and port. Any but loopback needs a login.", default="127.0.0.1:8090", importance="high"
+        "The host and port. Any but loopback needs authentication.", default="127.0.0.1:8090", importance="high"
     )
     path: str = setting("The path that takes requests. By default any.", default="")
     format: Literal["json", "string", "bytes"] = setting("What a request's body is.", default="json")
@@ -44,7 +44,9 @@ class WebhookSettings(Settings):
         "How long a request waits for Kafka before it gets 503.", default=25_000, minimum=1, importance="low"
     )
 
-    auth_type: Literal["NONE", "BASIC", "BEARER", "HMAC"] = setting("How senders log in.", default="NONE", group=_LOGIN)
+    auth_type: Literal["NONE", "BASIC", "BEARER", "HMAC"] = setting(
+        "How senders authenticate.", default="NONE", group=_LOGIN
+    )
     auth_user: str = setting("The user, for BASIC.", default="", group=_LOGIN)
     auth_secret: str = setting(
         "The password, the token, or the key of signatures.", default="", secret=True, group=_LOGIN
@@ -165,7 +167,7 @@ class Webhook(Source[WebhookSettings]):
         settings, secret = self.settings, self.settings.auth_secret.encode()
         if settings.auth_type == "NONE":
             if request.header("Origin") is not None:
-                raise HttpError(403, "a web page may not use a webhook that has no login")
+                raise HttpError(403, "a web page may not use a webhook without authentication")
             return True
         if settings.auth_type == "HMAC":
             signature = hmac.digest(secret, await request.read(), "sha256")

@@ -65,7 +65,7 @@ def asking_the_catalog() -> Iterator[None]:
     except _PASSING as error:
         if isinstance(error, OSError) and _REFUSED_BY_STORE.search(str(error)):
             raise ConnectError(
-                f"the store refuses: check the bucket, the keys and their rights: {_shown(error)}"
+                f"the store refuses: check the bucket, the keys and their permissions: {_shown(error)}"
             ) from None
         raise RetriableError(f"the catalog or its store has failed: {_shown(error)}") from None
     except exceptions.RESTError as error:

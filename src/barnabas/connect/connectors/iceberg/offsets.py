@@ -51,7 +51,7 @@ def stored(table: Table, key: str) -> Position:
     try:
         return Position(*map(int, table.properties[key].split(","))) if key in table.properties else Position()
     except (TypeError, ValueError):
-        raise FatalError(f"the property {key} of {'.'.join(table.name())} is damaged") from None
+        raise FatalError(f"the property {key} of {'.'.join(table.name())} is corrupt") from None
 
 
 def write_once(

@@ -142,7 +142,7 @@ class Catalog:
 def _unicode_decoder(encoding: str) -> Decode:
     @cache
     def warn() -> None:
-        _log.warning("a text is not valid Unicode, and U+FFFD takes the place of its wrong bytes")
+        _log.warning("a string is not valid Unicode, and U+FFFD takes the place of its wrong bytes")
 
     def decode(data: bytes) -> str:
         try:

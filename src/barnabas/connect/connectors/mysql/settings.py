@@ -42,7 +42,7 @@ class MysqlSettings(CaptureSettings):
         "verify-ca",
         "verify-full",
     ] = setting("Whether to use TLS, and how to check the server.", default="preferred", group=SERVER)
-    database_ssl_truststore: Path | None = setting("The authorities to trust, as PEM.", default=None, group=SERVER)
+    database_ssl_truststore: Path | None = setting("The CAs to trust, as PEM.", default=None, group=SERVER)
     database_ssl_keystore: Path | None = setting(
         "The client's certificate and key, as PEM.", default=None, group=SERVER
     )

@@ -131,7 +131,7 @@ def decode(frame: bytes) -> Message | None:
             raise ProtocolError(f"a frame of the unknown kind {kind!r}")
         return _rarer(_Reader(frame), lsn, tag)
     except (struct.error, IndexError, ValueError) as error:
-        raise ProtocolError(f"a frame of {len(frame)} bytes is damaged: {error}") from None
+        raise ProtocolError(f"a frame of {len(frame)} bytes is corrupt: {error}") from None
 
 
 def status_update(received: int, flushed: int, now: int) -> bytes:

@@ -24,7 +24,7 @@ class PostgresSettings(CaptureSettings):
     database_sslmode: Literal["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] = setting(
         "Whether to use TLS, and how to check the server.", default="prefer", group=SERVER
     )
-    database_sslrootcert: Path | None = setting("The authorities to trust, as PEM.", default=None, group=SERVER)
+    database_sslrootcert: Path | None = setting("The CAs to trust, as PEM.", default=None, group=SERVER)
     database_sslcert: Path | None = setting("The client's certificate, as PEM.", default=None, group=SERVER)
     database_sslkey: Path | None = setting("The client's private key.", default=None, group=SERVER)
     database_sslpassword: str = setting("The password of that key.", default="", secret=True, group=SERVER)
@@ -90,7 +90,7 @@ class PostgresSettings(CaptureSettings):
         placeholders = r"hex:([0-9a-fA-F]{2})+|(?!hex:).+"
         expect("unavailable.value.placeholder", self.unavailable_value_placeholder, placeholders, "give text or hex")
         if self.database_sslmode.startswith("verify") and self.database_sslrootcert is None:
-            raise SettingError("database.sslrootcert", f"{self.database_sslmode} needs the authority's certificate")
+            raise SettingError("database.sslrootcert", f"{self.database_sslmode} needs the CA's certificate")
         super().check()
 
     @property

@@ -100,7 +100,7 @@ class Checkpoints:
         except Missing:
             return Checkpoint(), None
         except ValueError as error:
-            raise FatalError(f"{self._bucket.url}/{self._name} is damaged: {error}") from None
+            raise FatalError(f"{self._bucket.url}/{self._name} is corrupt: {error}") from None
 
     def _swap(self, wanted: Checkpoint) -> bool:
         try:

@@ -146,7 +146,7 @@ class Forms:
         except Missing:
             return _Stored(typed=not self._bucket.objects(self._folder, limit=1)), None
         except ValueError as error:
-            raise FatalError(f"{self._bucket.url}/{self._name} is damaged: {error}") from None
+            raise FatalError(f"{self._bucket.url}/{self._name} is corrupt: {error}") from None
 
     def _plan(self, schema: Schema, path: str, annotates: bool, is_plain: bool) -> tuple[Schema, _Convert | None]:
         """A value that does not fit its own schema passes unchanged, so that the format refuses it."""

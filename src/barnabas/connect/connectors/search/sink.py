@@ -85,7 +85,7 @@ class SearchSink(Sink[SearchSettings]):
                     problem = f"cannot reach the server: {_described(error)}"
                     continue
                 if status == 401:
-                    raise SettingError("connection.username", "the server refuses this login")
+                    raise SettingError("connection.username", "the server refuses these credentials")
                 return
             raise SettingError("connection.url", problem)
 

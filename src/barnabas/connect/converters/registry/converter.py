@@ -46,7 +46,7 @@ _SINGLE_VALUES: Final[dict[type, Schema]] = {
 class RegistrySettings(ConverterSettings):
     schema_registry_url: str = setting("The registry's addresses, separated by commas.")
     basic_auth_credentials_source: Literal["URL", "USER_INFO"] | None = setting(
-        "Where the login is. By default in basic.auth.user.info if that is set, else in the URL.",
+        "Where the credentials are. By default in basic.auth.user.info if that is set, else in the URL.",
         default=None,
         aliases=("schema.registry.basic.auth.credentials.source",),
     )

@@ -110,7 +110,7 @@ def decode(content: bytes) -> list[Entry]:
         if skip(_NULL):
             return None
         if not (skip(_FIRST_ARRAY) or skip(_LATER_ARRAY)):
-            raise ValueError("the file is damaged")
+            raise ValueError("the file is corrupt")
         return file.read(int.from_bytes(file.read(4)))
 
     if not content:
@@ -119,5 +119,5 @@ def decode(content: bytes) -> list[Entry]:
         raise ValueError("this is not a file of offsets")
     entries = [(array() or b"", array()) for _ in range(_SIZES.unpack(sizes)[-1])]
     if not skip(_END):
-        raise ValueError("the file is damaged")
+        raise ValueError("the file is corrupt")
     return entries

@@ -146,7 +146,7 @@ def read_object(found: Json, what: str) -> dict[str, Json]:
 def read_text(found: dict[str, Json], name: str) -> str:
     text = found.get(name)
     if not isinstance(text, str) or not text:
-        raise RegistryError(400, f"{name} must be a text")
+        raise RegistryError(400, f"{name} must be a string")
     return text
 
 

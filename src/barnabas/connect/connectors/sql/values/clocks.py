@@ -111,7 +111,7 @@ def parsed(text: str, kinds: tuple[str, ...] = _DAYS) -> Temporal | Infinity:
     for kind in reversed(kinds) if text.endswith("Z") else kinds:
         with suppress(ValueError):
             return Temporal.parse(kind, text)
-    raise Rounded("would have to guess at a text that is not in the form of ISO 8601")
+    raise Rounded("would have to guess at a string that is not in the form of ISO 8601")
 
 
 def check_offset(text: str, zone: tzinfo) -> None:

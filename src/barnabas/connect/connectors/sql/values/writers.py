@@ -277,7 +277,7 @@ class Writer:
             value = field.value
         elif isinstance(value, str):
             if field.schema is None and value:
-                raise ValueError("takes a text only with a schema, because it may be base64")
+                raise ValueError("takes a string only with a schema, because it may be base64")
             is_literal = field.source_type == "bytea" and value.startswith(r"\x")
             value = bytes.fromhex(value[2:]) if is_literal else value.encode()
         if not isinstance(value, bytes):
