@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 from confluent_kafka import Producer as ConfluentProducer
+from docgen import DOCS
 
 from barnabas.client.blocking import Producer
 from barnabas.testing import cluster
@@ -22,7 +23,7 @@ from tests.support.cli.dev_harness import SECONDS
 
 pytestmark = pytest.mark.cluster
 
-PAGE = (Path(__file__).resolve().parents[3] / "docs" / "applications" / "testing.md").read_text(encoding="utf-8")
+PAGE = (DOCS / "applications" / "testing.md").read_text(encoding="utf-8")
 RECIPES = dict(re.findall(r"`([^`\s]+)`[^`\n]*:\n\n```\w+\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE))
 PYTEST_RECIPES = {"test_orders.py": 2, "test_greetings.py": 1, "test_shop.py": 1}
 """How many tests each has."""
@@ -74,7 +75,7 @@ def test_the_recipe_for_github_runs_two_workers(tmp_path: Path) -> None:
 
 
 def test_other_languages_send_orders_over_http() -> None:
-    [given] = re.findall(r"-d '(.*?)'", PAGE)
+    [given] = re.findall(r"-d '(.*?)'", (DOCS / "reference" / "fixtures.md").read_text(encoding="utf-8"))
     final = given.replace("NOT_LEADER_OR_FOLLOWER", "INVALID_REQUIRED_ACKS")  # after which clients do not try again
     with cluster() as running:
         for headers in ({"Content-Type": "application/json"}, {}):
