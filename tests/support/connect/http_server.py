@@ -1,5 +1,6 @@
 """A small server that notes its requests."""
 
+import gzip
 import ssl
 import threading
 from collections import namedtuple
@@ -13,7 +14,8 @@ Request = namedtuple("Request", "method path headers body")
 
 class Handler(BaseHTTPRequestHandler):
     def serve(self):
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        body = (gzip.decompress(body) if self.headers.get("Content-Encoding") == "gzip" else body).decode()
         self.server.requests.append(request := Request(self.command, self.path, self.headers, body))
         status, headers, text = self.server.answer(request)
         self.send_response(status)
@@ -29,11 +31,11 @@ class Handler(BaseHTTPRequestHandler):
 
 
 @contextmanager
-def http_server(*, mutual_tls=False):
+def http_server(*, tls=False, mutual_tls=False):
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        if mutual_tls:
+        if tls or mutual_tls:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.verify_mode = ssl.CERT_REQUIRED
+            context.verify_mode = ssl.CERT_REQUIRED if mutual_tls else ssl.CERT_NONE
             authority().configure_trust(context)
             authority().issue_cert("127.0.0.1").configure_cert(context)
             server.socket = context.wrap_socket(server.socket, server_side=True)

@@ -119,26 +119,33 @@ class Endpoint:
         self._hidden = self._secrets()
 
     async def _ask(self, method: str, url: str, *, needs_body: bool = False, **request: Any) -> Answer:
-        """Unless it `needs_body`, a 2xx counts even if the rest never comes: the server has taken the records."""
-        body, response, is_whole = b"", None, False
-        try:
-            with trio.fail_after(self._settings.http_request_timeout_ms / 1000):
-                async with (
-                    self._client.stream(method, url, **request) as response,
-                    aclosing(response.aiter_raw()) as pieces,
-                ):
-                    async for piece in pieces:
-                        body += piece
-                        if len(body) > _MOST_READ:
-                            break
-                    else:
-                        is_whole = True
-        except httpx2.InvalidURL as error:
-            raise DataError(f"the record makes no valid URL: {error}") from None
-        except (httpx2.TransportError, trio.TooSlowError, OSError) as error:
-            if needs_body or response is None or not response.is_success:
-                raise RetriableError(f"{httpx2.URL(url).host} gave no answer: {_reason(error)}") from None
-        return Answer(response.status_code, response.headers.get("Retry-After", ""), body, is_whole)
+        seconds = self._settings.http_request_timeout_ms / 1000
+        return await ask(self._client, seconds, method, url, needs_body=needs_body, **request)
+
+
+async def ask(
+    client: httpx2.AsyncClient, seconds: float, method: str, url: str, *, needs_body: bool = False, **request: Any
+) -> Answer:
+    """Unless it `needs_body`, a 2xx counts even if the rest never comes: the server has taken the records."""
+    body, response, is_whole = b"", None, False
+    try:
+        with trio.fail_after(seconds):
+            async with (
+                client.stream(method, url, **request) as response,
+                aclosing(response.aiter_raw()) as pieces,
+            ):
+                async for piece in pieces:
+                    body += piece
+                    if len(body) > _MOST_READ:
+                        break
+                else:
+                    is_whole = True
+    except httpx2.InvalidURL as error:
+        raise DataError(f"the record makes no valid URL: {error}") from None
+    except (httpx2.TransportError, trio.TooSlowError, OSError) as error:
+        if needs_body or response is None or not response.is_success:
+            raise RetriableError(f"{httpx2.URL(url).host} gave no answer: {_reason(error)}") from None
+    return Answer(response.status_code, response.headers.get("Retry-After", ""), body, is_whole)
 
 
 def retry_after(header: str, now: float) -> float | None:

@@ -1,0 +1,1 @@
+"""The sink for Splunk's HTTP Event Collector (HEC)."""
