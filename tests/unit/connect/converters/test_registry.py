@@ -14,6 +14,7 @@ from barnabas.client.schemas.framing import prefix
 from barnabas.connect import ConnectError, DataError, RetriableError, Schema, SettingError
 from barnabas.connect.converters.registry import converter as registry_converter
 from barnabas.testing.ports import claimed
+from tests.support.connect.http_server import http_server
 from tests.support.connect.samples import ADDRESS, ENVELOPE, EVERY_TYPE, INT32, ORDER, ROW, STRING, event, plugin
 from tests.support.registry.registry_server import registry_in_thread
 
@@ -304,3 +305,33 @@ def test_a_single_decimal_goes_without_its_length_like_all_bytes(make, topic):
     data = make("AvroConverter").encode(topic, Schema.decimal(2), Decimal("5.50"))
     assert data[5:] == b"\x02\x26"
     assert make("AvroConverter").decode(topic, data)[1] == Decimal("5.50")
+
+
+@pytest.mark.parametrize(
+    ("status", "body"),
+    [
+        (404, "<html>no route</html>"),
+        (404, '{"error_code": 404, "message": "HTTP 404 Not Found"}'),
+        (401, '{"error_code": 401, "message": "Unauthorized"}'),
+        (500, '{"error_code": 50001, "message": "Error in the backend data store"}'),
+        (200, "<html>Log in</html>"),
+        (200, "{}"),
+    ],
+)
+def test_a_response_that_would_meet_any_record_is_no_fault_of_one(monkeypatch, status, body):
+    monkeypatch.setattr(registry_converter, "_REQUEST_SECONDS", 0.2)
+    with http_server() as server:
+        server.answer = lambda request: (status, {}, body)
+        converter = plugin("AvroConverter", {"schema.registry.url": server.url})
+        with pytest.raises(ConnectError):
+            converter.decode("t", prefix(1))
+        with pytest.raises(ConnectError):
+            converter.encode("t", ADDRESS, ORDER["home"])
+
+
+@pytest.mark.parametrize("config", [{"auto.register.schemas": False}, LATEST])
+def test_a_topics_missing_subject_is_no_fault_of_a_record_but_an_unknown_id_is(make, topic, config):
+    with pytest.raises(ConnectError, match="not found"):
+        make("AvroConverter", config).encode(topic, ADDRESS, ORDER["home"])
+    with pytest.raises(DataError, match="not found"):
+        make("AvroConverter", config).decode(topic, prefix(999_999))

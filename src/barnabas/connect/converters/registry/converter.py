@@ -34,6 +34,9 @@ _CACHED_SCHEMAS: Final = 1000
 _REQUEST_SECONDS: Final = 10.0
 _ABOUT_THE_SCHEMA: Final = (404, 409, 422)
 """With these statuses the registry refuses one record's schema. With any other, it would refuse every record."""
+_NO_SUCH_ROUTE: Final = 404
+"""The code of a 404 that names nothing which the registry lacks, as from a proxy without its backend."""
+_NO_SUCH_SUBJECT: Final = 40401
 _SINGLE_VALUES: Final[dict[type, Schema]] = {
     str: Schema("string"),
     bytes: Schema("bytes"),
@@ -153,7 +156,7 @@ class RegistryConverter(Converter[RegistrySettingsT]):
 
     def _make_writer(self, topic: str, schema: Schema | None) -> _Writer:
         subject = self._subject(topic, schema)
-        with _asking():
+        with _asking(is_for_whole_topic=subject == f"{topic}-{self._part}"):
             if self.settings.use_latest_version:
                 id = self._registry.version(subject).id
             elif schema is None:
@@ -211,12 +214,13 @@ class RegistryConverter(Converter[RegistrySettingsT]):
 
 
 @contextmanager
-def _asking() -> Iterator[None]:
+def _asking(*, is_for_whole_topic: bool = False) -> Iterator[None]:
     """Only a fault of the record may become a DataError, or an outage would send good records to the dead letters."""
     try:
         yield
     except ClientError as error:
-        if error.retriable:
+        code = error.code if isinstance(error, SchemaRegistryError) else None
+        if error.retriable or code == _NO_SUCH_ROUTE or (code == _NO_SUCH_SUBJECT and is_for_whole_topic):
             raise RetriableError(str(error)) from None
         if isinstance(error, SchemaRegistryError) and error.status in _ABOUT_THE_SCHEMA:
             cure = "the schema has changed. To go on, set its subject's compatibility to NONE until it is registered: "
