@@ -5,7 +5,7 @@ confirmed it. No offset is safe beyond an event that is still here.
 
 - All events of a batch have one index. For a wrong index, HEC's number of the bad event is one too high, so that
   refusal is taken for the whole batch.
-- HEC keeps the events before a bad one. They are sent again only if they need a confirmation, and the refusal has no id.
+- HEC keeps the events before a bad one. They go again only if they need a confirmation, and the refusal has no id.
 - After a refusal that names no event, each event goes alone.
 - The ids of a channel rise. One that does not comes from a restarted or another indexer, which would confirm its own
   batches under the ids of earlier ones. Those then wait for their timeout.

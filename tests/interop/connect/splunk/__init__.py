@@ -1,0 +1,1 @@
+"""The Splunk sink against another implementation of HEC."""
