@@ -35,9 +35,8 @@ async def test_a_wrong_token_shows_in_the_status_and_reads_no_further(bootstrap,
     server.indexer.token = "another"
     settings = {"barnabas.connect.unhealthy.after.ms": "100"}
     async with make_worker(bootstrap, settings=settings) as worker, running(worker, config) as task:
-        await until(lambda: task.heard.traces and task.statistics.retries > 5)
-        assert "Invalid token" in task.heard.traces[0]
-        assert TOKEN not in task.heard.traces[0]
+        await until(lambda: "Invalid token" in str(task.heard.traces) and task.statistics.retries > 5)
+        assert TOKEN not in str(task.heard.traces)
         assert task.statistics.records_read <= 1000
         server.indexer.token = TOKEN
         await until_committed(bootstrap, config, 5002)
