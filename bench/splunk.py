@@ -47,7 +47,7 @@ def main() -> None:
     with embedded() as bootstrap, http_server() as server, tempfile.TemporaryDirectory() as folder:
         server.answer, configs = answer, _configs(server.url)
         costs: dict[str, list[float]] = {name: [] for name in configs}
-        producer = Producer({"bootstrap.servers": bootstrap, "queue.buffering.max.messages": records})
+        producer = Producer({"bootstrap.servers": bootstrap, "queue.buffering.max.messages": records, "log_level": 0})
         settings = {"bootstrap.servers": bootstrap, "offset.storage.file.filename": f"{folder}/offsets", **STRINGS}
         with WorkerProcess(Path(folder), settings) as worker:
             for _ in range(records):

@@ -142,7 +142,7 @@ class Collector:
         if answer.status == 400 and body.code == _INCORRECT_INDEX:
             if target.is_records_choice:
                 return Refused(text, ack_id=body.ack_id, is_about_all=True)
-            text += f". Create the index {target.index or 'of the token'}, and allow it for the token"
+            text += f". Create the index {target.index_name or 'of the token'}, and allow it for the token"
         raise RetriableError(text, after=retry_after(answer.retry_after, time.time()))
 
     async def _poll(self, channel: _Channel, ids: list[int]) -> set[int]:

@@ -32,7 +32,7 @@ class Target(NamedTuple):
     """What follows /services/collector/."""
     is_records_choice: bool
     """Whether the index comes from the record, and the configuration does not name it."""
-    index: str = ""
+    index_name: str = ""
 
 
 class Event(Struct):
