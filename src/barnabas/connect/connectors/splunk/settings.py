@@ -29,7 +29,7 @@ class SplunkSettings(Settings):
 
     splunk_hec_uri: list[str] = setting("The indexers or a load balancer, such as https://splunk:8088.")
     splunk_hec_token: str = setting("The HEC token.", secret=True)
-    topics: list[str] = setting("The topics to read.", default=[])
+    topics: list[str] = setting("The topics to read.", default=[], importance="high", group="Common")
     splunk_indexes: str = setting("One index, or one for each of `topics`. By default the token's.", default="")
     splunk_sources: str = setting("The same for the source.", default="")
     splunk_sourcetypes: str = setting("The same for the source type.", default="")
