@@ -86,3 +86,10 @@ def outlast(db, trouble):
 @pytest.mark.parametrize(("db", "name"), TROUBLES, indirect=["db"])
 def test_trouble_with_the_database_refuses_no_record(db, name):
     outlast(db, TROUBLES[db.kind, name])
+
+
+@pytest.mark.parametrize(
+    ("old", "new"), [("TO away", "away RENAME TO t"), ("COLUMN id TO x", "t RENAME COLUMN x TO id")]
+)
+def test_a_table_or_its_key_that_is_missing_for_a_while_refuses_no_record(db, old, new):
+    outlast(db, statements(f"ALTER TABLE t RENAME {old}", f"ALTER TABLE {new}"))

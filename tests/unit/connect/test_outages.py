@@ -85,3 +85,9 @@ def test_an_iceberg_catalog_that_refuses_new_columns(lake):
         with lake.driver({"iceberg.tables.evolve-schema-enabled": True}, tolerant=True) as driver:
             fields = {"n": Schema("int64"), "more": Schema("string", optional=True)}
             fails_without_blame(driver, value_schema=Schema("struct", fields=fields))
+
+
+def test_an_iceberg_table_without_the_configured_id_column(lake):
+    config = {"iceberg.tables.upsert-mode-enabled": True, "iceberg.tables.default-id-columns": "id"}
+    with lake.driver(config, tolerant=True) as driver:
+        fails_without_blame(driver)

@@ -25,7 +25,7 @@ from barnabas.connect.connectors.sql.layout import unique_in_mariadb
 from barnabas.connect.connectors.sql.noted_keys import Overtaken
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Shape, Statements, Warnings
-from barnabas.connect.connectors.sql.tables import Row, Tables
+from barnabas.connect.connectors.sql.tables import MissingTarget, Row, Tables
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.runtime.logging import FieldWarning, get_logger
 
@@ -280,6 +280,8 @@ class SqlSink(Sink[SinkSettings]):
 
     def _refuse(self, record: SinkRecord, error: DataError) -> None:
         """A transaction may be tried many times, but each record must become one dead letter."""
+        if self.context.tolerant and isinstance(error, MissingTarget):
+            raise ConnectError(str(error)) from error
         if self.context.tolerant:
             self._refused[record.offset] = error.with_traceback(None)
         else:

@@ -69,6 +69,10 @@ class _Plan(NamedTuple):
     """The fields that have no column, and so far needed none."""
 
 
+class MissingTarget(DataError):
+    """The table or its key is not there. That would meet any record, so no tolerance may skip one."""
+
+
 class _Null(ValueError):
     """The column would have to take a null."""
 
@@ -317,7 +321,7 @@ class Tables:
             raise DataError(f"the table {change.table} would have more than {_MOST_COLUMNS} columns")
         if not layout.columns:
             if not self._settings.auto_create:
-                raise DataError(f"the table {change.table} does not exist: create it, or set auto.create=true")
+                raise MissingTarget(f"the table {change.table} does not exist: create it, or set auto.create=true")
             if change.action in ("delete", "truncate"):
                 return []
             if not lacking:
@@ -325,7 +329,8 @@ class Tables:
             key = f", PRIMARY KEY ({', '.join(map(self._quoted, change.key))})" if change.key else ""
             return [f"CREATE TABLE {table} ({', '.join(self._definition(change, name) for name in lacking)}{key})"]
         if keys := [name for name in lacking if name in change.key]:
-            raise DataError(f"the table {change.table} has no column for the primary key's field {keys[0]}")
+            kind = MissingTarget if keys[0] in self._settings.pk_fields else DataError
+            raise kind(f"the table {change.table} has no column for the primary key's field {keys[0]}")
         if lacking and not self._settings.auto_evolve:
             raise DataError(f"the table {change.table} has no column {lacking[0]}: add it, or set auto.evolve=true")
         return [f"ALTER TABLE {table} ADD {self._definition(change, name)}" for name in lacking]

@@ -14,7 +14,7 @@ from pyiceberg.schema import Schema as TableSchema
 from pyiceberg.table import Table
 from pyiceberg.types import NestedField, StructType
 
-from barnabas.connect.api import FatalError, Place
+from barnabas.connect.api import ConnectError, FatalError, Place
 from barnabas.connect.changes.copies import Copied, Key
 from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, Copy
 from barnabas.connect.connectors.arrow_rows import Rejected
@@ -192,6 +192,9 @@ class Mirror(Target):
         """The old row of an event may have made-up values outside its key, so no other columns can identify it."""
         store, key = self._store, edit.row.key
         if not store.key:
+            if not self._evolves and (lacking := set(self._named).difference(self._ids)):
+                problem = f"the id column {min(lacking)} is not among the table's columns"
+                raise ConnectError(problem) from DataError(problem)  # it would meet any record
             if not self._named and (stored := stored_key(self._table)):
                 store.key = stored
             else:
