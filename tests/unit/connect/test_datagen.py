@@ -163,6 +163,6 @@ def test_refusals(config, words):
 
 def test_an_unknown_connector_points_to_javas_workers():
     with pytest.raises(PluginError, match="Java's workers") as caught:
-        Plugins().find("io.debezium.connector.mongodb.MongoDbConnector", *CONNECTORS)
+        Plugins().find("io.debezium.connector.sqlserver.SqlServerConnector", *CONNECTORS)
     assert "did you mean" not in str(caught.value)
     assert (ROOT / str(caught.value).split()[-1]).exists()

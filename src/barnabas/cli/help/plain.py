@@ -17,7 +17,7 @@ class PlainCommand(TyperCommand):
     """A command without subcommands."""
 
     def collect_usage_pieces(self, ctx: Any) -> list[str]:
-        return words.usage(self)
+        return words.usage(self) or ["[OPTIONS]"]  # click prints no usage line without a piece
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
         _write_parameters(self, ctx, formatter)

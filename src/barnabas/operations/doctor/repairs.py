@@ -25,7 +25,7 @@ def check(seen: Examination) -> Iterator[Finding]:
                 Severity.ERROR,
                 "damaged-log",
                 f"broker {broker}",
-                f"has {counted(len(disks.damaged), 'damaged log')}: {listed(disks.damaged)}",
+                f"has {counted(len(disks.damaged), 'corrupt log')}: {listed(disks.damaged)}",
                 "consumers, followers and coordinators cannot read past such a batch",
                 "upgrade the brokers, which repair their logs since release 0.5",
             )
@@ -47,7 +47,7 @@ def _repairs(broker: int, repairs: list[ReplicaRepair]) -> Finding:
         Severity.ERROR if first.waits_for else Severity.NOTE,
         "damaged-log",
         f"broker {broker}",
-        f"has {counted(len(repairs), 'damaged log')}: {names} ({first.problem})",
+        f"has {counted(len(repairs), 'corrupt log')}: {names} ({first.problem})",
         f"the repair waits for {first.waits_for}" if first.waits_for else "it is repairing them",
         advice(repairs),
     )

@@ -111,7 +111,7 @@ def damaged(run: Run, path: Path) -> list[dict[str, Any]]:
     result = run("log", "dump", str(path), "--json", "--records")
     assert result.code == 1
     [line] = result.err.splitlines()
-    assert f"{path}: damaged" in line
+    assert f"{path}: corrupt" in line
     return [line for line in lines(result) if line["kind"] == "damage"]
 
 

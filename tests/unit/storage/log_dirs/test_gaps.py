@@ -146,8 +146,8 @@ def test_nothing_is_rebuilt_from_a_damaged_marker(removed):
     segment = machine.log.segments[0]
     at, data = list(segment.headers())[1].position + 69, segment.file().inode.data
     data[at] ^= 1  # an abort becomes a commit
-    assert "damaged" in machine.restart_without(removed).findings.flaw
-    assert "damaged" in machine.restart_without().findings.flaw
+    assert "corrupt" in machine.restart_without(removed).findings.flaw
+    assert "corrupt" in machine.restart_without().findings.flaw
     data[at] ^= 1
     assert machine.restart_without().findings.flaw is None
     assert machine.aborted() == [(0, 1), (2, 3)]
