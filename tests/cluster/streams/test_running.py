@@ -272,7 +272,7 @@ def test_a_wrong_option_is_named(options, text):
 
 
 def test_the_manual_has_each_option_with_its_default():
-    page = (DOCS / "streams/running.md").read_text().partition("## Options")[2]
+    page = (DOCS / "reference/streams.md").read_text().partition("## Options")[2]
     documented = {name: ast.literal_eval(value) for name, value in re.findall(r"^\| `(\w+)` \| `(.*?)`", page, re.M)}
     defaults = msgspec.structs.asdict(Settings())
     assert documented == {name: value for name, value in defaults.items() if not name.startswith("query_")}
