@@ -1,0 +1,175 @@
+"""Decides which rows go into which insert, and which records a table already has. Pure.
+
+ClickHouse drops an insert whose token it has seen. So a row arrives once if an insert in doubt is only ever repeated
+with the same token and the same rows. The driver keeps this order:
+
+1. `plan` cuts batches, each with a token that was never used. The driver stores them, rows and all, in one write with
+   the `marks` of their partitions.
+2. It inserts each batch until the server takes it or refuses it, and tells `settle`.
+3. It stores the outcomes, and only then lets offsets be committed.
+
+The next owner of a partition first repeats the stored batch that its mark names. It needs no record for that, so a batch
+may span partitions that now have different owners, and transforms need not be repeatable. It then skips the records
+before the mark. If it reads from before an offset that Kafka had confirmed, somebody has reset the offsets on purpose,
+and it skips nothing.
+
+A refused batch has stored no row. Its first half is planned next, until one row is left to blame.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from itertools import islice, takewhile
+from typing import Final, Literal
+
+from msgspec import Struct
+
+from barnabas.connect.api import Place
+from barnabas.connect.connectors.clickhouse.statements import Insert, TableName
+from barnabas.connect.data import SinkRecord
+
+Outcome = Literal["stored", "refused", "outdated"]
+"""An outdated batch was not sent, because its columns have changed."""
+
+_OWNER: Final = 1 << 40
+"""Each owner's versions lie above all that an earlier owner can still write."""
+
+
+class Progress(Struct, omit_defaults=True):
+    """Of one partition in one table."""
+
+    end: int = 0
+    """The table has the records before this offset."""
+    token: str = ""
+    planned: int = 0
+    """`end`, once the batch with `token` is stored."""
+
+    def settle(self, outcome: Outcome) -> None:
+        self.end, self.token, self.planned = self.planned if outcome == "stored" else self.end, "", 0
+
+
+class Mark(Struct):
+    """What is stored about a partition."""
+
+    name: str
+    version: int = 0
+    committed: int = 0
+    tables: dict[str, Progress] = {}
+
+
+class Row(Struct, gc=False):
+    record: SinkRecord
+    progress: Progress
+    insert: Insert
+    data: bytes
+
+    @property
+    def place(self) -> Place:
+        return self.record.original_topic, self.record.original_partition
+
+
+class Batch(Struct):
+    token: str
+    insert: Insert
+    data: bytes
+    rows: list[Row] = []
+    """Empty if an earlier owner has planned it."""
+
+
+class Batches:
+    def __init__(self, tokens: Iterator[str]) -> None:
+        self._tokens: Final = tokens
+        self.marks: Final[dict[Place, Mark]] = {}
+        self.planned: Final[list[Batch]] = []
+        self._changed: Final[set[Place]] = set()
+        self._confirmed: Final[dict[Place, int]] = {}
+        self._queues: Final[dict[TableName, list[Row]]] = {}
+        """A planned batch is the beginning of its queue."""
+        self._limits: Final[dict[TableName, int]] = {}
+        self.size = 0
+        """The bytes that were added since the queues were last empty."""
+
+    def __len__(self) -> int:
+        return sum(map(len, self._queues.values()))
+
+    def open(self, place: Place, mark: Mark) -> None:
+        """The batches that the mark names must be settled."""
+        mark.version += _OWNER - mark.version % _OWNER
+        self.marks[place] = mark
+        self._changed.add(place)
+
+    def close(self, places: Collection[Place]) -> None:
+        for place in places:
+            self.marks.pop(place, None)
+            self._confirmed.pop(place, None)
+            self._changed.discard(place)
+        for queue in self._queues.values():
+            queue[:] = [row for row in queue if row.place not in places]
+
+    def read_from(self, place: Place, offset: int) -> None:
+        if offset < (mark := self.marks[place]).committed:
+            mark.committed, mark.tables = 0, {}
+
+    def confirm(self, place: Place, offset: int) -> None:
+        """Kafka has this committed offset."""
+        if place in self.marks and self._confirmed.get(place) != offset:
+            self._confirmed[place] = self.marks[place].committed = offset
+            self._changed.add(place)
+
+    def progress(self, place: Place, table: TableName) -> Progress:
+        return self.marks[place].tables.setdefault(table.sql, Progress())
+
+    def add(self, table: TableName, rows: list[Row]) -> None:
+        self.size = (self.size if len(self) else 0) + sum([len(row.data) for row in rows])
+        self._queues.setdefault(table, []).extend(rows)
+
+    def discard(self, table: TableName) -> None:
+        self._queues.pop(table, None)
+
+    def unwritten(self) -> dict[Place, int]:
+        """The first offset of each partition that must not be committed."""
+        first: dict[Place, int] = {}
+        for queue in self._queues.values():
+            for row in queue:
+                first[row.place] = min(row.record.offset, first.get(row.place, row.record.offset))
+        return first
+
+    def plan(self) -> None:
+        assert not self.planned
+        for table, queue in self._queues.items():
+            if queue:
+                self.planned.append(self._cut(queue, self._limits.get(table)))
+
+    def _cut(self, queue: list[Row], limit: int | None) -> Batch:
+        insert, token = queue[0].insert, next(self._tokens)
+        rows = list(takewhile(lambda row: row.insert is insert or row.insert == insert, islice(queue, limit)))
+        for row in {id(row.progress): row for row in rows}.values():
+            row.progress.token, row.progress.planned = token, row.record.offset + 1
+            self._changed.add(row.place)
+        return Batch(token, insert, b"".join([row.data for row in rows]), rows)
+
+    def settle(self, batch: Batch, outcome: Outcome) -> SinkRecord | None:
+        """Returns the record to blame, if it is known. Its dead letter must be written before the next plan."""
+        table, rows = batch.insert.table, batch.rows
+        self.planned.remove(batch)
+        for row in {id(row.progress): row for row in rows}.values():
+            row.progress.settle(outcome)
+            self._changed.add(row.place)
+        is_blamed = outcome == "refused" and len(rows) == 1
+        if outcome == "stored" or is_blamed:
+            del self._queues[table][: len(rows)]
+        if is_blamed or not self._queues[table]:
+            self._limits.pop(table, None)
+        elif outcome == "refused":
+            self._limits[table] = len(rows) // 2
+        return rows[0].record if is_blamed else None
+
+    def changed_marks(self) -> list[Mark]:
+        """With new versions. They stay changed until `marks_stored`."""
+        marks = [self.marks[place] for place in sorted(self._changed)]
+        for mark in marks:
+            mark.version += 1
+        return marks
+
+    def marks_stored(self) -> None:
+        self._changed.clear()

@@ -1,0 +1,300 @@
+"""Applies a captured table's events to a ReplacingMergeTree, in which the highest version of a key counts.
+
+A row's version is the number of the source's latest snapshot, followed by 64 bits that count the sink's writes. So an
+event from before a snapshot never replaces one from after it, whichever partition is ahead, and the rows that a
+complete snapshot has not found are those below its number.
+
+What the table has seen is stored before its rows and before any offset. One task writes all mirrors of a connector.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+import msgspec
+from msgspec import Struct
+
+from barnabas.connect.changes.copies import Copied
+from barnabas.connect.changes.epochs import Epochs
+from barnabas.connect.changes.events import from_plain, is_change_event
+from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, ROW, Copy, RowNotes, schema_of
+from barnabas.connect.connectors.cautions import Warn
+from barnabas.connect.connectors.clickhouse.server import Server
+from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
+from barnabas.connect.connectors.clickhouse.state import Entry, StateTable
+from barnabas.connect.connectors.clickhouse.statements import Insert, literal, quoted
+from barnabas.connect.connectors.clickhouse.tables import Table, fields_of, new_columns
+from barnabas.connect.connectors.clickhouse.target import IS_DELETED, VERSION, TargetTable
+from barnabas.connect.connectors.clickhouse.values import MISFITS, Target, arguments, encoder, unquoted, unsized
+from barnabas.connect.connectors.copy_states import Patience, digest
+from barnabas.connect.connectors.exact import UNAVAILABLE, known_schema, with_true_row
+from barnabas.connect.connectors.placeholders import check_complete
+from barnabas.connect.data import DataError, Schema, SinkRecord
+from barnabas.connect.data.errors import MissingKey
+
+_ENGINE: Final = re.compile(rf"\w*ReplacingMergeTree\((?:'[^']*', )*`?{VERSION}`?(?:, `?{IS_DELETED}`?)?\)")
+_WIDE: Final = ("UInt128", "UInt256")
+_NO_NOTES: Final = RowNotes()
+_NO_TRUNCATION: Final = {
+    "shared": "several tables share it",
+    "too late": "it has rows from both before and after the truncation",
+    "unordered": "the topic has several partitions, and its events do not say which came after the truncation",
+}
+
+
+class Seen(Struct):
+    version: int = 0
+    epochs: Epochs | None = None
+    copied: Copied | None = None
+
+
+class Mirror:
+    def __init__(
+        self, target: TargetTable, server: Server, state: StateTable, settings: ClickHouseSettings, warn: Warn
+    ) -> None:
+        self._target: Final = target
+        self._server: Final = server
+        self._state: Final = state
+        self._settings: Final = settings
+        self._warn: Final = warn
+        self._patience: Final = Patience()
+        self._table: Table | None = None
+        self._key: tuple[str, ...] = ()
+        self.seen = Seen()
+        self._saved = b""
+        self._writes = 0
+        self._had_rows = False
+        self._noted: Final[list[str]] = []
+        self._is_counted = False
+        self._queued: Final[dict[tuple[bytes, ...], Mapping[str, bytes]]] = {}
+        """The cells of the rows that may not be in the table yet, by key."""
+
+    async def resume(self) -> bool:
+        """Read what the table has seen, so that a quiet one shows its state too. Returns whether it is a mirror."""
+        if (table := await self._target.find()) is None or not _is_mirror(table):
+            return False
+        await self._load(table)
+        return True
+
+    async def apply(
+        self, record: SinkRecord, *, is_written: bool, partitions: int, on_empty: Callable[[], None]
+    ) -> tuple[Insert, bytes] | None:
+        """The row that an event makes, if any. Raises DataError."""
+        schema, row = record.value_schema, record.value
+        is_event = is_change_event(schema, row)
+        is_truncate = is_event and row["op"] == "t"
+        if is_event:
+            schema, row = schema and schema.fields.get("after"), row.get("after")
+        elif isinstance(row, dict) and row.get("__deleted") in ("true", True):
+            row = None
+        if is_truncate:
+            if (table := await self._target.find()) is None:
+                return None
+            key: tuple[str, ...] = ()
+            values: dict[str, Any] = {}
+        else:
+            values, schema, key = self._row(record, row, schema)
+            table = await self._target.ensure(values, schema, key)
+        await self._load(table)
+        copy = COPY.read(record)
+        if key and key != self._key and set(key) != set(self._key):
+            if copy and self.seen.copied and self.seen.copied.skips(copy, tuple(sorted(key))):
+                return None
+            raise DataError(
+                f"{table.name} is ordered by ({table.sorting_key}), but the key is ({', '.join(key)}): "
+                "replace the table, restart the sink, and take a snapshot"
+            )
+        if not self._follows_copy(copy, tuple(sorted(key))):
+            return None
+        is_truncate = is_truncate and not (copy and copy.is_read)
+        verdict = await self._follow_epoch(record, is_truncate, is_written, partitions, on_empty)
+        if not key or not verdict or is_written:
+            return None
+        return await self._write(record, values, schema, copy, is_delete=row is None)
+
+    def _row(
+        self, record: SinkRecord, row: Any, schema: Schema | None
+    ) -> tuple[dict[str, Any], Schema | None, tuple[str, ...]]:
+        """A delete has only the fields of the key."""
+        if record.key is None:
+            raise MissingKey("the record has no key, which a mirror needs")
+        if not isinstance(record.key, dict) or not record.key or not isinstance(row, dict | None):
+            raise DataError("a mirror needs keys and values that are structs or JSON objects: check the converters")
+        key, inner = tuple(record.key), record.copy()
+        inner.value, inner.value_schema = (record.key, record.key_schema) if row is None else (row, schema)
+        inner = with_true_row(inner, self._settings.round_fields, self._warn, takes_text=True, merges=True)
+        values = fields_of(inner.value, inner.value_schema)
+        values = {name: values.get(name) for name in key} if row is None else record.key | values
+        if any(values.get(name) is None for name in key):
+            raise DataError(f"the row lacks a value for its key ({', '.join(key)})")
+        if VERSION in values or IS_DELETED in values:
+            raise DataError(f"the sink needs the names {VERSION} and {IS_DELETED}: rename the field with a transform")
+        return values, known_schema(inner), key
+
+    async def _load(self, table: Table) -> None:
+        if self._table is not None and self._table.uuid == table.uuid:
+            self._table = table
+            return
+        if not _is_mirror(table):
+            raise DataError(f"{table.name} must be a ReplacingMergeTree({VERSION}, {IS_DELETED}) in ClickHouse 23.8+")
+        (found,) = await self._server.select(
+            f"SELECT count() AS n, max(toUInt64({VERSION})) AS v FROM {table.name.sql}"
+        )
+        name = _name_of(table)
+        self.seen = msgspec.json.decode((await self._state.get([name])).get(name, "{}"), type=Seen)
+        if self.seen.copied is not None:
+            self.seen.copied = self.seen.copied.under(self._settings.stale_rows)
+        self._had_rows, self._writes = int(found["n"]) > 0, int(found["v"])
+        self._table, self._key = table, tuple(map(unquoted, arguments(table.sorting_key)))
+
+    def _follows_copy(self, copy: Copy | None, key: tuple[str, ...]) -> bool:
+        seen = self.seen
+        if seen.copied is None:
+            if copy is None:
+                self._had_rows = True
+                return True
+            seen.copied = Copied.first(copy, None, has_rows=self._had_rows)
+        seen.copied = seen.copied.after(copy, key, self._settings.stale_rows)
+        if copy is not None and seen.copied.spares_noted(copy):
+            seen.copied = seen.copied.having_lagged()
+        return copy is None or not seen.copied.skips(copy, key)
+
+    async def _follow_epoch(
+        self, record: SinkRecord, is_truncate: bool, is_written: bool, partitions: int, on_empty: Callable[[], None]
+    ) -> bool:
+        """Empties the table if that is due. Returns whether the event is from after the last truncation."""
+        epochs, verdict = self.seen.epochs, "write"
+        if (epoch := EPOCH.read(record)) is not None:
+            epochs = epochs or Epochs.first(epoch, is_truncate=is_truncate, has_rows=self._had_rows)
+            epochs, verdict = epochs.after(epoch, is_truncate=is_truncate)
+        elif is_truncate and not is_written:
+            verdict = "unordered" if partitions > 1 else "empty"
+        if verdict in _NO_TRUNCATION:
+            raise DataError(f"{self._target.name} cannot be truncated: {_NO_TRUNCATION[verdict]}")
+        if verdict == "empty":
+            await self._server.write(f"TRUNCATE TABLE {self._target.name.sql}")
+            self._queued.clear()
+            on_empty()
+        self.seen.epochs = epochs
+        return verdict != "skip"
+
+    async def _write(
+        self, record: SinkRecord, row: dict[str, Any], schema: Schema | None, copy: Copy | None, *, is_delete: bool
+    ) -> tuple[Insert, bytes] | None:
+        assert self._table is not None
+        notes, copied = ROW.read(record) or _NO_NOTES, self.seen.copied
+        if notes.superseded:
+            return None
+        missing = [name for name in notes.missing if name in row]
+        if record.header(COLUMNS.key) is None:
+            missing += [name for name, value in row.items() if value in UNAVAILABLE]
+        check_complete(record, missing)
+        number = copy.number if copy else copied.newest if copied else 0
+        self._writes += 1
+        version = (number << 64 if self._table.columns[VERSION] in _WIDE else 0) | self._writes
+        row = row | {VERSION: version, IS_DELETED: is_delete}
+        layout = await self._target.layout(row, schema, lambda name: _default(record, name, self._server.zone))
+        cells = layout.cells({name: value for name, value in row.items() if name not in missing})
+        key = tuple(cells[name] for name in self._key)
+        missing = [name for name, _ in layout.insert.columns if name in missing]
+        if missing and (older := await self._older(key, missing)) is not None:
+            cells |= older
+        elif missing:
+            if copy is None or copied is None:
+                raise DataError(f"the event lacks the large value of {missing[0]}, and the table lacks its row")
+            layout = await self._target.layout({name: row[name] for name in cells}, schema)
+            self.seen.copied = copied.with_hole(copy, digest(key))
+        elif copied is not None and copied.holes:
+            self.seen.copied = copied.without_hole(digest(key))
+        if copy is not None and copied is not None and copied.counts(copy):
+            self._noted.append(f"{self._notes(copied)}{digest(key)}")
+        self._queued[key] = cells
+        return layout.insert, layout.joined(cells)
+
+    async def _older(self, key: tuple[bytes, ...], names: list[str]) -> dict[str, bytes] | None:
+        """The large values that an update has not touched."""
+        table = await self._target.find()
+        assert table is not None
+        if (queued := self._queued.get(key)) is not None:
+            return {name: queued[name] for name in names} if queued.keys() >= set(names) else None
+        structure = literal(", ".join(f"{quoted(name)} {table.columns[name]}" for name in self._key))
+        wanted = f"SELECT * FROM format(RowBinary, {structure}, unhex('{b''.join(key).hex()}'))"
+        rest = f"FROM {table.name.sql} FINAL WHERE ({table.sorting_key}) IN ({wanted}) AND NOT {IS_DELETED} LIMIT 1"
+        cells = {name: await self._server.read(f"SELECT {quoted(name)} {rest} FORMAT RowBinary") for name in names}
+        return cells if all(cells.values()) else None
+
+    def _notes(self, copied: Copied) -> str:
+        assert self._table is not None
+        return f"key/{digest((_name_of(self._table), copied.notes_of))}/"
+
+    async def save(self) -> None:
+        if self._table is not None and (self._noted or msgspec.json.encode(self.seen) != self._saved):
+            self.seen.version += 1
+            noted = (Entry(name, 1, None, expires=True) for name in self._noted)
+            await self._state.put([Entry(_name_of(self._table), self.seen.version, self.seen), *noted])
+            self._saved, self._is_counted = msgspec.json.encode(self.seen), False
+            self._noted.clear()
+
+    async def tend(self, now: float) -> None:
+        """Removes stale rows when that is due. The table must have all rows that `apply` has made."""
+        self._queued.clear()
+        await self.save()
+        if self._table is None or (copied := self.seen.copied) is None or not copied.is_noting:
+            return
+        if not self._is_counted and copied.rows is not None:
+            copied = copied.having_read(max(0, await self._state.count(self._notes(copied)) - copied.read))
+        self.seen.copied, self._is_counted = copied, True
+        chore = copied.chore(self._settings.stale_rows, is_overdue=self._patience.is_over(copied, now))
+        if chore is None:
+            return
+        table = self._table.name.sql
+        stale = f"FROM {table} FINAL WHERE {VERSION} < toUInt128('{copied.snapshot << 64}') AND NOT {IS_DELETED}"
+        if self._table.columns[VERSION] not in _WIDE:
+            self._warn(f"stale rows can be removed only from a table whose {VERSION} is a UInt128", table)
+            self.seen.copied = copied.blocked("refused")
+        elif chore == "remove":
+            self.seen.copied = copied = copied.removing()
+            await self.save()
+            key = ", ".join(map(quoted, self._key))
+            await self._server.write(
+                f"INSERT INTO {table} ({key}, {VERSION}, {IS_DELETED}) SELECT {key}, {VERSION} + 1, 1 {stale}"
+            )
+            self.seen.copied = copied.clean()
+        else:
+            is_stale = await self._server.select(f"SELECT 1 {stale} LIMIT 1")
+            self.seen.copied = copied.blocked("found") if is_stale else copied.clean()
+        self._patience.renew()
+        await self.save()
+
+
+def _is_mirror(table: Table) -> bool:
+    return table.marks_defaults and bool(_ENGINE.match(table.engine)) and table.columns.keys() >= {VERSION, IS_DELETED}
+
+
+def _name_of(table: Table) -> str:
+    return f"table/{table.name}/{table.uuid}"
+
+
+def _default(record: SinkRecord, name: str, zone: str) -> str:
+    """The clause that gives older rows what they got in the source, when it added the column."""
+    if (column := (COLUMNS.read(record) or {}).get(name)) is None or column.earlier is None:
+        return ""
+    plain, text = column.earlier
+    schema = column.form and schema_of(column.form)
+    older = SinkRecord("", {name: schema and from_plain(name, schema, plain)})
+    older.headers = COLUMNS.header({name: column}), ROW.header(RowNotes(texts={} if text is None else {name: text}))
+    value = with_true_row(older, (), lambda *_: None, takes_text=True).value[name]
+    if value is None:
+        return ""
+    try:
+        data = encoder("String", schema, Target(False, zone))(value)
+        type = new_columns({name: value}, known_schema(older))[name]
+        encoder(type, schema, Target(False, zone))(value)
+    except MISFITS as error:
+        raise DataError(f"older rows cannot get the default of the new column {name}: {error}") from None
+    shown = unsized(data)
+    if "DateTime64" in type:
+        shown = shown.removesuffix(b"Z")
+    return f" DEFAULT CAST(unhex('{shown.hex()}'), {literal(type)})"

@@ -1,0 +1,146 @@
+"""Sends statements to ClickHouse over HTTP, and says whose fault an error is."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any, Final
+
+import httpx2
+import msgspec
+import trio
+
+from barnabas.client.tls.properties import context_of_properties
+from barnabas.client.tls.settings import TlsMistake
+from barnabas.connect.api import RetriableError, SettingError
+from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
+from barnabas.connect.connectors.clickhouse.statements import TableName, literal
+from barnabas.connect.connectors.clickhouse.tables import Table
+from barnabas.net.addresses import host_port_text
+
+_CODE: Final = re.compile(r"Code: (\d+)")
+_NO_TABLE: Final = 60
+_TOO_MANY_PARTS: Final = 252
+_OF_A_VALUE: Final = frozenset((6, 26, 27, 38, 41, 69, 70, 72, 117, 131, 153, 349, 376, 395, 407, 469, 675, 676, 691))
+"""A constraint, a JSON column or a column's expression refuses a value. No row of the insert is stored then."""
+_TOKEN: Final = "insert_deduplication_token"
+_FORCED: Final = {
+    "async_insert": "0",
+    "input_format_binary_read_json_as_string": "1",
+    "select_sequential_consistency": "1",
+    "insert_deduplicate": "1",
+    "distributed_foreground_insert": "1",
+}
+_WITH_DEFAULTS_SINCE: Final = (23, 8)
+
+
+class ServerError(RetriableError):
+    """ClickHouse, or a proxy before it, has responded with an error."""
+
+    def __init__(self, status: int, text: str) -> None:
+        super().__init__(f"ClickHouse responded {status}: {text[:600].strip()}")
+        self.code: Final = int(found[1]) if (found := _CODE.search(text)) else 0
+        is_too_wide = self.code == _TOO_MANY_PARTS and "Too many partitions" in text
+        # A view fails after its table may have stored the rows, so only the same insert may follow.
+        self.blames_rows: Final = (self.code in _OF_A_VALUE or is_too_wide) and "pushing to view" not in text
+
+
+class Server:
+    def __init__(self, settings: ClickHouseSettings) -> None:
+        self._settings: Final = settings
+        try:
+            tls = context_of_properties(settings.tls_properties)
+        except TlsMistake as error:
+            raise SettingError(error.setting, error.reason) from None
+        self._address: Final = host_port_text(settings.hostname.strip("[]"), settings.port)
+        proxy = host_port_text(settings.proxy_host.strip("[]"), settings.proxy_port)
+        self._client: Final = httpx2.AsyncClient(
+            base_url=f"{'https' if settings.uses_tls else 'http'}://{self._address}",
+            auth=(settings.username or "default", settings.password.strip()),
+            verify=tls,
+            proxy=f"http://{proxy}" if settings.proxy_type == "HTTP" else None,
+            limits=httpx2.Limits(keepalive_expiry=2),  # some servers close an idle connection after 3 s
+            timeout=httpx2.Timeout(None, connect=settings.timeout_seconds or 30),
+            trust_env=False,
+        )
+        self._known: set[str] = set()
+        self.is_current = False
+        self.zone = "UTC"
+        self.last_columns: Final[dict[TableName, dict[str, str]]] = {}
+
+    async def greet(self) -> None:
+        """Learn which settings the server has, because it refuses any other."""
+        if self._known:
+            return
+        (about,) = await self.select("SELECT version() AS version, timezone() AS zone")
+        self.is_current = tuple(map(int, about["version"].split(".")[:2])) >= _WITH_DEFAULTS_SINCE
+        self.zone = about["zone"]
+        self._known = {row["name"] for row in await self.select("SELECT name FROM system.settings")}
+
+    async def close(self) -> None:
+        await self._client.aclose()
+
+    async def select(self, sql: str) -> list[dict[str, Any]]:
+        body = await self.read(f"{sql} FORMAT JSONEachRow")
+        try:
+            return msgspec.json.Decoder(dict[str, Any]).decode_lines(body)
+        except ValueError:
+            raise RetriableError(f"the response of {self._address} is not one of ClickHouse") from None
+
+    async def read(self, sql: str) -> bytes:
+        return await self._post(sql.encode(), {}, self._settings.timeout_seconds or 30)
+
+    async def write(self, sql: str, rows: bytes = b"", token: str = "") -> None:
+        settings = self._settings.insert_settings if token else {}
+        if token and _TOKEN in self._known:
+            settings = settings | {_TOKEN: token}
+        await self._post(b"%b\n%b" % (sql.encode(), rows), settings, self._settings.insert_timeout_ms / 1000)
+
+    async def columns(self, table: TableName) -> dict[str, str] | None:
+        """The types of those that take values. None if there is no such table."""
+        try:
+            rows = await self.select(f"DESCRIBE TABLE {table.sql}")
+        except ServerError as error:
+            if error.code == _NO_TABLE:
+                return None
+            raise
+        plain = (row for row in rows if row["default_type"] not in ("MATERIALIZED", "ALIAS"))
+        self.last_columns[table] = {row["name"]: re.sub(r"\n *", " ", row["type"]) for row in plain}
+        return self.last_columns[table]
+
+    async def describe(self, table: TableName) -> Table | None:
+        if (columns := await self.columns(table)) is None:
+            return None
+        wanted = "engine_full, sorting_key, uuid" if self.is_current else "engine_full"
+        where = f"database = {literal(table.database)} AND name = {literal(table.name)}"
+        for row in await self.select(f"SELECT {wanted} FROM system.tables WHERE {where}"):
+            engine, key = row["engine_full"], row.get("sorting_key", "")
+            key = key[1:-1] if key.startswith("(") and key.endswith(")") else key
+            return Table(table, columns, engine, key, row.get("uuid", ""), self.zone, self.is_current)
+        return None
+
+    async def honours_tokens(self, table: Table) -> bool:
+        engine = table.engine.partition(" ")[0].partition("(")[0]
+        if _TOKEN not in self._known or not engine.endswith("MergeTree"):
+            return False
+        name = ("" if engine.startswith(("Replicated", "Shared")) else "non_") + "replicated_deduplication_window"
+        if own := re.search(rf"\b{name} = '?(\d+)", table.engine):
+            return int(own[1]) > 0
+        rows = await self.select(f"SELECT value FROM system.merge_tree_settings WHERE name = '{name}'")
+        return any(row["value"] != "0" for row in rows)
+
+    async def _post(self, body: bytes, settings: Mapping[str, str], seconds: float) -> bytes:
+        forced = {name: value for name, value in _FORCED.items() if name in self._known}
+        try:
+            with trio.fail_after(seconds):
+                response = await self._client.post(
+                    "/", params={**settings, **forced, "wait_end_of_query": "1"}, content=body
+                )
+        except (httpx2.HTTPError, trio.TooSlowError, OSError) as error:
+            cause: BaseException | None = error
+            while cause is not None and not str(cause):
+                cause = cause.__cause__ or cause.__context__
+            raise RetriableError(f"{self._address} does not respond: {cause or type(error).__name__}") from None
+        if response.status_code != 200 or "X-ClickHouse-Exception-Code" in response.headers:
+            raise ServerError(response.status_code, response.text)
+        return response.content

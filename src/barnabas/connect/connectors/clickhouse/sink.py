@@ -1,0 +1,255 @@
+"""The ClickHouse sink. `put` encodes rows and `flush` inserts them, so the worker reads nothing during an outage."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections.abc import Mapping, Sequence
+from functools import partial
+from itertools import groupby
+from operator import attrgetter
+from typing import Any, Final
+
+import msgspec
+
+from barnabas.connect.api import Place, RetriableError, SettingError, Sink
+from barnabas.connect.api.tables import TableState
+from barnabas.connect.changes.copies import is_empty_snapshot
+from barnabas.connect.changes.events import is_change_event
+from barnabas.connect.connectors.cautions import once_a_field
+from barnabas.connect.connectors.clickhouse.batches import Progress, Row
+from barnabas.connect.connectors.clickhouse.delivery import Delivery
+from barnabas.connect.connectors.clickhouse.mirror import Mirror
+from barnabas.connect.connectors.clickhouse.server import Server, ServerError
+from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
+from barnabas.connect.connectors.clickhouse.state import ServerStore, StateTable
+from barnabas.connect.connectors.clickhouse.statements import Insert, TableName
+from barnabas.connect.connectors.clickhouse.tables import fields_of
+from barnabas.connect.connectors.clickhouse.target import TargetTable
+from barnabas.connect.connectors.copy_states import CopyStates
+from barnabas.connect.connectors.exact import known_schema, with_true_row
+from barnabas.connect.data import DataError, SinkRecord
+from barnabas.runtime.logging import get_logger
+
+_log: Final = get_logger("barnabas.connect.clickhouse")
+_ROWS: Final = 50_000
+_LOGIN_REFUSED: Final = (192, 193, 194, 516)
+
+
+class ClickHouseSink(Sink[ClickHouseSettings]):
+    """Writes records as rows to ClickHouse, or mirrors captured tables there."""
+
+    _server: Server | None = None
+    _states = CopyStates("")
+    """The worker may ask for the states before `start` has replaced it."""
+
+    def split(self, max_tasks: int) -> Sequence[Any]:
+        """ClickHouse has no lock with which several tasks could agree on a truncation."""
+        return [None] * (1 if self.settings.mirrors else max_tasks)
+
+    async def validate(self) -> None:
+        server = Server(self.settings)
+        try:
+            await server.greet()
+        except RetriableError as error:
+            is_login = isinstance(error, ServerError) and error.code in _LOGIN_REFUSED
+            raise SettingError("username" if is_login else "hostname", str(error)) from None
+        finally:
+            await server.close()
+
+    async def start(self) -> None:
+        settings, name = self.settings, self.context.connector
+        server = self._server = self._server or Server(settings)
+        await server.greet()
+        self._state = StateTable(server, TableName(settings.database, settings.state_table), name)
+        keeps_state = settings.exactly_once or settings.mirrors
+        if keeps_state:
+            await self._state.create()
+        if settings.insert_settings.get("async_insert", "0") != "0":
+            _log.warning("async_insert has no effect, because the sink gathers rows itself", connector=name)
+        tokens = iter(partial(secrets.token_hex, 16), "")
+        self._delivery = Delivery(ServerStore(server, self._state if keeps_state else None), tokens)
+        self._batches = self._delivery.batches
+        self._targets: dict[TableName, TargetTable] = {}
+        self._mirrors: dict[TableName, Mirror] = {}
+        self._states = CopyStates(name)
+        self._warn = once_a_field(name)
+        self._flushed_at = self.now()
+        self._taken: tuple[SinkRecord, int] | None = None
+        """The first record of a `put` that must be repeated, and the offset at which it goes on."""
+
+    def now(self) -> float:
+        return time.monotonic()
+
+    async def stop(self) -> None:
+        if self._server is not None:
+            await self._server.close()
+
+    @property
+    def table_states(self) -> Mapping[str, TableState]:
+        return self._states.shown
+
+    def hold(self, topic: str, state: TableState | None) -> None:
+        self._states.hold(topic, state)
+
+    async def open(self, partitions: Sequence[Place]) -> None:
+        await self._delivery.open({place: self._mark_name(place) for place in partitions})
+        for topic in {topic for topic, _ in partitions} if self.settings.mirrors else ():
+            if await self._mirrors[(name := self._target(topic).name)].resume():
+                self._states.route(topic, str(name))
+
+    def _mark_name(self, place: Place) -> str:
+        return f"partition/{place[0]}/{place[1]}/{self.context.topic_id(place[0]).hex()}"
+
+    async def put(self, records: Sequence[SinkRecord]) -> None:
+        first = records[0]
+        place = first.original_topic, first.original_partition
+        mark = self._batches.marks.get(place)
+        if mark is None or (mark.name != self._mark_name(place) and self.context.topic_id(place[0])):
+            await self.open([place])
+        self._batches.read_from(place, first.offset)
+        if self._taken is not None and self._taken[0] is first:
+            records = [record for record in records if record.offset >= self._taken[1]]
+        self._taken = None
+        for topic, run in groupby(records, attrgetter("topic")):
+            target = self._target(topic)
+            self._states.route(place[0], str(target.name))
+            if not await self._take(place, target, list(run), first):
+                break
+        settings = self.settings
+        if len(self._batches) >= (settings.buffer_count or _ROWS) or self._batches.size >= settings.buffer_bytes:
+            self.context.request_commit()
+
+    def _target(self, topic: str) -> TargetTable:
+        assert self._server is not None
+        if (name := self.settings.table_of(topic)) not in self._targets:
+            target = self._targets[name] = TargetTable(name, self._server, self.settings, self.context.connector)
+            if self.settings.mirrors:
+                self._mirrors[name] = Mirror(target, self._server, self._state, self.settings, self._warn)
+        return self._targets[name]
+
+    async def _take(self, place: Place, target: TargetTable, records: list[SinkRecord], first: SinkRecord) -> bool:
+        """Returns whether the records after these are wanted."""
+        target.recheck()
+        progress, layouts, rows = self._batches.progress(place, target.name), target.layouts, list[Row]()
+        is_plain = not self.settings.mirrors
+        for record in records:
+            value, schema = record.value, record.value_schema
+            if is_plain and type(value) is dict and not record.headers and record.offset >= progress.end:
+                layout = layouts.get((schema, tuple(value)))
+                if layout and (not schema or len(value) >= len(schema.fields)) and (data := layout.quickly(value)):
+                    rows.append(Row(record, progress, layout.insert, data))
+                    continue
+            if rows:
+                self._batches.add(target.name, rows)
+                rows = []
+            try:
+                if (made := await self._checked_row(record, target, progress)) is not None:
+                    rows.append(Row(record, progress, *made))
+            except RetriableError:
+                self._taken = first, record.offset
+                raise
+            except DataError as error:
+                if not self.context.tolerant and (record is not first or place in self._batches.unwritten()):
+                    # The records before it are written and committed first, so that a user can skip this one alone.
+                    self.context.rewind({place: record.offset})
+                    self.context.request_commit()
+                    return False
+                self.context.report(record, error)
+        self._batches.add(target.name, rows)
+        return True
+
+    async def _checked_row(self, record: SinkRecord, target: TargetTable, at: Progress) -> tuple[Insert, bytes] | None:
+        """Before it blames a record, it looks whether the table has changed."""
+        try:
+            return await self._row(record, target, at)
+        except DataError:
+            if target.is_fresh or not await target.refresh():
+                raise
+        return await self._row(record, target, at)
+
+    async def _row(self, record: SinkRecord, target: TargetTable, at: Progress) -> tuple[Insert, bytes] | None:
+        is_written = record.offset < at.end
+        if mirror := self._mirrors.get(target.name):
+            partitions = self.context.partition_count(record.original_topic)
+            on_empty = partial(self._batches.discard, target.name)
+            return await mirror.apply(record, is_written=is_written, partitions=partitions, on_empty=on_empty)
+        if is_written or is_empty_snapshot(record):
+            return None
+        if record.value is None:
+            self.context.drop(record)
+            return None
+        if isinstance(record.value, str | bytes):
+            record = record.copy()
+            try:
+                record.value, record.value_schema = msgspec.json.decode(record.value), None
+            except (ValueError, RecursionError):
+                raise DataError("the value is a string that is not JSON") from None
+        if not isinstance(record.value, dict):
+            raise DataError(f"the value must be a struct or a JSON object, not a {type(record.value).__name__}")
+        if is_change_event(record.value_schema, record.value):
+            self._warn("change events are appended as they are; set debeziumCDCEnabled=true to apply them", "op")
+        record = with_true_row(record, self.settings.round_fields, self._warn, takes_text=True)
+        row = fields_of(record.value, record.value_schema)
+        layout = await target.layout(row, known_schema(record))
+        return layout.insert, layout.joined(layout.cells(row))
+
+    async def tick(self) -> None:
+        if not len(self._batches) and not self._delivery.refused:
+            self._confirm()
+            await self._delivery.save()
+            await self._tend_mirrors()
+        elif self.now() - self._flushed_at >= self.settings.buffer_flush_time / 1000:
+            self.context.request_commit()
+
+    async def flush(self, offsets: Mapping[Place, int]) -> Mapping[Place, int]:
+        delivery = self._delivery
+        if not self._batches.planned:
+            self._confirm()
+        for mirror in self._mirrors.values():
+            await mirror.save()
+        await delivery.write()
+        while delivery.refused:
+            self.context.report(*delivery.refused.pop(0))
+        unwritten = self._batches.unwritten()
+        if delivery.is_outdated:
+            self._start_over()
+        elif unwritten:
+            self.context.request_commit()
+        else:
+            await self._tend_mirrors()
+        self._flushed_at = self.now()
+        return {place: min(offset, unwritten.get(place, offset)) for place, offset in offsets.items()}
+
+    async def close(self, partitions: Sequence[Place]) -> None:
+        if self._batches.planned or self._delivery.refused:
+            self._start_over()  # the new owner may or may not find the plan, so only the state table can decide
+        else:
+            self._confirm()
+            try:
+                await self._delivery.save()
+            except RetriableError as error:
+                _log.warning("the last commit is not noted", connector=self.context.connector, reason=str(error))
+        self._batches.close(set(partitions))
+        if not self._batches.marks:
+            self._forget_tables()
+        self._states.keep_only(topic for topic, _ in self.context.assignment.difference(partitions))
+
+    def _start_over(self) -> None:
+        self.context.rewind(self._delivery.give_up())
+        self._forget_tables()
+
+    def _forget_tables(self) -> None:
+        self._targets.clear()
+        self._mirrors.clear()
+        self._taken = None
+
+    def _confirm(self) -> None:
+        for place, offset in self.context.committed.items():
+            self._batches.confirm(place, offset)
+
+    async def _tend_mirrors(self) -> None:
+        for name, mirror in self._mirrors.items():
+            await mirror.tend(self.now())
+            if mirror.seen.copied is not None:
+                self._states.set(str(name), mirror.seen.copied)

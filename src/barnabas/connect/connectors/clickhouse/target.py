@@ -1,0 +1,98 @@
+"""One table that the sink writes to. It is created and gets columns, as far as the settings allow."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
+
+from barnabas.connect.api import RetriableError
+from barnabas.connect.connectors.clickhouse.server import Server
+from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
+from barnabas.connect.connectors.clickhouse.statements import TableName, quoted
+from barnabas.connect.connectors.clickhouse.tables import Layout, Table, new_columns
+from barnabas.connect.data import DataError, Schema
+from barnabas.runtime.logging import get_logger
+
+VERSION: Final = "_version"
+IS_DELETED: Final = "is_deleted"
+
+_log: Final = get_logger("barnabas.connect.clickhouse")
+_KNOWN_LAYOUTS: Final = 1000
+_WINDOW: Final = "non_replicated_deduplication_window = 1000"
+
+
+class TargetTable:
+    def __init__(self, name: TableName, server: Server, settings: ClickHouseSettings, connector: str) -> None:
+        self.name: Final = name
+        self._server: Final = server
+        self._settings: Final = settings
+        self._connector: Final = connector
+        self.layouts: Final[dict[tuple[Schema | None, tuple[str, ...]], Layout]] = {}
+        self._table: Table | None = None
+        self.is_fresh = False
+        """Whether the columns were read during this `put`."""
+
+    async def find(self) -> Table | None:
+        if self._table is None:
+            await self.refresh()
+            if self._table and not self._settings.mirrors and not await self._server.honours_tokens(self._table):
+                _log.warning(
+                    "the table ignores deduplication tokens, so a retry or a crash can repeat rows",
+                    connector=self._connector,
+                    table=str(self.name),
+                    remedy=f"on a current MergeTree: ALTER TABLE {self.name.sql} MODIFY SETTING {_WINDOW}",
+                )
+        return self._table
+
+    def recheck(self) -> None:
+        """Each insert reads the columns, so a new one is noticed even if unknown fields are skipped."""
+        self.is_fresh = False
+        if self._table is not None and self._server.last_columns[self.name] != self._table.columns:
+            self._table = None
+            self.layouts.clear()
+
+    async def refresh(self) -> bool:
+        """Returns whether the table has changed."""
+        before, self._table = self._table, await self._server.describe(self.name)
+        self.is_fresh = True
+        if self._table != before:
+            self.layouts.clear()
+        return self._table != before
+
+    async def ensure(self, row: Mapping[str, Any], schema: Schema | None, key: Sequence[str] = ()) -> Table:
+        """With a `key`, a new table is one for a mirror."""
+        if await self.find() is None and self._settings.auto_create:
+            columns, engine = new_columns(row, schema, key), "MergeTree ORDER BY tuple()"
+            if not columns:
+                raise DataError("the record has no field from which to create a table")
+            if key:
+                columns |= {VERSION: "UInt128", IS_DELETED: "UInt8"}
+                engine = f"ReplacingMergeTree({VERSION}, {IS_DELETED}) ORDER BY ({', '.join(map(quoted, key))})"
+            listed = ", ".join(f"{quoted(name)} {type}" for name, type in columns.items())
+            await self._server.write(
+                f"CREATE TABLE IF NOT EXISTS {self.name.sql} ({listed}) ENGINE = {engine} SETTINGS {_WINDOW}"
+            )
+        if (table := await self.find()) is None:
+            raise RetriableError(f"the table {self.name} does not exist: create it, or set auto.create=true")
+        return table
+
+    async def layout(
+        self, row: Mapping[str, Any], schema: Schema | None, default_of: Callable[[str], str] = lambda _: ""
+    ) -> Layout:
+        """`default_of` gives a new column's clause for the older rows. Raises DataError."""
+        settings, table = self._settings, await self.ensure(row, schema)
+        if not row.keys() <= table.columns.keys():
+            if not all(isinstance(name, str) for name in row):
+                raise DataError("the names of a row's fields must be strings")
+            unknown = {name: value for name, value in row.items() if name not in table.columns}
+            if settings.auto_evolve and (new := new_columns(unknown, schema)):
+                added = (f"ADD COLUMN IF NOT EXISTS {quoted(it)} {type}{default_of(it)}" for it, type in new.items())
+                await self._server.write(f"ALTER TABLE {self.name.sql} {', '.join(added)}")
+                await self.refresh()
+                table = await self.ensure(row, schema)
+        if (layout := self.layouts.get(shape := (schema, tuple(row)))) is None:
+            if len(self.layouts) > _KNOWN_LAYOUTS:
+                self.layouts.clear()
+            layout = Layout(table, shape[1], schema, settings.round_fields, skips=settings.skips_unknown_fields)
+            self.layouts[shape] = layout
+        return layout

@@ -1,0 +1,170 @@
+"""A ReplacingMergeTree equals its captured table, or the sink says that it does not."""
+
+import random
+
+import pytest
+
+from barnabas.connect import DataError, Schema, SinkRecord
+from barnabas.connect.changes.headers import COLUMNS, EPOCH, Epoch, Form, SourceColumn
+from barnabas.connect.connectors.clickhouse.sink import ClickHouseSink
+from tests.support.connect import copied_again
+from tests.support.connect.captured import MICROS
+from tests.support.connect.copied_again import Target, filled, rows
+from tests.support.connect.copied_tables import SOURCE, CapturedTable
+from tests.support.connect.drawn_copies import draw_history, draw_reads
+
+pytestmark = pytest.mark.xdist_group("clickhouse")
+
+MIRROR = {"debeziumCDCEnabled": True, "auto.create": True, "auto.evolve": True}
+
+
+class Mirrored(Target):
+    evolution = "auto.evolve"
+
+    def __init__(self, db):
+        self.db, self.table = db, f"{db.name}.t"
+
+    def driver(self, config=None, **options):
+        target = self
+
+        class Sink(ClickHouseSink):
+            def now(self):
+                return target.now
+
+        return self.db.driver(MIRROR | (config or {}), sink=Sink, **options)
+
+    def rows(self, *columns):
+        if not self.db.rows("EXISTS $.t")[0][0]:
+            return []
+        return sorted(self.db.rows(f"SELECT {', '.join(columns)} FROM $.t FINAL"))
+
+    def leftovers(self):
+        """The noted keys expire."""
+        return self.db.rows("SELECT name FROM $.barnabas_connect_state WHERE name LIKE 'key/%' AND NOT expires")
+
+
+@pytest.fixture
+def copy(db):
+    return Mirrored(db)
+
+
+class TestCopiedAgain(copied_again.Cases):
+    """Without the cases that need several tasks, or another key."""
+
+    test_a_task_that_lags_brings_no_stale_row_back = None
+    test_the_copy_follows_a_new_key = None
+    test_a_new_sink_reads_both_keys_in_any_order = None
+    test_a_key_may_be_widened_in_the_middle_of_a_snapshot = None
+
+    @pytest.mark.parametrize("seed", [0, *(pytest.param(it, marks=pytest.mark.proof) for it in range(1, 25))])
+    def test_a_drawn_history_leaves_an_equal_copy(self, copy, seed):
+        draw = random.Random(seed)
+        history = draw_history(draw)
+        with copy.driver() as driver:
+            for batch in draw_reads(draw, history):
+                if batch is None:
+                    driver.restart()
+                else:
+                    copy.send(driver, *batch)
+            driver.open(("t", 0))
+            driver.tick()
+            copy.wait(driver)
+        assert copy.rows("id", "name") == sorted(history.rows.items())
+
+
+def in_epoch(number, *records):
+    for record in records:
+        record.headers = [*record.headers, EPOCH.header(Epoch(SOURCE, 1, (number, number)))]
+    return records
+
+
+def test_updates_deletes_and_a_changed_key(copy):
+    table = CapturedTable(partitions=1)
+    events = [*filled(table, 1, 2, 3), table.write(rows(1)[0]), table.delete({"id": 2}), table.delete({"id": 3})]
+    events[-1].value = events[-1].value_schema = None
+    with copy.driver() as driver:
+        copy.send(driver, *events, table.write(rows(4)[0]))
+        assert copy.rows("id", "name") == [(1, "new"), (4, "new")]
+        driver.restart()
+        copy.send(driver, *filled(table, 2, 4))
+    assert copy.rows("id", "name") == [(1, "new"), (2, "old"), (4, "old")]
+
+
+def test_a_truncation_is_in_order_with_every_partition(copy):
+    table = CapturedTable()
+    first, second, late = in_epoch(0, *filled(table, 1, 2, 4))
+    truncate, after = in_epoch(5, table._event("t", {}), *filled(table, 3))
+    with copy.driver() as driver:
+        copy.send(driver, first)
+        copy.send(driver, second, after)
+        driver.restart()
+        copy.send(driver, late, truncate)
+    assert copy.ids() == [3]
+
+
+def test_debeziums_own_truncation_needs_one_partition(copy):
+    table = CapturedTable(partitions=1)
+    events = [*filled(table, 1), table._event("t", {}), *filled(table, 2)]
+    for event in events:
+        event.headers = ()
+    for _ in range(2):
+        with copy.driver() as driver:
+            driver.put(events)
+            driver.flush()
+        assert copy.ids() == [2]
+    with copy.driver() as driver, pytest.raises(DataError, match="several partitions"):  # noqa: PT012
+        driver.task.context.partition_count = lambda _: 2
+        driver.put([table._event("t", {})])
+
+
+@pytest.mark.parametrize("is_written", [False, True])
+def test_an_untouched_large_value_stays(copy, is_written):
+    table = CapturedTable()
+    with copy.driver() as driver:
+        driver.put([table.write({"id": 1, "name": "large", "n": 1})])
+        if is_written:
+            driver.flush()
+        copy.send(driver, table.write({"id": 1, "name": "__debezium_unavailable_value", "n": 2}, missing=("name",)))
+    assert copy.rows("name", "n") == [("large", 2)]
+
+
+@pytest.mark.parametrize(
+    ("schema", "value", "shown"),
+    [
+        (Schema("string"), "it's", "it's"),
+        (Schema("boolean"), True, "true"),
+        (MICROS, 1_000_001, "1970-01-01 00:00:01.000001"),
+    ],
+)
+def test_older_rows_get_the_default_of_a_new_column(copy, schema, value, shown):
+    header = COLUMNS.header({"v": SourceColumn("", Form.of(schema), earlier=(value, None))})
+    with copy.driver() as driver:
+        copy.send(driver, SinkRecord("t", {"id": 1}, {"id": 1}))
+        copy.send(driver, SinkRecord("t", {"id": 2, "v": None}, {"id": 2}, headers=[header], offset=1))
+    assert copy.rows("id", "toString(v)") == [(1, shown), (2, None)]
+
+
+def test_a_table_for_javas_connector_takes_changes_and_shows_stale_rows(copy):
+    columns = "id Int32, name String, _version UInt64, is_deleted UInt8"
+    copy.db.sql(f"CREATE TABLE $.t ({columns}) ENGINE = ReplacingMergeTree(_version, is_deleted) ORDER BY id")
+    copy.db.sql("INSERT INTO $.t VALUES (1, 'java', 999999, 0), (2, 'java', 999999, 0)")
+    table = CapturedTable()
+    with copy.driver() as driver:
+        copy.send(driver, *filled(table, 1))
+        assert copy.rows("id", "name") == [(1, "old"), (2, "java")]
+        copy.send(driver, *table.snapshot(*rows(1)))
+        assert copy.state(driver).state == "out of sync"
+    with copy.driver() as driver:
+        driver.open(("t", 0))
+        driver.tick()
+        assert copy.state(driver).state == "out of sync"
+
+
+@pytest.mark.parametrize(
+    ("engine", "text"),
+    [("MergeTree ORDER BY id", "must be a Replacing"), ("ReplacingMergeTree(_version) ORDER BY (id, name)", "ordered")],
+)
+def test_a_table_that_would_keep_old_versions_is_refused(copy, engine, text):
+    copy.db.sql(f"CREATE TABLE $.t (id Int32, name String, _version UInt64, is_deleted UInt8) ENGINE = {engine}")
+    with copy.driver() as driver, pytest.raises(DataError, match=text):
+        driver.put(filled(CapturedTable(), 1))
