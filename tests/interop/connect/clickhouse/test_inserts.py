@@ -6,13 +6,11 @@ import tracemalloc
 import pytest
 
 from barnabas.connect import ConnectError, DataError, RetriableError, SettingError, SinkRecord
-from tests.support.connect.clickhouse.servers import PASSWORD, relay
 from barnabas.connect.connectors.clickhouse.sink import ClickHouseSink
 from barnabas.connect.driver import SinkDriver
+from tests.support.connect.clickhouse.servers import PASSWORD, relay
 from tests.support.connect.http_server import http_server
 from tests.support.logs import capture_logs
-
-pytestmark = pytest.mark.xdist_group("clickhouse")
 
 CREATE = {"auto.create": True, "auto.evolve": True}
 TABLE = "CREATE TABLE $.t (n Int32{}) ENGINE = MergeTree ORDER BY n"

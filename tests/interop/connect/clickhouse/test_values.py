@@ -8,8 +8,6 @@ import pytest
 from barnabas.connect import ConnectError, Schema, SinkRecord
 from tests.support.connect.captured import BITS, DAY, MICROS, PRICE, ZONED, captured, polled, unscaled
 
-pytestmark = pytest.mark.xdist_group("clickhouse")
-
 CREATE = {"auto.create": True, "auto.evolve": True}
 NO = object()
 ID = "0a1b2c3d-0000-4000-8000-0123456789ab"
@@ -20,7 +18,6 @@ OF_BOTH = {
     "Float64": [(0.1 + 0.2, "0.30000000000000004"), (2**53 + 1, NO), (3, "3"), ("NaN", "nan"), ("1e999", NO)],
     "Float32": [(0.1, "0.1"), (0.123456789012, NO), (1e39, NO)],
     "Decimal(9, 2)": [(Decimal("-1.25"), "-1.25"), (0.07, "0.07"), ("1.255", NO), (10**7, NO)],
-    "Decimal(38, 1)": [(Decimal("9" * 37 + ".5"), "9" * 37 + ".5")],
     "String": [("é\0'\\\n" * 60, "é\0'\\\n" * 60), (5, "5"), ({"a": [1]}, '{"a":[1]}'), (None, NO), ("\ud800", NO)],
     "FixedString(2)": [("ab", "ab"), ("abc", NO)],
     "Date": [("2024-02-29", "2024-02-29"), ("1969-12-31", NO), ("2023-02-29", NO), ("2024-01-01 10:00:00", NO)],
@@ -39,6 +36,7 @@ OF_BOTH = {
     "Array(Nullable(Int8))": [([1, None], "[1,NULL]"), ([300], NO), (None, NO), ("1", NO)],
 }
 OF_THE_CURRENT = {
+    "Decimal(38, 1)": [(Decimal("9" * 37 + ".5"), "9" * 37 + ".5")],
     "Bool": [(False, "false"), (2, NO)],
     "Int256": [(-(2**255), str(-(2**255)))],
     "Date32": [(date(1900, 1, 1), "1900-01-01"), (date(1899, 12, 31), NO), (date(2300, 1, 1), NO)],
@@ -109,6 +107,12 @@ def test_only_a_missing_field_gets_the_default(either):
     assert either.rows("SELECT n, v FROM $.t ORDER BY n") == [(1, 2), (2, 9), (5, 6)]
 
 
+def test_null_gets_the_default_on_request(db):
+    db.sql("CREATE TABLE $.t (a Int8 DEFAULT 7, b Nullable(Int8) DEFAULT 7) ENGINE = Memory")
+    assert write(db, plain({"a": None, "b": None}), {"clickhouseSettings": "input_format_null_as_default=1"}) == {}
+    assert db.rows("SELECT * FROM $.t") == [(7, None)]
+
+
 @pytest.mark.parametrize(("skips", "refused"), [(0, [0]), (1, [])])
 def test_an_unknown_field_is_skipped_only_on_request(db, skips, refused):
     db.sql("CREATE TABLE $.t (n Int8) ENGINE = Memory")
@@ -137,7 +141,7 @@ def test_a_type_that_the_sink_lacks_is_no_records_fault(db):
 
 def test_names_stay_names(db):
     names = ["a b", "x`) y", "back\\slash", "é'?", "a.b", "select"]
-    rows = plain({name: 1 for name in names[:3]}, {name: 2 for name in names}, {"": 1}, topic="shop.my-orders")
+    rows = plain(dict.fromkeys(names[:3], 1), dict.fromkeys(names, 2), {"": 1}, topic="shop.my-orders")
     assert list(write(db, rows, CREATE)) == [2]
     assert [row[0] for row in db.rows("DESCRIBE $.`shop.my-orders`")] == names
     assert db.rows("SELECT * FROM $.`shop.my-orders` ORDER BY 1") == [(1, 1, 1, None, None, None), (2,) * 6]

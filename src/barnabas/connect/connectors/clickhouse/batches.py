@@ -8,7 +8,7 @@ with the same token and the same rows. The driver keeps this order:
 2. It inserts each batch until the server takes it or refuses it, and tells `settle`.
 3. It stores the outcomes, and only then lets offsets be committed.
 
-The next owner of a partition first repeats the stored batch that its mark names. It needs no record for that, so a batch
+A partition's next owner first repeats the stored batch that its mark names. It needs no record for that, so a batch
 may span partitions that now have different owners, and transforms need not be repeatable. It then skips the records
 before the mark. If it reads from before an offset that Kafka had confirmed, somebody has reset the offsets on purpose,
 and it skips nothing.
@@ -113,6 +113,7 @@ class Batches:
     def confirm(self, place: Place, offset: int) -> None:
         """Kafka has this committed offset."""
         if place in self.marks and self._confirmed.get(place) != offset:
+            self.read_from(place, offset)  # transforms may have dropped all records since a reset
             self._confirmed[place] = self.marks[place].committed = offset
             self._changed.add(place)
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -36,12 +37,17 @@ from barnabas.connect.data.errors import MissingKey
 
 _ENGINE: Final = re.compile(rf"\w*ReplacingMergeTree\((?:'[^']*', )*`?{VERSION}`?(?:, `?{IS_DELETED}`?)?\)")
 _WIDE: Final = ("UInt128", "UInt256")
+_LOST: Final = "a dead letter"
 _NO_NOTES: Final = RowNotes()
 _NO_TRUNCATION: Final = {
     "shared": "several tables share it",
     "too late": "it has rows from both before and after the truncation",
     "unordered": "the topic has several partitions, and its events do not say which came after the truncation",
 }
+
+
+class CannotFollow(DataError):
+    """The table is at fault, so no tolerance lets the sink skip the event."""
 
 
 class Seen(Struct):
@@ -102,7 +108,7 @@ class Mirror:
         if key and key != self._key and set(key) != set(self._key):
             if copy and self.seen.copied and self.seen.copied.skips(copy, tuple(sorted(key))):
                 return None
-            raise DataError(
+            raise CannotFollow(
                 f"{table.name} is ordered by ({table.sorting_key}), but the key is ({', '.join(key)}): "
                 "replace the table, restart the sink, and take a snapshot"
             )
@@ -113,6 +119,16 @@ class Mirror:
         if not key or not verdict or is_written:
             return None
         return await self._write(record, values, schema, copy, is_delete=row is None)
+
+    def lose(self, record: SinkRecord) -> None:
+        """The event has become a dead letter, so the table differs until the next snapshot."""
+        if (copied := self.seen.copied) is not None:
+            with suppress(DataError):  # the header itself may be what is bad
+                self.seen.copied = copied.with_hole(COPY.read(record) or Copy("", copied.newest), _LOST)
+
+    @property
+    def has_lost_events(self) -> bool:
+        return self.seen.copied is not None and _LOST in self.seen.copied.holes
 
     def _row(
         self, record: SinkRecord, row: Any, schema: Schema | None
@@ -130,7 +146,9 @@ class Mirror:
         if any(values.get(name) is None for name in key):
             raise DataError(f"the row lacks a value for its key ({', '.join(key)})")
         if VERSION in values or IS_DELETED in values:
-            raise DataError(f"the sink needs the names {VERSION} and {IS_DELETED}: rename the field with a transform")
+            raise CannotFollow(
+                f"the sink needs the names {VERSION} and {IS_DELETED}: rename the field with a transform"
+            )
         return values, known_schema(inner), key
 
     async def _load(self, table: Table) -> None:
@@ -138,7 +156,9 @@ class Mirror:
             self._table = table
             return
         if not _is_mirror(table):
-            raise DataError(f"{table.name} must be a ReplacingMergeTree({VERSION}, {IS_DELETED}) in ClickHouse 23.8+")
+            raise CannotFollow(
+                f"{table.name} must be a ReplacingMergeTree({VERSION}, {IS_DELETED}) in ClickHouse 23.8+"
+            )
         (found,) = await self._server.select(
             f"SELECT count() AS n, max(toUInt64({VERSION})) AS v FROM {table.name.sql}"
         )
@@ -172,7 +192,7 @@ class Mirror:
         elif is_truncate and not is_written:
             verdict = "unordered" if partitions > 1 else "empty"
         if verdict in _NO_TRUNCATION:
-            raise DataError(f"{self._target.name} cannot be truncated: {_NO_TRUNCATION[verdict]}")
+            raise CannotFollow(f"{self._target.name} cannot be truncated: {_NO_TRUNCATION[verdict]}")
         if verdict == "empty":
             await self._server.write(f"TRUNCATE TABLE {self._target.name.sql}")
             self._queued.clear()
@@ -293,7 +313,7 @@ def _default(record: SinkRecord, name: str, zone: str) -> str:
         type = new_columns({name: value}, known_schema(older))[name]
         encoder(type, schema, Target(False, zone))(value)
     except MISFITS as error:
-        raise DataError(f"older rows cannot get the default of the new column {name}: {error}") from None
+        raise CannotFollow(f"older rows cannot get the default of the new column {name}: {error}") from None
     shown = unsized(data)
     if "DateTime64" in type:
         shown = shown.removesuffix(b"Z")

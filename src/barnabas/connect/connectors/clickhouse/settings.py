@@ -11,7 +11,7 @@ from typing import Final, Literal
 from barnabas.client.tls.properties import NAMES
 from barnabas.connect.api import SettingError, Settings, setting
 from barnabas.connect.changes.copies import Policy
-from barnabas.connect.connectors.clickhouse.java_settings import LACKS
+from barnabas.connect.connectors.clickhouse.java_settings import HARMLESS_PROPERTY, LACKS
 from barnabas.connect.connectors.clickhouse.statements import TableName
 from barnabas.connect.connectors.copy_states import stale_rows_setting
 from barnabas.connect.connectors.exact import round_fields_setting
@@ -19,6 +19,9 @@ from barnabas.connect.connectors.exact import round_fields_setting
 _HOST: Final = re.compile(r"[\w.-]+|\[?[0-9a-fA-F:]*:[0-9a-fA-F]*:[0-9a-fA-F:.]*\]?", re.ASCII)
 _OURS: Final = ("insert_deduplication_token", "query", "query_id", "database", "user", "password")
 _NEEDED: Final = {"insert_deduplicate": "1", "wait_for_async_insert": "1", "wait_end_of_query": "1"}
+_SKIPS: Final = "input_format_skip_unknown_fields"
+_NULLS: Final = "input_format_null_as_default"
+_IDLE: Final = ("async_insert", "input_format_", "date_time_")
 _NEEDED_OFF: Final = ("input_format_allow_errors_num", "input_format_allow_errors_ratio")
 
 
@@ -44,6 +47,14 @@ class ClickHouseSettings(Settings):
     proxy_port: int = setting("Its port.", name="proxyPort", default=-1, maximum=65535, group="Server")
     clickhouse_settings: list[str] = setting(
         "Pairs of NAME=VALUE for each insert.", name="clickhouseSettings", default=[], group="Server"
+    )
+    driver_properties: str = setting(
+        "For Java's driver. Its timeouts and retries have no effect, and the rest is refused.",
+        name="jdbcConnectionProperties",
+        default="",
+        secret=True,
+        importance="low",
+        group="Server",
     )
     database: str = setting("The database of the tables.", default="default", group="Tables")
     topic_table_map: list[str] = setting(
@@ -92,18 +103,31 @@ class ClickHouseSettings(Settings):
         return _pairs("clickhouseSettings", self.clickhouse_settings)
 
     @cached_property
+    def _tables(self) -> dict[str, str]:
+        return _pairs("topic2TableMap", self.topic_table_map)
+
+    @cached_property
     def tls_properties(self) -> dict[str, str]:
         return {f"ssl.{name}": value for name, value in self.ssl.items()}
 
     @property
     def skips_unknown_fields(self) -> bool:
-        return self.insert_settings.get("input_format_skip_unknown_fields", "0").lower() in ("1", "true")
+        return self.insert_settings.get(_SKIPS, "0").lower() in ("1", "true")
+
+    @property
+    def takes_null_as_default(self) -> bool:
+        return self.insert_settings.get(_NULLS, "0").lower() in ("1", "true")
+
+    def idle(self) -> list[str]:
+        """The sink gathers and parses rows itself."""
+        names = [it for it in self.insert_settings if it.startswith(_IDLE) and it not in (_SKIPS, _NULLS)]
+        return [*names, "jdbcConnectionProperties"] if self.driver_properties else names
 
     def table_of(self, topic: str) -> TableName:
         database, parts = self.database, topic.split(self.split_char) if self.splits_topic else []
         if len(parts) == 2:
             database, topic = parts
-        return TableName(database, _pairs("topic2TableMap", self.topic_table_map).get(topic, topic))
+        return TableName(database, self._tables.get(topic, topic))
 
     def check(self) -> None:
         if not _HOST.fullmatch(self.hostname):
@@ -114,6 +138,10 @@ class ClickHouseSettings(Settings):
             raise SettingError(unknown[0], "there is no such setting")
         if self.ssl and not self.uses_tls:
             raise SettingError("ssl", "the settings for TLS need ssl=true")
+        for pair in self.driver_properties.strip().removeprefix("?").split("&"):
+            if not (HARMLESS_PROPERTY.fullmatch(pair) or (pair.lower() == "ssl=true" and self.uses_tls)):
+                problem = f"remove {pair.partition('=')[0]}; use ssl, ssl.truststore.location or clickhouseSettings"
+                raise SettingError("jdbcConnectionProperties", problem)
         if self.splits_topic and not self.split_char:
             raise SettingError("dbTopicSplitChar", "enableDbTopicSplit=true needs it")
         if not self.state_table or not self.database:

@@ -11,27 +11,31 @@ from operator import attrgetter
 from typing import Any, Final
 
 import msgspec
+from msgspec.structs import replace
 
 from barnabas.connect.api import Place, RetriableError, SettingError, Sink
 from barnabas.connect.api.tables import TableState
 from barnabas.connect.changes.copies import is_empty_snapshot
 from barnabas.connect.changes.events import is_change_event
+from barnabas.connect.changes.headers import COPY
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.clickhouse.batches import Progress, Row
 from barnabas.connect.connectors.clickhouse.delivery import Delivery
-from barnabas.connect.connectors.clickhouse.mirror import Mirror
+from barnabas.connect.connectors.clickhouse.mirror import CannotFollow, Mirror
 from barnabas.connect.connectors.clickhouse.server import Server, ServerError
 from barnabas.connect.connectors.clickhouse.settings import ClickHouseSettings
 from barnabas.connect.connectors.clickhouse.state import ServerStore, StateTable
 from barnabas.connect.connectors.clickhouse.statements import Insert, TableName
-from barnabas.connect.connectors.clickhouse.tables import fields_of
+from barnabas.connect.connectors.clickhouse.tables import fields_of, is_nullable
 from barnabas.connect.connectors.clickhouse.target import TargetTable
 from barnabas.connect.connectors.copy_states import CopyStates
 from barnabas.connect.connectors.exact import known_schema, with_true_row
 from barnabas.connect.data import DataError, SinkRecord
+from barnabas.connect.data.errors import MissingKey
 from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect.clickhouse")
+_LOST: Final = "the sink has skipped a bad event of this table. Mend the cause first"
 _ROWS: Final = 50_000
 _LOGIN_REFUSED: Final = (192, 193, 194, 516)
 
@@ -42,6 +46,7 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
     _server: Server | None = None
     _states = CopyStates("")
     """The worker may ask for the states before `start` has replaced it."""
+    _lossy: frozenset[str] = frozenset()
 
     def split(self, max_tasks: int) -> Sequence[Any]:
         """ClickHouse has no lock with which several tasks could agree on a truncation."""
@@ -65,8 +70,8 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
         keeps_state = settings.exactly_once or settings.mirrors
         if keeps_state:
             await self._state.create()
-        if settings.insert_settings.get("async_insert", "0") != "0":
-            _log.warning("async_insert has no effect, because the sink gathers rows itself", connector=name)
+        if idle := settings.idle():
+            _log.warning("these settings have no effect", connector=name, settings=idle)
         tokens = iter(partial(secrets.token_hex, 16), "")
         self._delivery = Delivery(ServerStore(server, self._state if keeps_state else None), tokens)
         self._batches = self._delivery.batches
@@ -87,7 +92,10 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
 
     @property
     def table_states(self) -> Mapping[str, TableState]:
-        return self._states.shown
+        return {
+            name: replace(state, reason=_LOST) if name in self._lossy and state.state == "out of sync" else state
+            for name, state in self._states.shown.items()
+        }
 
     def hold(self, topic: str, state: TableState | None) -> None:
         self._states.hold(topic, state)
@@ -150,14 +158,29 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
                 self._taken = first, record.offset
                 raise
             except DataError as error:
-                if not self.context.tolerant and (record is not first or place in self._batches.unwritten()):
-                    # The records before it are written and committed first, so that a user can skip this one alone.
-                    self.context.rewind({place: record.offset})
-                    self.context.request_commit()
+                if not self._give_up(record, error, place, is_first=record is first):
                     return False
-                self.context.report(record, error)
         self._batches.add(target.name, rows)
         return True
+
+    def _give_up(self, record: SinkRecord, error: DataError, place: Place, *, is_first: bool) -> bool:
+        """If the record stops its topic, those before it are committed first, so that a user can skip it alone."""
+        stops_table = isinstance(error, CannotFollow) or (isinstance(error, MissingKey) and record.header(COPY.key))
+        if self.context.tolerant and not stops_table:
+            self._report(record, error)
+            return True
+        if not is_first or place in self._batches.unwritten():
+            self.context.rewind({place: record.offset})
+            self.context.request_commit()
+            return False
+        if not stops_table:
+            self.context.report(record, error)
+        raise error
+
+    def _report(self, record: SinkRecord, error: DataError) -> None:
+        self.context.report(record, error)
+        if mirror := self._mirrors.get(self.settings.table_of(record.topic)):
+            mirror.lose(record)
 
     async def _checked_row(self, record: SinkRecord, target: TargetTable, at: Progress) -> tuple[Insert, bytes] | None:
         """Before it blames a record, it looks whether the table has changed."""
@@ -191,6 +214,9 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
             self._warn("change events are appended as they are; set debeziumCDCEnabled=true to apply them", "op")
         record = with_true_row(record, self.settings.round_fields, self._warn, takes_text=True)
         row = fields_of(record.value, record.value_schema)
+        if self.settings.takes_null_as_default:
+            columns = (await target.ensure(row, known_schema(record))).columns
+            row = {name: it for name, it in row.items() if it is not None or is_nullable(columns.get(name, ""))}
         layout = await target.layout(row, known_schema(record))
         return layout.insert, layout.joined(layout.cells(row))
 
@@ -210,7 +236,7 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
             await mirror.save()
         await delivery.write()
         while delivery.refused:
-            self.context.report(*delivery.refused.pop(0))
+            self._report(*delivery.refused.pop(0))
         unwritten = self._batches.unwritten()
         if delivery.is_outdated:
             self._start_over()
@@ -253,3 +279,4 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
             await mirror.tend(self.now())
             if mirror.seen.copied is not None:
                 self._states.set(str(name), mirror.seen.copied)
+        self._lossy = frozenset(str(name) for name, mirror in self._mirrors.items() if mirror.has_lost_events)

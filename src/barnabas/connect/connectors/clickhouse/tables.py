@@ -102,6 +102,10 @@ def new_columns(row: Mapping[str, Any], schema: Schema | None, key: Collection[s
     return types
 
 
+def is_nullable(type: str) -> bool:
+    return type.removeprefix("LowCardinality(").startswith("Nullable(")
+
+
 def _nullable(type: str) -> str:
     return type if type.startswith(("Array", "Map")) else f"Nullable({type})"
 
