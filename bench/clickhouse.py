@@ -53,7 +53,7 @@ def _configs(database: Database) -> dict[str, dict[str, object]]:
 
 def main(records: int) -> None:
     with tempfile.TemporaryDirectory(prefix="bench-") as folder, testing.kafka() as kafka, running("old") as port:
-        database, producer = Database(port), Producer({"bootstrap.servers": kafka.bootstrap})
+        database, producer = Database(port), Producer({"bootstrap.servers": kafka.bootstrap, "log_level": 0})
         settings = {"bootstrap.servers": kafka.bootstrap, "offset.storage.file.filename": "offsets", **_PLAIN_JSON}
         with WorkerProcess(Path(folder), settings) as worker:
             costs: dict[str, list[float]] = {}

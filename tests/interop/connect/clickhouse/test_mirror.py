@@ -162,7 +162,10 @@ def test_a_table_for_javas_connector_takes_changes_and_shows_stale_rows(copy):
 
 @pytest.mark.parametrize(
     ("engine", "text"),
-    [("MergeTree ORDER BY id", "must be a Replacing"), ("ReplacingMergeTree(_version) ORDER BY (id, name)", "ordered")],
+    [
+        ("ReplacingMergeTree(_version) ORDER BY id", "must be a Replacing"),
+        ("ReplacingMergeTree(_version, is_deleted) ORDER BY (id, name)", "ordered"),
+    ],
 )
 def test_a_table_that_would_keep_old_versions_is_refused(copy, engine, text):
     copy.db.sql(f"CREATE TABLE $.t (id Int32, name String, _version UInt64, is_deleted UInt8) ENGINE = {engine}")
@@ -184,3 +187,20 @@ def test_a_dead_letter_shows_in_the_state_until_a_snapshot(copy):
         driver.restart()
         copy.send(driver, *table.snapshot(*rows(1, 2**40)))
         assert (copy.ids(), copy.state(driver).state) == ([1, 2**40], "in sync")
+
+
+def test_a_dropped_table_comes_back_with_the_new_key(copy):
+    table = CapturedTable()
+    first, late = filled(table, 1, 2)
+    table.key = ("name", "id")
+    table.migrate()
+    changed = table.write({"id": 3, "name": "a`b"}, partition=1)
+    with copy.driver() as driver:
+        copy.send(driver, first)
+        with pytest.raises(DataError, match="drop the table"):
+            driver.put([changed])
+        copy.db.sql("DROP TABLE $.t")
+        driver.restart()
+        copy.send(driver, changed, late)
+        copy.send(driver, *table.snapshot(*rows(1, 2)))
+        assert (copy.rows("id", "name"), copy.state(driver).state) == ([(1, "new"), (2, "new")], "in sync")

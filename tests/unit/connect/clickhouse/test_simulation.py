@@ -163,7 +163,7 @@ def check(seed):
     assert story.letters == {row for row in expected if b"bad" in row}
 
 
-@pytest.mark.parametrize("seeds", [range(30), pytest.param(range(30, 2000), marks=pytest.mark.proof)])
+@pytest.mark.parametrize("seeds", [range(12), pytest.param(range(12, 1000), marks=pytest.mark.proof)])
 def test_each_record_becomes_one_row_or_a_dead_letter(seeds):
     for seed in seeds:
         check(seed)

@@ -51,7 +51,8 @@ class Delivery:
         batches = self.batches
         while batches.planned or (len(batches) and not self.refused and not self.is_outdated):
             if not batches.planned:
-                await self.save()
+                if self._outcomes:
+                    await self.save()
                 batches.plan()
                 self._is_plan_stored = False
             if not self._is_plan_stored:

@@ -35,7 +35,7 @@ from barnabas.connect.connectors.placeholders import check_complete
 from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.data.errors import MissingKey
 
-_ENGINE: Final = re.compile(rf"\w*ReplacingMergeTree\((?:'[^']*', )*`?{VERSION}`?(?:, `?{IS_DELETED}`?)?\)")
+_ENGINE: Final = re.compile(rf"\w*ReplacingMergeTree\((?:'[^']*', )*`?{VERSION}`?, `?{IS_DELETED}`?\)")
 _WIDE: Final = ("UInt128", "UInt256")
 _LOST: Final = "a dead letter"
 _NO_NOTES: Final = RowNotes()
@@ -110,7 +110,7 @@ class Mirror:
                 return None
             raise CannotFollow(
                 f"{table.name} is ordered by ({table.sorting_key}), but the key is ({', '.join(key)}): "
-                "replace the table, restart the sink, and take a snapshot"
+                "drop the table, restart the sink, and take a snapshot"
             )
         if not self._follows_copy(copy, tuple(sorted(key))):
             return None
@@ -302,7 +302,7 @@ def _default(record: SinkRecord, name: str, zone: str) -> str:
     if (column := (COLUMNS.read(record) or {}).get(name)) is None or column.earlier is None:
         return ""
     plain, text = column.earlier
-    schema = column.form and schema_of(column.form)
+    schema = schema_of(column.form) if column.form else None
     older = SinkRecord("", {name: schema and from_plain(name, schema, plain)})
     older.headers = COLUMNS.header({name: column}), ROW.header(RowNotes(texts={} if text is None else {name: text}))
     value = with_true_row(older, (), lambda *_: None, takes_text=True).value[name]

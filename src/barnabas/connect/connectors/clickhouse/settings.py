@@ -18,7 +18,12 @@ from barnabas.connect.connectors.exact import round_fields_setting
 
 _HOST: Final = re.compile(r"[\w.-]+|\[?[0-9a-fA-F:]*:[0-9a-fA-F]*:[0-9a-fA-F:.]*\]?", re.ASCII)
 _OURS: Final = ("insert_deduplication_token", "query", "query_id", "database", "user", "password")
-_NEEDED: Final = {"insert_deduplicate": "1", "wait_for_async_insert": "1", "wait_end_of_query": "1"}
+_NEEDED: Final = {
+    "insert_deduplicate": "1",
+    "deduplicate_insert": "enable",
+    "wait_for_async_insert": "1",
+    "wait_end_of_query": "1",
+}
 _SKIPS: Final = "input_format_skip_unknown_fields"
 _NULLS: Final = "input_format_null_as_default"
 _IDLE: Final = ("async_insert", "input_format_", "date_time_")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import groupby
 from operator import attrgetter
@@ -17,7 +18,7 @@ from barnabas.connect.api import Place, RetriableError, SettingError, Sink
 from barnabas.connect.api.tables import TableState
 from barnabas.connect.changes.copies import is_empty_snapshot
 from barnabas.connect.changes.events import is_change_event
-from barnabas.connect.changes.headers import COPY
+from barnabas.connect.changes.headers import COPY, PREFIX
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.clickhouse.batches import Progress, Row
 from barnabas.connect.connectors.clickhouse.delivery import Delivery
@@ -103,8 +104,9 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
     async def open(self, partitions: Sequence[Place]) -> None:
         await self._delivery.open({place: self._mark_name(place) for place in partitions})
         for topic in {topic for topic, _ in partitions} if self.settings.mirrors else ():
-            if await self._mirrors[(name := self._target(topic).name)].resume():
-                self._states.route(topic, str(name))
+            with suppress(ServerError):  # a transform may choose another table, and `put` meets any real error
+                if await self._mirrors[(name := self._target(topic).name)].resume():
+                    self._states.route(topic, str(name))
 
     def _mark_name(self, place: Place) -> str:
         return f"partition/{place[0]}/{place[1]}/{self.context.topic_id(place[0]).hex()}"
@@ -143,7 +145,8 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
         is_plain = not self.settings.mirrors
         for record in records:
             value, schema = record.value, record.value_schema
-            if is_plain and type(value) is dict and not record.headers and record.offset >= progress.end:
+            has_notes = record.headers and any(header.key.startswith(PREFIX) for header in record.headers)
+            if is_plain and type(value) is dict and not has_notes and record.offset >= progress.end:
                 layout = layouts.get((schema, tuple(value)))
                 if layout and (not schema or len(value) >= len(schema.fields)) and (data := layout.quickly(value)):
                     rows.append(Row(record, progress, layout.insert, data))

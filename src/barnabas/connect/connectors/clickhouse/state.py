@@ -41,7 +41,7 @@ class StateTable:
             )
 
     async def get(self, names: Collection[str]) -> dict[str, str]:
-        found, listed = {}, [literal(name) for name in names]
+        found, listed = dict[str, str](), [literal(name) for name in names]
         for first in range(0, len(listed), _NAMES_A_QUERY):
             among = ", ".join(listed[first : first + _NAMES_A_QUERY])
             sql = f"SELECT name, argMax(state, version) AS latest {self._own} AND name IN ({among}) GROUP BY name"
@@ -81,7 +81,7 @@ class ServerStore:
         name = f"batch/{token}"
         data = await self._state.data(name)  # first, because another task may settle the batch meanwhile
         text = (await self._state.get([name])).get(name, '"stored"')
-        found: Insert | Outcome = msgspec.json.decode(text, type=Insert | Outcome)  # type: ignore[call-overload]
+        found: Insert | Outcome = msgspec.json.decode(text, type=Insert | Outcome)
         return Batch(token, found, data) if isinstance(found, Insert) else found
 
     async def save(self, marks: Sequence[Mark], batches: Sequence[Batch], outcomes: Mapping[str, Outcome]) -> None:

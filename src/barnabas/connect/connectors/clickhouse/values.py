@@ -29,7 +29,7 @@ from barnabas.connect.data.text import nearest_float32, parse_number, scalar_tex
 from barnabas.schemas.times import DAY, SECOND, Infinity, Interval, Temporal
 
 Encoder = Callable[[Any], bytes]
-MISFITS: Final = (ValueError, ArithmeticError, RecursionError, DataError)
+MISFITS: Final = (ValueError, TypeError, ArithmeticError, RecursionError, DataError)
 
 _PIECE: Final = re.compile(r"""'(?:\\.|[^'\\])*'|`(?:\\.|[^`\\])*`|[(),]|[^'`(),]+""", re.DOTALL)
 _ELEMENT: Final = re.compile(r"(`(?:\\.|[^`\\])*`|\w+) (.+)", re.DOTALL)
@@ -312,9 +312,10 @@ def _collection(inner: list[str], schema: Schema | None, target: Target) -> Enco
         if value is None and target.rounds:
             return b"\0"
         if key is None:
-            return _length(len(_expect(value, list))) + b"".join(map(item, value))
-        pairs = (key(name) + fields.get(name, item)(each) for name, each in _expect(value, dict).items())
-        return _length(len(value)) + b"".join(pairs)
+            cells = [item(each) for each in _expect(value, list)]
+        else:
+            cells = [key(name) + fields.get(name, item)(each) for name, each in _expect(value, dict).items()]
+        return _length(len(cells)) + b"".join(cells)
 
     return encode
 
@@ -328,8 +329,9 @@ def _tuple(elements: list[str], schema: Schema | None, target: Target) -> Encode
     def encode(value: Any) -> bytes:
         if isinstance(value, list) and len(value) == len(parts):
             value = dict(zip(parts, value, strict=True))
-        if _expect(value, dict).keys() - parts.keys() and not target.skips_unknown:
+        given = _expect(value, dict)
+        if given.keys() - parts.keys() and not target.skips_unknown:
             raise ValueError("the value has a field that the tuple lacks")
-        return b"".join(part(value.get(name)) for name, part in parts.items())
+        return b"".join(part(given.get(name)) for name, part in parts.items())
 
     return encode
