@@ -242,12 +242,15 @@ class SinkDriver(_Driver[SinkT, SinkTaskContext]):
         reached = dict(self.positions)
         safe = self._call(self.task.flush, reached)
         self.committed.update(reached if safe is None else safe)
+        self._context.committed.update(reached if safe is None else safe)
         return dict(self.committed)
 
     def close(self, *partitions: Place) -> None:
         """Take these partitions away without a flush."""
         self._call(self.task.close, list(partitions))
         self._context.assignment -= set(partitions)
+        for place in partitions:
+            self._context.committed.pop(place, None)
         self._positions = {place: at for place, at in self.positions.items() if place not in partitions}
 
     def _start(self, surroundings: Surroundings) -> None:

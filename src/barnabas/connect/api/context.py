@@ -138,6 +138,11 @@ class SinkContext(Context, Protocol):
         """The partitions that are open."""
         ...
 
+    @property
+    def committed(self) -> Mapping[Place, int]:
+        """The offsets that Kafka has confirmed since their partitions were opened."""
+        ...
+
     def report(self, record: SinkRecord, error: Exception) -> None:
         """Give up on one record. It goes to the dead-letter topic before its offset is committed.
 

@@ -116,6 +116,7 @@ class SinkTaskContext(TaskContext):
     def __init__(self, surroundings: Surroundings) -> None:
         super().__init__(surroundings)
         self.assignment: frozenset[Place] = frozenset()
+        self.committed: Final[dict[Place, int]] = {}
         self.reports: Final[deque[tuple[SinkRecord, Exception]]] = deque()
         self.drops: Final[deque[SinkRecord]] = deque()
         self.rewinds: Final[deque[tuple[Place, int]]] = deque()

@@ -127,7 +127,7 @@ class SinkLoop:
         self._batches: deque[_Batch] = deque()
         self._positions: Final[dict[Place, int]] = {}
         """The offset after the last record that the sink has taken."""
-        self._committed: Final[dict[Place, int]] = {}
+        self._committed: Final = context.committed
         self._paused: set[Place] = set()
         self._holds_tables: Final = isinstance(self._sink, HoldsTables)
         self._keyless: Final = KeylessTopics()
