@@ -21,7 +21,8 @@ pytestmark = pytest.mark.cluster
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = (ROOT / "docs" / "operate" / "security.md").read_text(encoding="utf-8")
-SCRIPTS = re.findall(r"^```sh\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)
+SECTION = PAGE.partition("## A secure cluster without systemd")[2]
+SCRIPTS = re.findall(r"^```sh\n(.*?)^```$", SECTION, re.DOTALL | re.MULTILINE)
 OFFSETS = (0, 3, 6)
 """Each node has three ports."""
 
@@ -35,7 +36,7 @@ def run(line: str, directory: Path, stdin: str = "") -> str:
 @pytest.mark.costly
 def test_the_page_makes_a_secure_cluster(tmp_path: Path) -> None:
     ports = [free_base_port(3, 1) + offset for offset in OFFSETS]
-    make, copy, node, check = SCRIPTS[:4]
+    make, copy, node, check = SCRIPTS
     for number, port in enumerate(ports, start=1):
         make = make.replace(f"node-{number}.example", f"127.0.0.1:{port}")
     assert "Next:" in run(f"{make.strip()} --config-dir {tmp_path}/etc --data-dir {tmp_path}/data", tmp_path)

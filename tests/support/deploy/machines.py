@@ -26,7 +26,7 @@ _PYTHON = f"/usr/bin/python3.{sys.version_info.minor}"
 _STAND_IN = Path(__file__).with_name("systemd_stand_in.py")
 _PATH = "/opt/stand-ins:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _STAND_INS = {
-    "sudo": 'exec "$@"',
+    "sudo": '[ "$1" != -u ] || { user=$2; shift 2; exec runuser -u "$user" -- "$@"; }; exec "$@"',
     "systemctl": f'exec {_PYTHON} -I /opt/stand-ins/systemd.py "$@"',
     "scp": 'exec cp "$1" "$2" "$SITE/${3%:}/home/"',
     "ssh": 'exec nsenter --target "$(cat "$SITE/$2/pid")" --mount --net --pid sh -c "cd /srv && $3"',

@@ -4,6 +4,7 @@ It follows User, Group, UMask, StateDirectory, WorkingDirectory, ExecStart, Afte
 none of the units' sandboxing.
 """
 
+import fnmatch
 import json
 import os
 import re
@@ -34,6 +35,10 @@ class Unit:
             before.settled.wait()
         while not self.stopping.is_set() and self.run() not in (0, int(self.settings["RestartPreventExitStatus"])):
             self.stopping.wait(int(self.settings["RestartSec"]))
+
+    def stop(self):
+        self.stopping.set()
+        self.thread.join()
 
     def run(self):
         user, address = self.settings["User"], f"/run/systemd/{self.name}.notify"
@@ -75,13 +80,17 @@ def act(verb, *words):
         return 0
     if verb == "enable":
         return subprocess.run(["/bin/systemctl", "--root=/", "--quiet", verb, *words]).returncode
+    words = (*words[:-1], words[-1].removesuffix(".service") + ".service")
+    if verb == "stop":
+        for unit in [UNITS[name] for name in reversed(UNITS) if fnmatch.fnmatch(name, words[-1])]:
+            unit.stop()
+        return 0
     name, unit = words[-1], UNITS.get(words[-1])
     if verb == "is-active":
         return 0 if unit and unit.is_ready else 3
     assert verb in ("start", "restart"), verb
     if unit and verb == "restart":
-        unit.stopping.set()
-        unit.thread.join()
+        unit.stop()
     if not unit or not unit.thread.is_alive():
         unit = UNITS[name] = Unit(name)
         unit.thread.start()

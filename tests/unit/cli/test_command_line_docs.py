@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import ast
 import re
 import shlex
 from collections.abc import Iterator
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +24,7 @@ ON_COMMANDS += ["console/index", "console/records", "console/pipelines", "consol
 ON_COMMANDS += ["operate/move-from-kafka", "operate/topics-in-git", "connect/mirrormaker", "connect/snapshots"]
 ON_COMMANDS += ["connect/index", "connect/workers", "streams/running", "streams/state", "kubernetes/index"]
 ON_COMMANDS += ["operate/repairs", "operate/users", "connect/verify", "applications/http"]
+ON_COMMANDS += [f"operate/{name}" for name in ("retention", "monitoring", "backup", "log-directories", "upgrade-notes")]
 ON_COMMANDS += [f"sql/{path.stem}" for path in sorted((DOCS / "sql").glob("*.md"))]
 PAGE = "\n".join((DOCS / f"{name}.md").read_text(encoding="utf-8") for name in ON_COMMANDS)
 FOR_OPERATORS = [(DOCS / "operate" / name).read_text(encoding="utf-8") for name in ("deploy.md", "operations.md")]
@@ -49,8 +52,9 @@ def examples(page: str) -> Iterator[list[str]]:
     """The words of each example, without `barnabas` and without what the shell does with it."""
     text = "".join(re.findall(r"^```sh\n(.*?)^```$", page, re.DOTALL | re.MULTILINE))
     text = re.sub(r"(?<=barnabas query )([\"']).*?\1", "SQL", text)  # its parentheses are not the shell's
+    text = re.sub(r"(?m)^ssh .*|sudo (-u \w+ )?(?=barnabas )| \$(admin|standby)\b", "", text)
     for line in text.replace("\\\n", " ").splitlines():
-        for part in re.split(r" \| | > | && |; |until |/opt/barnabas/bin/(?=barnabas [a-z])|[()]", line):
+        for part in re.split(r" \| | [<>] | && |; |until |/opt/barnabas/bin/(?=barnabas [a-z])|[()]", line):
             words = shlex.split(part, comments=True)
             if words[:1] == ["barnabas"]:
                 yield words[1:]
@@ -99,10 +103,21 @@ def test_options_that_are_spoken_of_exist() -> None:
     assert set(OPTION.findall(PAGE)) - known == set()
 
 
-def test_every_check_of_the_doctor_is_named() -> None:
-    folder = Path(__file__).parents[3] / "src" / "barnabas" / "operations" / "doctor"
-    code = "".join(path.read_text(encoding="utf-8") for path in folder.glob("*.py"))
-    named = set(re.findall(r'Severity\.[A-Z]+[^"]*?,\s+f?"([a-z{}]+-[a-z-]+)"', code))
-    assert len(named) > 10
-    missing = {name for name in named if "{" not in name and f"`{name}`" not in PAGE}
-    assert missing == set()
+def checks_in(module: Path) -> Iterator[str]:
+    """A check's name is the constant that follows a severity, in a call or in a tuple."""
+    for node in ast.walk(ast.parse(module.read_text(encoding="utf-8"))):
+        values = node.args if isinstance(node, ast.Call) else node.elts if isinstance(node, ast.Tuple) else []
+        for severity, name in pairwise(values):
+            is_name = isinstance(name, ast.Constant) and re.fullmatch(r"[a-z]+(-[a-z]+)+", str(name.value))
+            if is_name and "severity" in ast.unparse(severity).lower():
+                yield name.value
+
+
+def test_every_check_of_the_doctor_has_one_row_with_a_remedy() -> None:
+    source = DOCS.parent / "src" / "barnabas"
+    modules = [path for package in source.glob("*/") for path in package.rglob("*.py")]
+    checks = {name for path in modules if "Severity." in path.read_text(encoding="utf-8") for name in checks_in(path)}
+    checks |= {"replica-skew", "leader-skew", "service-unreachable", "service-unready"}  # f-strings make these
+    findings = (DOCS / "operate" / "health.md").read_text(encoding="utf-8").partition("## The findings of doctor")[2]
+    rows = re.findall(r"^\| `([a-z-]+)` \| [^|]+ \| [^|]+ \|$", findings, re.MULTILINE)
+    assert sorted(rows) == sorted(checks)

@@ -24,7 +24,7 @@ class ApiSettings:
     has_kafka_login: bool
     users: Mapping[str, User] = field(repr=False)
     authentication_method: str = setting(
-        "With `BASIC` or `AUTO`, [Kafka's users log in](../operate/services.md#logins).", default="NONE"
+        "With `BASIC` or `AUTO`, [Kafka's users log in](../operate/services.md#authentication).", default="NONE"
     )
     users_file: str = setting(
         "A file with lines `name: password`. These users have the server's permissions.", name=USERS, default=""
