@@ -39,7 +39,7 @@ barnabas connector create views --set connector.class=Datagen --set quickstart=p
 
 
 def scripts_under(heading):
-    [section] = [each for each in re.split(r"\n#+ ", PAGE) if each.partition("\n")[0] == heading]
+    [section] = [each for each in re.split(r"\n##+ ", PAGE) if each.partition("\n")[0] == heading]
     return re.findall(r"^```sh\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
 
 
@@ -204,6 +204,7 @@ def test_the_standby_takes_over_from_its_own_backup(site):
     copied = "barnabas mirror verify main --source-config secure/client.properties $standby"
     site.run(f"until {copied} && barnabas mirror status main $standby | grep -q TOTALS; do sleep 1; done")
     site.run("until barnabas group lag billing $standby; do sleep 1; done")
+    eventually(lambda: site.records("$standby") == before[0], "the copy", pause=1)
     pause, resume = scripts_under("Back up without downtime")[0].split("# back up the standby's files\n")
     site.run(pause)
     back_up_files([site.hosts[STANDBY]])
