@@ -25,7 +25,7 @@ _PER_LISTENER: Final = ("ssl.key", "ssl.trust")
 _OF_NODES: Final = """\
 Brokers and controllers take these settings from [their file](../operate/nodes.md), from environment variables or from
 `--override`. [Where a setting belongs](../operate/deploy.md#where-a-setting-belongs) says which nodes need which. The
-schema registry has [its own settings](../applications/schema-registry.md#settings).
+schema registry has [its own settings](schema-registry.md#settings).
 
 The column "changes" says how you can change a setting:
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-_SCHEMAS: Final = "[registered schema](../applications/schema-registry.md#brokers-that-check-schemas)"
+_SCHEMAS: Final = "[registered schema](../applications/run-schema-registry.md#broker-side-schema-validation)"
 _THROTTLED: Final = "`barnabas reassign execute --throttle` sets it."
 
 MEANINGS: Final[Mapping[str, Mapping[str, str]]] = {

@@ -61,7 +61,7 @@ class BridgeSettings:
         "Otherwise, `name:password` for the registry.", name="basic.auth.user.info", default="", secret=True
     )
     dialect: str = setting(
-        "`strimzi`, `confluent` or `auto`, [where they differ](../applications/http.md#move-from-another-proxy).",
+        "`strimzi`, `confluent` or `auto`, [where they differ](bridge.md#differences-from-other-proxies).",
         name=f"{_OWN}dialect",
         default="auto",
     )
