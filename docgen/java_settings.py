@@ -13,7 +13,7 @@ from docgen import markdown
 
 _INTRODUCTION = """\
 A connector carries out the settings on [its page](../connect/index.md). Java's connectors also have these.
-A harmless one is accepted, and [the log names it](../connect/settings.md#settings-without-effect). A refused one would
+A harmless one is accepted, and [the log names it](connect.md#settings-without-effect). A refused one would
 change the result, so it may only have the value in brackets, or else be empty. Any other name is refused too."""
 
 

@@ -163,7 +163,7 @@ def test_each_metric_of_rules_and_dashboards_exists() -> None:
         [*re.findall(r"expr: (.*?)\n +(?:for|labels):", RULES.read_text(encoding="utf-8"), re.DOTALL), *queried()]
     )
     used = {re.sub("_(bucket|count)$", "", name) for name in re.findall(r"\bbarnabas_\w+", queries)}
-    page += (ROOT / "docs" / "kubernetes" / "index.md").read_text(encoding="utf-8")
+    page += (ROOT / "docs" / "reference" / "operator.md").read_text(encoding="utf-8")
     assert used <= set(re.findall(r"(?:^\||(?<=`),) `(barnabas_\w+)`", page, re.MULTILINE))
 
 

@@ -21,6 +21,7 @@ from barnabas.runtime.settings.settings import SettingsError
 from tests.support.connect.tasks import make_worker
 
 PAGE = (DOCS / "connect" / "mirrormaker.md").read_text()
+REFERENCE = (DOCS / "reference" / "mirrormaker.md").read_text()
 FILE = {
     "clusters": "a, b",
     "a.bootstrap.servers": "127.0.0.1:1",
@@ -159,4 +160,4 @@ async def test_the_example_of_the_page_is_valid():
 @pytest.mark.parametrize("settings", [MirrorSourceSettings, MirrorCheckpointSettings, MirrorHeartbeatSettings])
 def test_the_page_names_every_setting(settings):
     names = [*(each.name for each in settings.definitions() if each.kind != "prefix"), *settings.without_effect]
-    assert [name for name in names if f"`{name}`" not in PAGE] == []
+    assert [name for name in names if f"`{name}`" not in REFERENCE] == []

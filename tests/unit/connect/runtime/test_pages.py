@@ -20,6 +20,10 @@ def text_of(page):
     return (DOCS / "connect" / f"{page}.md").read_text()
 
 
+def section(page, title):
+    return (DOCS / "reference" / f"{page}.md").read_text().split(f"\n## {title}\n")[1].partition("\n## ")[0]
+
+
 def examples(page, language):
     return re.findall(rf"^```{language}\n(.*?)^```", text_of(page), re.DOTALL | re.MULTILINE)
 
@@ -52,24 +56,24 @@ async def test_the_configurations_are_valid():
 
 
 @pytest.mark.parametrize(
-    ("page", "settings"),
+    ("page", "title", "settings"),
     [
-        ("files", FileSourceSettings),
-        ("files", FileSinkSettings),
-        ("http", HttpSinkSettings),
-        ("http", WebhookSettings),
-        ("settings", ProducerSettings),
-        ("settings", ConsumerSettings),
+        ("connectors", "The file source", FileSourceSettings),
+        ("connectors", "The file sink", FileSinkSettings),
+        ("connectors", "The HTTP sink", HttpSinkSettings),
+        ("connectors", "The webhook source", WebhookSettings),
+        ("connect", "Client settings", ProducerSettings),
+        ("connect", "Client settings", ConsumerSettings),
     ],
 )
-def test_a_page_names_every_setting(page, settings):
+def test_a_page_names_every_setting(page, title, settings):
     names = [
         each.name for each in settings.definitions() if each.kind != "prefix" and each.name != "enable.auto.commit"
     ]
-    assert [name for name in names if f"`{name}`" not in text_of(page)] == []
+    assert [name for name in names if f"`{name}`" not in section(page, title)] == []
 
 
 @pytest.mark.parametrize("settings", [WorkerSettings, ProducerSettings, ConverterSettings])
 def test_one_table_has_all_settings_without_effect(settings):
-    table = text_of("settings").partition("## Settings without effect")[2].replace("*`", "`")
+    table = section("connect", "Settings without effect").replace("*`", "`")
     assert [name for name in settings.without_effect if f"`{name}`" not in table] == []
