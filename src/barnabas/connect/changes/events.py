@@ -29,6 +29,8 @@ def is_change_event(schema: Schema | None, value: Any) -> bool:
         return True
     if not value.keys() >= _ENVELOPE or not isinstance(source := value["source"], dict):
         return False
+    if source.get("connector") == "mongodb":
+        return True
     has_rows = isinstance(value["before"], dict | None) and isinstance(value["after"], dict | None)
     return has_rows and (not source or "connector" in source or "table" in source)
 

@@ -10,7 +10,7 @@ _TUNING: Final = "it only tunes the speed or the retries of Java's code"
 _NOT_READ: Final = "Java's connector does not read it either"
 _NO_CLASSES: Final = "Java classes cannot be loaded"
 
-_DEBEZIUM: Final = (
+DEBEZIUM: Final = (
     *harmless(
         _TUNING,
         """snapshot.max.threads snapshot.delay.ms streaming.delay.ms query.fetch.size slot.max.retries
@@ -63,7 +63,7 @@ POSTGRES: Final = (
     *refused("no event is skipped", "event.processing.failure.handling.mode=fail"),
     *refused("a snapshot reads whole tables as of one moment", "snapshot.locking.mode=shared"),
     *refused(_NO_CLASSES, "topic.naming.strategy=io.debezium.schema.SchemaTopicNamingStrategy"),
-    *_DEBEZIUM,
+    *DEBEZIUM,
 )
 
 MYSQL: Final = (
@@ -91,7 +91,7 @@ MYSQL: Final = (
     *refused("events would lack what it adds", "include.schema.comments=false"),
     *refused("the connector sets up its own sessions", "database.initial.statements"),
     *refused(_NO_CLASSES, "topic.naming.strategy=io.debezium.schema.DefaultTopicNamingStrategy"),
-    *_DEBEZIUM,
+    *DEBEZIUM,
 )
 
 _JDBC: Final = (

@@ -17,7 +17,7 @@ from barnabas.runtime.logging import get_logger
 
 _Mode = Literal["drop", "tombstone", "rewrite", "rewrite-with-tombstone", "delete-to-tombstone"]
 _log: Final = get_logger("barnabas.connect")
-_DELETED: Final = "__deleted"
+DELETED: Final = "__deleted"
 _PARENTS: Final = {
     **dict.fromkeys(("op", "ts_ms", "ts_us", "ts_ns"), ""),
     **dict.fromkeys(("id", "total_order", "data_collection_order"), "transaction"),
@@ -90,22 +90,22 @@ class ExtractNewRecordState(Transform[UnwrapSettings]):
     def __init__(self, settings: UnwrapSettings) -> None:
         super().__init__(settings)
         self._on_delete, self._keeps_tombstones = settings.handling()
-        self._tombstone_headers = _additions(settings.add_headers, settings.add_headers_prefix, None)
+        self._tombstone_headers = additions_of(settings.add_headers, settings.add_headers_prefix, None)
         self._plan = lru_cache(CACHED_SCHEMAS)(self._make_plan)
 
     def _make_plan(self, envelope: Schema) -> _Plan | None:
         if not is_envelope(envelope):
             return None
         row, settings = envelope.fields["after"], self.settings
-        fields = _additions(settings.add_fields, settings.add_fields_prefix, envelope)
-        marker = [(_DELETED, Schema("string", optional=True))] if self._on_delete == "rewrite" else []
+        fields = additions_of(settings.add_fields, settings.add_fields_prefix, envelope)
+        marker = [(DELETED, Schema("string", optional=True))] if self._on_delete == "rewrite" else []
         schema = with_fields(row, [*schemas_of(row).items(), *marker, *((each.name, each.schema) for each in fields)])
-        return _Plan(schema, fields, _additions(settings.add_headers, settings.add_headers_prefix, envelope))
+        return _Plan(schema, fields, additions_of(settings.add_headers, settings.add_headers_prefix, envelope))
 
     def apply(self, record: R) -> R | None:
         event, envelope = record.value, record.value_schema
         if event is None:
-            return _with_headers(record, self._tombstone_headers, {"op": "d"}) if self._keeps_tombstones else None
+            return with_headers(record, self._tombstone_headers, {"op": "d"}) if self._keeps_tombstones else None
         if envelope is None or (plan := self._plan(envelope)) is None:
             return record
         if event.get("op") == "t" and not is_empty_snapshot(record):
@@ -114,7 +114,7 @@ class ExtractNewRecordState(Transform[UnwrapSettings]):
         row = event.get("before" if is_delete else "after")
         if row is None or (is_delete and self._on_delete == "drop"):  # a truncate has neither row
             return None
-        record = _with_headers(record, plan.headers, event)
+        record = with_headers(record, plan.headers, event)
         record.topic = self._route(row) or record.topic
         if is_delete and self._on_delete != "rewrite":
             record.value_schema = envelope.fields["after"] if self._on_delete == "tombstone" else None
@@ -123,7 +123,7 @@ class ExtractNewRecordState(Transform[UnwrapSettings]):
         rewrites = self._on_delete == "rewrite"
         row = fields_of(row, plan.row, with_defaults=rewrites and self.settings.replace_null_with_default)
         if rewrites:
-            row[_DELETED] = "true" if is_delete else "false"
+            row[DELETED] = "true" if is_delete else "false"
         for addition in plan.fields:
             row[addition.name] = addition.value_in(event)
         record.value_schema, record.value = plan.row, row
@@ -136,11 +136,11 @@ class ExtractNewRecordState(Transform[UnwrapSettings]):
         return (row[name] or "").strip() if name else None
 
 
-def _additions(entries: list[str], prefix: str, envelope: Schema | None) -> list[_Addition]:
+def additions_of(entries: list[str], prefix: str, envelope: Schema | None) -> list[_Addition]:
     return [addition for entry in entries if (addition := _addition(entry, prefix, envelope))]
 
 
-def _with_headers(record: R, additions: list[_Addition], event: dict[str, Any]) -> R:
+def with_headers(record: R, additions: list[_Addition], event: dict[str, Any]) -> R:
     record = record.copy()
     if additions:
         added = (Header(each.name, each.value_in(event), each.schema) for each in additions)

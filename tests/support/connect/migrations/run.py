@@ -77,7 +77,6 @@ def _copies(life, sessions, folder):
 
 
 def connectors_of(life, name, source, sessions, folder):
-    SqlCatalog("iceberg", uri=f"sqlite:///{folder}/catalog.db").close()  # or a reader races the sink to create it
     converters = {f"{part}.converter": _CLASSES[life.converter] for part in ("key", "value")}
     if life.converter == "plain":
         converters |= {f"{each}.schemas.enable": "false" for each in converters}
@@ -88,11 +87,17 @@ def connectors_of(life, name, source, sessions, folder):
     own |= {"skipped.operations": "none", "poll.interval.ms": 100, "table.check.interval.ms": 500}
     own |= {"incremental.snapshot.chunk.size": 7, "topic.creation.default.partitions": life.partitions}
     own["topic.creation.default.replication.factor"] = 1
-    sink = {"topics.regex": rf"{name}\.\w+\.\w+", "tasks.max": min(life.partitions, 2)}
+    login = sessions[life.database].login if life.database in sessions else {}
+    configs = {name: own, **sinks_of(name, folder, life.partitions, login)}
+    return {connector: converters | config for connector, config in configs.items()}
+
+
+def sinks_of(name, folder, partitions, login):
+    SqlCatalog("iceberg", uri=f"sqlite:///{folder}/catalog.db").close()  # or a reader races the sink to create it
+    sink = {"topics.regex": rf"{name}\.\w+\.\w+", "tasks.max": min(partitions, 2)}
     sink |= {"consumer.override.metadata.max.age.ms": 1000, "consumer.override.session.timeout.ms": 6000}
     sink |= {"consumer.override.heartbeat.interval.ms": 1000}
     sink |= {"transforms": "short", "transforms.short.type": _ROUTER, "transforms.short.regex": r"\w+\.\w+\.(.*)"}
-    login = sessions[life.database].login if life.database in sessions else {}
     database = {"connector.class": "JdbcSink", "connection.url": f"jdbc:sqlite:{folder}/copy.db", **login}
     database |= {"insert.mode": "upsert", "pk.mode": "record_key", "transforms.short.replacement": "$1"}
     database |= dict.fromkeys(("delete.enabled", "truncate.enabled", "auto.create", "auto.evolve"), True)
@@ -111,5 +116,4 @@ def connectors_of(life, name, source, sessions, folder):
     lake |= {
         f"iceberg.tables.{each}-enabled": True for each in ("dynamic", "upsert-mode", "auto-create", "evolve-schema")
     }
-    configs = {name: own, f"{name}-database": sink | database, f"{name}-lake": sink | lake}
-    return {connector: converters | config for connector, config in configs.items()}
+    return {f"{name}-database": sink | database, f"{name}-lake": sink | lake}

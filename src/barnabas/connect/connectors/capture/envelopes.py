@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from barnabas.connect.api import Offsets
 from barnabas.connect.changes.headers import COPY, EPOCH, ROW, Epoch, RowNotes
+from barnabas.connect.changes.names import topic_name
 from barnabas.connect.connectors.capture import schemas
 from barnabas.connect.connectors.capture.definitions import Definition
 from barnabas.connect.connectors.capture.dialect import Dialect
@@ -16,10 +17,9 @@ from barnabas.connect.connectors.capture.hidden.records import Records
 from barnabas.connect.connectors.capture.hidden.shapes import Shapes
 from barnabas.connect.connectors.capture.hidden.suspects import Suspected, Suspects
 from barnabas.connect.connectors.capture.history import ColumnHistory, Truncations
-from barnabas.connect.connectors.capture.names import topic_name
 from barnabas.connect.connectors.capture.repair.causes import causes
 from barnabas.connect.connectors.capture.repair.ledger import Ledger
-from barnabas.connect.connectors.capture.settings import CaptureSettings
+from barnabas.connect.connectors.capture.settings import CaptureSettings, ChangeSettings
 from barnabas.connect.connectors.capture.tables import Table, Texts, Values
 from barnabas.connect.data import Header, Schema, SourceRecord
 
@@ -27,35 +27,94 @@ DEBEZIUM_VERSION: Final = "3.7.1.Final"
 """The release whose events these are. Consumers read it to tell formats apart."""
 
 
+C_co = TypeVar("C_co", bound=ChangeSettings, covariant=True)
 S_co = TypeVar("S_co", bound=CaptureSettings, covariant=True)
 
 
-class Envelopes(Generic[S_co]):
+class Events(Generic[C_co]):
     """Times are microseconds since 1970. Records may share parts, because nobody changes a record."""
 
-    def __init__(self, settings: S_co, dialect: Dialect, run_id: str) -> None:
+    def __init__(self, settings: C_co, connector: str, run_id: str) -> None:
         self.settings: Final = settings
-        self.dialect: Final = dialect
-        context = {"connectorLogicalName": settings.topic_prefix, "taskId": "0", "connectorName": self.dialect.name}
+        self._connector: Final = connector
+        context = {"connectorLogicalName": settings.topic_prefix, "taskId": "0", "connectorName": connector}
         headers = (
             Header(f"__debezium.context.{name}", value, Schema("string"))
             for name, value in (context | {"runId": run_id}).items()
         )
         self._headers: Final = tuple(headers) if settings.extended_headers_enabled else ()
         self.history: Final = ColumnHistory(settings.topic_prefix)
-        self.hidden: Final = Records(self.history)
-        self.suspects: Final = Suspects(settings, self.hidden)
-        self.shapes: Final = Shapes(settings, self.hidden, self.suspects)
         self.ledger: Final = Ledger(settings, self.history)
         self.truncations: Truncations | None = None
         """None if no event tells of truncations."""
-        self._shared: Final[dict[str, tuple[Header, Truncations | None, int, tuple[Header, ...]]]] = {}
+        self._shared: Final[dict[str, tuple[Header | None, Truncations | None, int, tuple[Header, ...]]]] = {}
         self.set_clock(0)
 
     def recall(self, offsets: Offsets) -> None:
         """Takes the connector's stored notes."""
-        server = self.settings.topic_prefix
         self.history.stored.update(offsets)
+
+    def set_clock(self, now: int) -> None:
+        """The following records say that they were made at this time."""
+        self.now, self._millis = now, now // 1000
+        self.ledger.now = self._millis
+        self._blank: Values = dict.fromkeys(("before", "after", "source", "transaction", "op"))
+        self._blank |= {"ts_ms": self._millis, "ts_us": now, "ts_ns": now * 1000}
+
+    def common_source(self, time: int, database: str) -> Values:
+        """The fields of `source` that every database has."""
+        return {
+            "version": DEBEZIUM_VERSION,
+            "connector": self._connector,
+            "name": self.settings.topic_prefix,
+            "ts_ms": time // 1000,
+            "snapshot": "false",
+            "db": database,
+            "sequence": None,
+            "ts_us": time,
+            "ts_ns": time * 1000,
+        }
+
+    def headers_of(self, topic: str, table: object, columns: Header | None = None) -> tuple[Header, ...]:
+        """`str` gives the table's name. The worker converts a tuple only once while it stays the same."""
+        shared, truncations, ledger = self._shared.get(topic), self.truncations, self.ledger
+        if shared and shared[0] is columns and shared[1] is truncations and shared[2] == ledger.version:
+            return shared[3]
+        name = f"{self.settings.topic_prefix}.{table}"
+        copy = replace(ledger.header(str(table)), table=name)
+        headers = [*self._headers, *([columns] if columns else ()), COPY.header(copy)]
+        if truncations is not None:
+            last = truncations.last.get(str(table), (0, 0))
+            headers.append(EPOCH.header(Epoch(name, truncations.era, last)))
+        made = tuple(headers) if self._headers else ()
+        self._shared[topic] = columns, truncations, ledger.version, made
+        return made
+
+    def tombstone(self, delete: SourceRecord) -> SourceRecord:
+        return SourceRecord(delete.topic, None, delete.key, None, delete.key_schema, delete.headers)
+
+    def heartbeat(self) -> SourceRecord:
+        topic = self._topic(self.settings.topic_heartbeat_prefix, self.settings.topic_prefix)
+        key = {"serverName": self.settings.topic_prefix}
+        return SourceRecord(topic, {"ts_ms": self._millis}, key, schemas.HEARTBEAT, schemas.HEARTBEAT_KEY, partition=0)
+
+    def _topic(self, *parts: str) -> str:
+        return topic_name(self.settings.topic_delimiter, *parts)
+
+
+class Envelopes(Events[S_co]):
+    """For tables that have columns."""
+
+    def __init__(self, settings: S_co, dialect: Dialect, run_id: str) -> None:
+        super().__init__(settings, dialect.name, run_id)
+        self.dialect: Final = dialect
+        self.hidden: Final = Records(self.history)
+        self.suspects: Final = Suspects(settings, self.hidden)
+        self.shapes: Final = Shapes(settings, self.hidden, self.suspects)
+
+    def recall(self, offsets: Offsets) -> None:
+        super().recall(offsets)
+        server = self.settings.topic_prefix
         self.hidden.start(server, is_new=offsets.get({"server": server}) is None)
         self.suspects.start()
 
@@ -89,27 +148,6 @@ class Envelopes(Generic[S_co]):
 
         self.ledger.admitted(table, on_trial)
 
-    def set_clock(self, now: int) -> None:
-        """The following records say that they were made at this time."""
-        self.now, self._millis = now, now // 1000
-        self.ledger.now = self._millis
-        self._blank: Values = dict.fromkeys(("before", "after", "source", "transaction", "op"))
-        self._blank |= {"ts_ms": self._millis, "ts_us": now, "ts_ns": now * 1000}
-
-    def common_source(self, time: int, database: str) -> Values:
-        """The fields of `source` that every database has."""
-        return {
-            "version": DEBEZIUM_VERSION,
-            "connector": self.dialect.name,
-            "name": self.settings.topic_prefix,
-            "ts_ms": time // 1000,
-            "snapshot": "false",
-            "db": database,
-            "sequence": None,
-            "ts_us": time,
-            "ts_ns": time * 1000,
-        }
-
     def read(self, table: Table, row: Texts, source: Values) -> SourceRecord:
         """A row of the snapshot."""
         key, after = table.key_and_value(row)
@@ -135,27 +173,12 @@ class Envelopes(Generic[S_co]):
         value = self._blank.copy()
         value["before"], value["after"] = before, after
         value["source"], value["op"] = source, operation
-        headers = self._headers_of(table)
+        headers = self.headers_of(table.topic, table.definition, table.columns_header)
         if notes is not None and headers:
             headers = (*headers, ROW.header(notes))
         if header is not None:
             headers = (header, *headers)
         return SourceRecord(table.topic, value, key, table.envelope_schema, table.key_schema if key else None, headers)
-
-    def _headers_of(self, table: Table) -> tuple[Header, ...]:
-        """The worker converts a tuple only once while it stays the same."""
-        shared, truncations, ledger = self._shared.get(table.topic), self.truncations, self.ledger
-        if shared and shared[0] is table.columns_header and shared[1] is truncations and shared[2] == ledger.version:
-            return shared[3]
-        name = f"{self.settings.topic_prefix}.{table.definition}"
-        copy = replace(ledger.header(str(table.definition)), table=name)
-        headers = [*self._headers, table.columns_header, COPY.header(copy)]
-        if truncations is not None:
-            last = truncations.last.get(str(table.definition), (0, 0))
-            headers.append(EPOCH.header(Epoch(name, truncations.era, last)))
-        made = tuple(headers) if self._headers else ()
-        self._shared[table.topic] = table.columns_header, truncations, ledger.version, made
-        return made
 
     def written(self, table: Table, code: str, row: Texts, source: Values) -> SourceRecord:
         key, after = table.key_and_value(row)
@@ -201,9 +224,6 @@ class Envelopes(Generic[S_co]):
             return [delete, self.tombstone(delete)]
         return [delete]
 
-    def tombstone(self, delete: SourceRecord) -> SourceRecord:
-        return SourceRecord(delete.topic, None, delete.key, None, delete.key_schema, delete.headers)
-
     def boundary(self, transaction_id: str, time: int, counts: Mapping[str, int] | None) -> SourceRecord:
         """A transaction's BEGIN. With the number of its events for each table, it is the END."""
         tables: Sequence[Values] | None = None
@@ -218,11 +238,3 @@ class Envelopes(Generic[S_co]):
         }
         topic = self._topic(self.settings.topic_prefix, self.settings.topic_transaction)
         return SourceRecord(topic, value, {"id": transaction_id}, schemas.BOUNDARY, schemas.BOUNDARY_KEY)
-
-    def heartbeat(self) -> SourceRecord:
-        topic = self._topic(self.settings.topic_heartbeat_prefix, self.settings.topic_prefix)
-        key = {"serverName": self.settings.topic_prefix}
-        return SourceRecord(topic, {"ts_ms": self._millis}, key, schemas.HEARTBEAT, schemas.HEARTBEAT_KEY, partition=0)
-
-    def _topic(self, *parts: str) -> str:
-        return topic_name(self.settings.topic_delimiter, *parts)

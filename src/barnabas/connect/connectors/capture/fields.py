@@ -15,10 +15,10 @@ from msgspec.structs import replace
 from barnabas.connect.api import FatalError
 from barnabas.connect.changes.events import to_plain
 from barnabas.connect.changes.headers import Form, SourceColumn
+from barnabas.connect.changes.names import field_name
 from barnabas.connect.connectors.capture.codec import Codec, ColumnType, UnknownLabel
 from barnabas.connect.connectors.capture.definitions import Column, Toast
 from barnabas.connect.connectors.capture.dialect import Dialect
-from barnabas.connect.connectors.capture.names import field_name
 from barnabas.connect.connectors.capture.settings import CaptureSettings
 from barnabas.connect.data import Schema
 from barnabas.runtime.logging import get_logger

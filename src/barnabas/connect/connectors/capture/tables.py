@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from barnabas.connect.api import FatalError
 from barnabas.connect.changes.headers import COLUMNS, RowNotes, SourceColumn
+from barnabas.connect.changes.names import field_name, schema_name, topic_name
 from barnabas.connect.connectors.capture.definitions import Column, Definition, Toast
 from barnabas.connect.connectors.capture.dialect import Dialect
 from barnabas.connect.connectors.capture.fields import Field
-from barnabas.connect.connectors.capture.names import field_name, schema_name, topic_name
 from barnabas.connect.connectors.capture.schemas import envelope_schema
 from barnabas.connect.connectors.capture.settings import CaptureSettings
 from barnabas.connect.data import Header, Schema

@@ -10,15 +10,16 @@ from barnabas.connect.api import ConnectError, FatalError, Json, Offsets, Retria
 from barnabas.connect.api.signals import SignalledSource
 from barnabas.connect.api.tables import TableState
 from barnabas.connect.changes.headers import COPY
-from barnabas.connect.connectors.capture.envelopes import Envelopes
+from barnabas.connect.connectors.capture.envelopes import Envelopes, Events
 from barnabas.connect.connectors.capture.history import Truncations
 from barnabas.connect.connectors.capture.incremental.snapshots import Snapshots
 from barnabas.connect.connectors.capture.incremental.state import State
 from barnabas.connect.connectors.capture.repair.causes import GAP
-from barnabas.connect.connectors.capture.settings import CaptureSettings
+from barnabas.connect.connectors.capture.settings import CaptureSettings, ChangeSettings
 from barnabas.connect.data import SourceRecord
 from barnabas.runtime.logging import get_logger
 
+C = TypeVar("C", bound=ChangeSettings)
 S = TypeVar("S", bound=CaptureSettings)
 
 _log: Final = get_logger("barnabas.connect.capture")
@@ -28,14 +29,14 @@ class Stopping(Exception):
     """The task was asked to stop while it waited for the server."""
 
 
-class CaptureSource(SignalledSource[S]):
+class ChangeSource(SignalledSource[C]):
     exactly_once = True
     poll_interval = 0.0
     """A poll waits on the server's socket."""
     sends_messages = False
     """The worker sets it before `start` if a transform takes the rows for messages, as those of an outbox."""
 
-    def __init__(self, settings: S, envelopes: Envelopes[S], parse_offset: Callable[[Json], object]) -> None:
+    def __init__(self, settings: C, envelopes: Events[C], parse_offset: Callable[[Json], object]) -> None:
         super().__init__(settings)
         self._partition: Final[Json] = {"server": settings.topic_prefix}
         self._shared: Final = envelopes
@@ -62,19 +63,6 @@ class CaptureSource(SignalledSource[S]):
                 self._parse_offset(offset)
                 Truncations.from_offset(offset)
                 State.from_offset(offset)
-
-    @property
-    def on_key_change(self) -> str:
-        """With this, the worker keeps the schemas of keys."""
-        return self.settings.key_change_handling_mode or ("warn" if self._shared.ledger.mode == "repair" else "fail")
-
-    @property
-    def needs_notes_of_others(self) -> bool:
-        """With this, the worker calls `inherit` before `start`."""
-        return bool(self.settings.hiding_patterns())
-
-    def inherit(self, notes: Sequence[Offsets]) -> None:
-        self._shared.shapes.notes_of_others = notes
 
     def leave_out(self, record: SourceRecord, stage: str) -> Offsets | None:
         """The worker cannot convert this event. If its table waits alone, returns the offsets that say so."""
@@ -159,13 +147,11 @@ class CaptureSource(SignalledSource[S]):
                 tell(f"a table is {state.state}", connector=self.context.connector, **facts)
         self.table_states = states
 
-    def _heartbeats(self, run: Callable[[str], object]) -> list[SourceRecord]:
-        interval, query = self.settings.heartbeat_interval_ms / 1000, self.settings.heartbeat_action_query
+    def _due_heartbeats(self) -> list[SourceRecord]:
+        interval = self.settings.heartbeat_interval_ms / 1000
         if not interval or time.monotonic() < self._next_heartbeat:
             return []
         self._next_heartbeat = time.monotonic() + interval
-        if query:
-            run(query)
         return [self._shared.heartbeat()]
 
     def _failure(self, text: str, *, is_passing: bool) -> ConnectError:
@@ -174,3 +160,29 @@ class CaptureSource(SignalledSource[S]):
         if is_passing and self._has_connected:
             return RetriableError(text, after=None if wait is None else wait / 1000)
         return ConnectError(text)
+
+
+class CaptureSource(ChangeSource[S]):
+    """For a database whose tables have columns."""
+
+    def __init__(self, settings: S, envelopes: Envelopes[S], parse_offset: Callable[[Json], object]) -> None:
+        super().__init__(settings, envelopes, parse_offset)
+        self._shapes: Final = envelopes.shapes
+
+    @property
+    def on_key_change(self) -> str:
+        """With this, the worker keeps the schemas of keys."""
+        return self.settings.key_change_handling_mode or ("warn" if self._shared.ledger.mode == "repair" else "fail")
+
+    @property
+    def needs_notes_of_others(self) -> bool:
+        """With this, the worker calls `inherit` before `start`."""
+        return bool(self.settings.hiding_patterns())
+
+    def inherit(self, notes: Sequence[Offsets]) -> None:
+        self._shapes.notes_of_others = notes
+
+    def _heartbeats(self, run: Callable[[str], object]) -> list[SourceRecord]:
+        if (due := self._due_heartbeats()) and self.settings.heartbeat_action_query:
+            run(self.settings.heartbeat_action_query)
+        return due

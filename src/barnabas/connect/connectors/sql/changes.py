@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, Literal, NamedTuple
 
+from barnabas.connect.changes.documents import is_document_event, with_rows
 from barnabas.connect.changes.events import is_change_event, typed_fields
 from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes, SourceColumn
 from barnabas.connect.connectors.cautions import Warn
@@ -56,10 +57,11 @@ class Changes:
     def of(self, record: SinkRecord) -> Change | None:
         """None for a record that changes nothing. Raises DataError."""
         settings, table = self._settings, self.table(record.topic)
-        schema, row = record.value_schema, record.value
         columns, notes = COLUMNS.read(record) or {}, ROW.read(record) or _NO_NOTES
-        if notes.superseded and settings.delete_enabled:
+        if notes.superseded and (settings.delete_enabled or is_document_event(record.value)):
             return None
+        record = with_rows(record)
+        schema, row = record.value_schema, record.value
         if is_change_event(schema, row):
             if row["op"] == "t":
                 return Change(table, "truncate", (), {})

@@ -16,8 +16,8 @@ from barnabas.connect.connectors.capture.incremental.signals import Signal, obey
 from barnabas.connect.connectors.capture.incremental.state import Job, Refused, State, Unsortable
 from barnabas.connect.connectors.capture.repair.causes import Need
 from barnabas.connect.connectors.capture.repair.ledger import Ledger
-from barnabas.connect.connectors.capture.settings import CaptureSettings
-from barnabas.connect.connectors.capture.tables import Table, Texts
+from barnabas.connect.connectors.capture.settings import ChangeSettings
+from barnabas.connect.connectors.capture.tables import Texts
 from barnabas.connect.data import SourceRecord
 from barnabas.runtime.logging import get_logger
 
@@ -51,7 +51,7 @@ class Reader(Protocol):
         """An estimate of its rows."""
         ...
 
-    def adopt(self, chunk: Chunk) -> Table:
+    def adopt(self, chunk: Chunk) -> object:
         """Called where the chunk joins the stream. Raises FatalError if the table can have no events."""
         ...
 
@@ -63,7 +63,7 @@ class Snapshots:
 
     _reader: Reader
 
-    def __init__(self, settings: CaptureSettings, inbox: Inbox, ledger: Ledger) -> None:
+    def __init__(self, settings: ChangeSettings, inbox: Inbox, ledger: Ledger) -> None:
         self._ledger: Final = ledger
         self._settings: Final = settings
         self._inbox: Final = inbox

@@ -22,7 +22,7 @@ from barnabas.connect.changes.headers import Copy
 from barnabas.connect.connectors.capture.hidden.suspects import Suspected
 from barnabas.connect.connectors.capture.history import ColumnHistory
 from barnabas.connect.connectors.capture.repair.causes import JOINED, Cause, Need
-from barnabas.connect.connectors.capture.settings import CaptureSettings, matches
+from barnabas.connect.connectors.capture.settings import ChangeSettings, matches
 
 T = TypeVar("T")
 
@@ -54,7 +54,7 @@ class _Entry(Struct, frozen=True, omit_defaults=True):
 
 
 class Ledger:
-    def __init__(self, settings: CaptureSettings, history: ColumnHistory) -> None:
+    def __init__(self, settings: ChangeSettings, history: ColumnHistory) -> None:
         self._settings: Final = settings
         self._history: Final = history
         self.tracks: Final = lru_cache(None)(self._tracks)
@@ -221,7 +221,7 @@ class Ledger:
             return make(False)
         has_stale_rows = total == 0 and entry.has_rows and entry.removal == number
         if total is not None:
-            rest = max(total * 1000 // self._settings.table_repair_cascade_rows_per_second, _SHORTEST_REST)
+            rest = max(self._settings.rest_after(total), _SHORTEST_REST)
             self._keep(table, replace(entry, phase="ended", rows=total, rests_until=self.now + rest))
         self._reading, self.version = table, self.version + 1
         try:

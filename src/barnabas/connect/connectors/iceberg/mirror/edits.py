@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, Final, Literal, NamedTuple
 
 from barnabas.connect.changes.copies import is_empty_snapshot
+from barnabas.connect.changes.documents import with_rows
 from barnabas.connect.changes.events import is_change_event
 from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes
 from barnabas.connect.connectors.exact import inner_schema, known_schema
@@ -39,10 +40,11 @@ class Edits:
 
     def of(self, record: SinkRecord) -> Edit:
         """Raises DataError."""
-        schema, row, before = record.value_schema, record.value, None
         notes = ROW.read(record) or _NO_NOTES
         if notes.superseded:
             return Edit("skip", record)
+        record = with_rows(record)
+        schema, row, before = record.value_schema, record.value, None
         if row is None:
             return Edit("skip" if record.key is None else "delete", record)
         if is_event := is_change_event(schema, row):

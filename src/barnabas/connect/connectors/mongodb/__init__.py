@@ -1,0 +1,1 @@
+"""Change capture from MongoDB, with the settings and events of Debezium's connector."""

@@ -1,0 +1,68 @@
+"""Where the connector goes on. It has the fields of Debezium's offset."""
+
+from __future__ import annotations
+
+from base64 import b64decode, b64encode
+from collections.abc import Mapping
+from typing import Any
+
+import bson
+from bson import CodecOptions, DatetimeConversion, Timestamp
+from bson.errors import BSONError
+from msgspec import Struct
+
+from barnabas.connect.api import Json
+
+CODEC: CodecOptions[dict[str, Any]] = CodecOptions(
+    datetime_conversion=DatetimeConversion.DATETIME_MS, unicode_decode_error_handler="replace"
+)
+"""Python's own dates end with the year 9999."""
+
+
+class Progress(Struct, frozen=True):
+    """Of the first snapshot, which reads the collections in the order of their names."""
+
+    collection: str = ""
+    after: str | None = ""
+    """The last `_id` that was sent, packed. None at the collection's end."""
+
+
+class Position(Struct, frozen=True):
+    time: Timestamp
+    """The stream has passed no later change. Without a token it goes on just after this time."""
+    token: Mapping[str, Any] | None = None
+    snapshot: Progress | None = None
+
+    def to_offset(self) -> Json:
+        offset: dict[str, Any] = {"sec": self.time.time, "ord": self.time.inc}
+        if self.token is not None:
+            offset["resume_token"] = packed(self.token)
+        if (progress := self.snapshot) is not None:
+            offset |= {"initsync": True, "snapshot": True}
+            offset |= {"snapshot_collection": progress.collection, "snapshot_after": progress.after}
+        return offset
+
+    @staticmethod
+    def from_offset(offset: Json) -> Position:
+        """Raises ValueError."""
+        try:
+            time, token = Timestamp(offset["sec"], max(offset["ord"], 0)), offset.get("resume_token")
+            progress = Progress(str(offset.get("snapshot_collection", "")), offset.get("snapshot_after", ""))
+            if progress.after:
+                unpacked(progress.after)
+            return Position(time, _token(token) if token else None, progress if offset.get("initsync") else None)
+        except (KeyError, TypeError, ValueError, BSONError):
+            raise ValueError("an offset needs the numbers sec and ord, and may have a resume_token") from None
+
+
+def packed(document: Mapping[str, Any]) -> str:
+    return b64encode(bson.encode(document, codec_options=CODEC)).decode()
+
+
+def unpacked(text: str) -> dict[str, Any]:
+    return bson.decode(b64decode(text, validate=True), CODEC)
+
+
+def _token(text: str) -> dict[str, Any]:
+    """Debezium 2 stored only the token's hexadecimal digits."""
+    return unpacked(text) if str(text).strip("0123456789ABCDEF") else {"_data": text}

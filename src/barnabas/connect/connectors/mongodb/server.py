@@ -1,0 +1,183 @@
+"""All that the connector asks of MongoDB."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Generator, Iterator, Mapping
+from typing import Any, Final, TypeAlias
+
+from bson import Timestamp
+from pymongo import MongoClient
+from pymongo.collection import Collection
+from pymongo.errors import ConfigurationError, ConnectionFailure, OperationFailure, PyMongoError
+from pymongo.read_concern import ReadConcern
+from pymongo.uri_parser import split_options
+
+from barnabas.connect.connectors.mongodb.position import CODEC, Position
+from barnabas.connect.connectors.mongodb.settings import MongodbSettings
+from barnabas.runtime.logging import get_logger
+
+Document: TypeAlias = dict[str, Any]
+
+WRITES: Final = ("insert", "update", "replace", "delete")
+_DDL: Final = ("create", "drop", "rename", "dropDatabase", "invalidate")
+_LONGEST_WAIT_MS: Final = 100
+"""The driver does not tell where a response ends, so a batch is over only when a request for more finds nothing."""
+_GAPS: Final = (136, 280, 286)
+"""CappedPositionLost, ChangeStreamFatalError and ChangeStreamHistoryLost."""
+_PASSING: Final = (6, 7, 43, 50, 63, 89, 91, 133, 134, 150, 175, 189, 234, 237, 262, 9001, 11600, 11601, 11602, 13388)
+"""Elections, shutdowns, and cursors that the server has ended."""
+
+_log: Final = get_logger("barnabas.connect.mongodb")
+
+
+def is_gap(error: PyMongoError) -> bool:
+    return isinstance(error, OperationFailure) and error.code in _GAPS
+
+
+def is_passing(error: PyMongoError) -> bool:
+    return isinstance(error, ConnectionFailure) or (isinstance(error, OperationFailure) and error.code in _PASSING)
+
+
+def text_of(error: PyMongoError) -> str:
+    """Without the whole response, and without the driver's picture of the servers."""
+    return str(error).partition(", full error:")[0].partition(", Topology Description:")[0]
+
+
+class Server:
+    """Reads see only what a majority has, so no failover takes back what was sent."""
+
+    def __init__(self, settings: MongodbSettings) -> None:
+        self._settings: Final = settings
+        self._client: Final = _client(settings)
+
+    def close(self) -> None:
+        self._client.close()
+
+    def unfitness(self) -> str | None:
+        hello = self._client.admin.command("hello")
+        if "setName" not in hello and hello.get("msg") != "isdbgrid":
+            return "change streams need a replica set, which may have one member. Start mongod with --replSet"
+        if self._client.server_info()["versionArray"] < [6, 0, 9]:
+            return "the connector needs MongoDB 6.0.9 or later"
+        return None
+
+    def now(self) -> Timestamp:
+        time: Timestamp = self._client.admin.command("ping")["operationTime"]
+        return time
+
+    def collections(self) -> list[str]:
+        """Those that are captured, sorted."""
+        settings, names = self._settings, []
+        target = settings.capture_target.partition(".")[0]
+        for database in filter(settings.includes_database, [target] if target else self._client.list_database_names()):
+            for each in self._client[database].list_collections(nameOnly=True, authorizedCollections=True):
+                if not settings.includes_collection(name := f"{database}.{each['name']}"):
+                    continue
+                if each["type"] == "collection":
+                    names.append(name)
+                elif each["type"] == "timeseries":
+                    _log.warning("a time series is left out, because it has no change stream", collection=name)
+        return sorted(names)
+
+    def size(self, name: str) -> int:
+        return self._collection(name).estimated_document_count()
+
+    def documents(self, name: str, first: Document | None, most: int, time: Timestamp) -> Generator[Document]:
+        """From the `_id` in `first` on, and with all changes up to `time`.
+
+        It walks the index, because $gt would find only the ids of the same type.
+        """
+        order = [("_id", 1)]
+        with self._session(time) as session:
+            cursor = self._collection(name).find(sort=order, hint=order, limit=most, batch_size=most, session=session)
+            with cursor:
+                yield from cursor if first is None else cursor.min(list(first.items()))
+
+    def current(self, name: str, key: Document, time: Timestamp) -> Document | None:
+        with self._session(time) as session:
+            return self._collection(name).find_one({field: {"$eq": it} for field, it in key.items()}, session=session)
+
+    def changes(self, start: Position) -> Generator[tuple[Document | None, Mapping[str, Any] | None]]:
+        """Each whole event, or None after a short silence. Both come with the token to resume after them."""
+        settings, target = self._settings, self._settings.capture_target
+        watched = self._collection(target) if "." in target else self._client[target] if target else self._client
+        after = "whenAvailable" if settings.capture_mode_full_update_type == "post_image" else "updateLookup"
+        token = start.token
+        while True:  # a stream ends when its own database or collection is dropped
+            with watched.watch(
+                [{"$match": _wanted(settings)}, {"$changeStreamSplitLargeEvent": {}}],
+                full_document=after if settings.has_whole_updates else None,
+                full_document_before_change="whenAvailable" if settings.has_pre_images else None,
+                start_after=token,
+                start_at_operation_time=None if token else Timestamp(start.time.time, start.time.inc + 1),
+                max_await_time_ms=min(settings.poll_interval_ms, _LONGEST_WAIT_MS),
+                batch_size=settings.max_batch_size,
+                show_expanded_events=True,
+            ) as stream:
+                parts: Document = {}
+                while stream.alive:
+                    if (event := stream.try_next()) is None:
+                        token = token if parts else stream.resume_token
+                    elif split := event.get("splitEvent"):
+                        parts |= event
+                        if split["fragment"] < split["of"]:
+                            continue
+                        event, parts = parts, {}
+                    yield event, (token := token if event is None else event["_id"])
+
+    def _collection(self, name: str) -> Collection[Document]:
+        database, _, collection = name.partition(".")
+        return self._client[database].get_collection(collection, read_concern=ReadConcern("majority"))
+
+    @contextlib.contextmanager
+    def _session(self, time: Timestamp) -> Iterator[Any]:
+        with self._client.start_session(causal_consistency=True) as session:
+            session.advance_operation_time(time)
+            yield session
+
+
+def _wanted(settings: MongodbSettings) -> Document:
+    """It only spares the network and the server's lookups. The connector checks each name again."""
+    tests: list[Document] = []
+    for name, included, excluded in (
+        ("$ns.db", settings.database_include_list, settings.database_exclude_list),
+        ({"$concat": ["$ns.db", ".", "$ns.coll"]}, settings.collection_include_list, settings.collection_exclude_list),
+    ):
+        if patterns := included or excluded:
+            test = {"$regexMatch": {"input": name, "regex": f"^(?:{'|'.join(patterns)})$", "options": "i"}}
+            tests.append(test if included else {"$not": [test]})
+    wanted = [{"operationType": {"$in": _DDL}}, {"operationType": {"$in": WRITES}, "$expr": {"$and": tests}}]
+    if settings.signal_table:
+        database, _, collection = settings.signal_table.partition(".")
+        wanted.append({"operationType": "insert", "ns.db": database, "ns.coll": collection})
+    return {"$or": wanted}
+
+
+def _client(settings: MongodbSettings) -> MongoClient[Document]:
+    """As in Debezium, an option of the connection string wins over a setting."""
+    url, given = settings.mongodb_connection_string, settings.url_options
+    options: dict[str, Any] = {
+        "username": settings.mongodb_user,
+        "password": settings.mongodb_password,
+        "authSource": settings.mongodb_authsource,
+        "tls": settings.mongodb_ssl_enabled and "ssl" not in given,
+        "tlsAllowInvalidHostnames": settings.mongodb_ssl_invalid_hostname_allowed,
+        "tlsCAFile": str(settings.mongodb_ssl_truststore or ""),
+        "tlsCertificateKeyFile": str(settings.mongodb_ssl_keystore or ""),
+        "tlsCertificateKeyFilePassword": settings.mongodb_ssl_keystore_password,
+        "connectTimeoutMS": settings.mongodb_connect_timeout_ms,
+        "serverSelectionTimeoutMS": settings.mongodb_server_selection_timeout_ms,
+        "socketTimeoutMS": settings.mongodb_socket_timeout_ms,
+        "heartbeatFrequencyMS": settings.mongodb_heartbeat_frequency_ms,
+        "appName": "barnabas",
+    }
+    options = {name: value for name, value in options.items() if value and name.lower() not in given}
+    options |= {"datetime_conversion": CODEC.datetime_conversion, "uuidRepresentation": "unspecified"}
+    options |= {"unicode_decode_error_handler": CODEC.unicode_decode_error_handler, "readConcernLevel": "majority"}
+    try:
+        if given:
+            split_options(url.partition("?")[2])  # the client would only warn of a misspelled one
+        return MongoClient(url, **options)
+    except (ValueError, OSError) as error:
+        raise ConfigurationError(str(error)) from None

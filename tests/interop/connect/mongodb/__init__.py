@@ -1,0 +1,1 @@
+"""Change capture from real replica sets of MongoDB."""
