@@ -29,7 +29,7 @@ class Database:
     def __init__(self, address: str) -> None:
         url = make_url(address)
         if url.drivername not in KINDS or not (url.host and url.username and url.database):
-            raise ValueError("give postgresql://user:password@host/database, or the same with mysql:// or mariadb://")
+            raise ValueError("give postgresql://user:password@host/database, or mysql://, mariadb:// or mongodb://")
         self.kind = KINDS[url.drivername]
         if others := url.query.keys() - ({"sslmode"} if self.kind == "postgresql" else set()):
             raise ValueError(f"the URL cannot have {min(others)}: put the connector's setting into {self.kind}.yaml")

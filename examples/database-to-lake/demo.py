@@ -17,8 +17,10 @@ from typing import BinaryIO
 import httpx2
 import shop
 from database import Database
+from mongodb import Mongodb
 from pyiceberg.catalog import Catalog
 from pyiceberg.catalog.sql import SqlCatalog
+from pymongo.errors import PyMongoError
 from sqlalchemy.exc import SQLAlchemyError
 
 HERE = Path(__file__).resolve().parent
@@ -120,7 +122,7 @@ def main(stack: ExitStack) -> None:
     for number in SIGNALS:
         signal.signal(number, stop)
     url = options.url or stack.enter_context(shop.running(options.shop_port))
-    database = Database(url)
+    database = Mongodb(url) if url.startswith("mongodb") else Database(url)
     tables = database.tables(options.tables)
     options.dir.mkdir(parents=True, exist_ok=True)
     folder = Path(tempfile.mkdtemp(prefix="run-", dir=options.dir)).resolve()
@@ -129,7 +131,7 @@ def main(stack: ExitStack) -> None:
     catalog = stack.enter_context(SqlCatalog("iceberg", uri=f"sqlite:///{lake}/catalog.db"))
     if not options.url:
         print(f"The shop is at {url}")
-    elif database.kind == "postgresql":
+    elif isinstance(database, Database) and database.kind == "postgresql":
         print(f"The database gets a slot and a publication, {database.slot}. Ctrl-C drops them.")
         stack.callback(database.drop_slot)
     print(f"Starting to mirror {', '.join(tables)} ...", flush=True)
@@ -154,5 +156,5 @@ if __name__ == "__main__":
     try:
         with suppress(KeyboardInterrupt), ExitStack() as parts:
             main(parts)
-    except (OSError, ValueError, re.error, SQLAlchemyError) as error:
+    except (OSError, ValueError, re.error, PyMongoError, SQLAlchemyError) as error:
         sys.exit(f"error: {getattr(error, 'orig', error)}")

@@ -8,10 +8,11 @@ import sys
 from pathlib import Path
 
 import pytest
+from bson import json_util
 
 from barnabas.testing.ports import claimed
 from tests.support.cli.dev_harness import COMMAND, Lines
-from tests.support.connect import mariadb_server, postgres_server
+from tests.support.connect import mariadb_server, mongodb_server, postgres_server
 from tests.support.waiting import SECONDS, eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.proof]
@@ -64,6 +65,32 @@ def test_without_a_url_it_mirrors_a_shop_of_its_own(tmp_path):
         eventually(lambda: demo.rows("public.customers") != before, "one has bought more", pause=0.5)
         assert [row[0] for row in demo.rows("public.customers")] == list(range(1, 101))
         demo.output.wait_for("public.orders: commit")
+
+
+def test_it_mirrors_documents_whose_fields_and_types_vary(tmp_path):
+    if lacking := mongodb_server.missing():
+        pytest.skip(lacking)
+
+    def catch_up(name):
+        def copied():
+            return sorted((json_util.loads(row[1]) for row in demo.rows(f"shop.{name}")), key=repr)
+
+        wanted = sorted(shop[name].find(), key=repr)
+        eventually(lambda: copied() == wanted, f"{name} equals its source", pause=0.5)
+
+    with mongodb_server.running_mongodb() as servers:
+        shop = servers.client.shop
+        shop.orders.insert_many([{"total": 1}, {"_id": 1, "total": "one", "items": [1, {"a": None}]}, {"_id": "1"}])
+        shop["odd name"].insert_one({})
+        with running_demo(tmp_path, 1, servers.url.replace("/?", "/shop?")) as demo:
+            demo.output.wait_for("odd name is left out")
+            catch_up("orders")
+            shop.orders.update_one({"_id": 1}, {"$set": {"total": {"cents": 5}}, "$unset": {"items": 1}})
+            shop.orders.update_one({"_id": "1"}, {"$set": {"note": "x" * 15_000_000}})
+            shop.orders.delete_one({"total": 1})
+            shop["gift-cards"].insert_one({"value": 2.5})
+            catch_up("orders")
+            catch_up("gift-cards")
 
 
 @pytest.fixture(params=["postgresql", "mariadb"])

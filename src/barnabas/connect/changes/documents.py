@@ -27,6 +27,11 @@ def is_document_event(value: Any) -> bool:
     return source.get("connector") == "mongodb" and is_change_event(None, value)
 
 
+def is_from_mongodb(record: SinkRecord) -> bool:
+    """Also after a transform has unwrapped it."""
+    return (header := record.header("__debezium.context.connectorName")) is not None and header.value == "mongodb"
+
+
 def with_rows(record: SinkRecord) -> SinkRecord:
     """Any other record stays as it is. Raises DataError."""
     if not is_document_event(event := record.value) or event["op"] == "t":

@@ -88,6 +88,8 @@ class ExtractNewDocumentState(Transform[DocumentSettings]):
             return None
         try:
             return self._unwrapped(record, is_delete=is_delete)
+        except DataError:
+            raise
         except (ValueError, TypeError, KeyError, ArithmeticError, RecursionError, BSONError) as error:
             raise DataError(f"the document is no Extended JSON, or too large ({type(error).__name__})") from None
 

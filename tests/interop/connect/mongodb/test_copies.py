@@ -55,9 +55,10 @@ class Pipeline:
         self._random, self._ids = random.Random(1), itertools.count()
         self.worker = None
 
-    def start(self):
+    def start(self, alone=None):
+        """`alone` are more settings for the source, which then runs without the sinks."""
         self.worker = WorkerProcess(self._folder, self._settings)
-        for name, config in reversed(self._configs.items()):
+        for name, config in ({self._name: self._configs[self._name] | alone} if alone else self._configs).items():
             self.worker.rest.configure(name, config)
 
     def close(self):
@@ -103,17 +104,17 @@ class Pipeline:
 
     def compare(self, *names):
         try:
-            eventually(lambda: not any(self.differences(names)), "the copies are equal", pause=0.5)
+            eventually(lambda: not any(self.differences(names)), "the copies are equal", pause=1)
         except AssertionError as error:
             raise AssertionError(f"{error}: {list(self.differences(names))}") from None
 
 
 def test_the_copies_survive_kills_of_the_worker_and_of_the_primary(bootstrap, tmp_path):
     with running_mongodb(nodes=3) as servers:
-        pipeline = Pipeline(bootstrap, tmp_path, "kills", servers, {"snapshot.fetch.size": 2}, schemas="true")
+        pipeline = Pipeline(bootstrap, tmp_path, "kills", servers, {}, schemas="true")
         with contextlib.closing(pipeline):
-            pipeline.fill("orders", 4000)
-            pipeline.start()
+            pipeline.fill("orders", 5000)
+            pipeline.start({"snapshot.fetch.size": 1})
             eventually(lambda: pipeline.offset().get("snapshot_after"), "the snapshot is under way")
             pipeline.close()
             assert "snapshot_after" in (tmp_path / "offsets").read_text(errors="replace")

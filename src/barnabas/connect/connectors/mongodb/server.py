@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Generator, Iterator, Mapping
 from typing import Any, Final, TypeAlias
 
-from bson import Timestamp
+from bson import MaxKey, Timestamp
 from pymongo import MongoClient
 from pymongo.collection import Collection
 from pymongo.errors import ConfigurationError, ConnectionFailure, OperationFailure, PyMongoError
@@ -83,22 +83,29 @@ class Server:
     def size(self, name: str) -> int:
         return self._collection(name).estimated_document_count()
 
-    def documents(self, name: str, first: Document | None, most: int, time: Timestamp) -> Generator[Document]:
+    def documents(
+        self, name: str, first: Document | None, most: int, time: Timestamp
+    ) -> Generator[Document, None, None]:
         """From the `_id` in `first` on, and with all changes up to `time`.
 
         It walks the index, because $gt would find only the ids of the same type.
         """
-        order = [("_id", 1)]
+        order, ids = [("_id", 1)], []
         with self._session(time) as session:
             cursor = self._collection(name).find(sort=order, hint=order, limit=most, batch_size=most, session=session)
             with cursor:
-                yield from cursor if first is None else cursor.min(list(first.items()))
+                for document in cursor if first is None else cursor.min(list(first.items())):
+                    ids.append(document["_id"])
+                    yield document
+        stops_short = first is not None and len(ids) < most and MaxKey() not in ids[-1:]  # min() ends before MaxKey
+        if stops_short and (last := self.current(name, {"_id": MaxKey()}, time)):
+            yield last
 
     def current(self, name: str, key: Document, time: Timestamp) -> Document | None:
         with self._session(time) as session:
             return self._collection(name).find_one({field: {"$eq": it} for field, it in key.items()}, session=session)
 
-    def changes(self, start: Position) -> Generator[tuple[Document | None, Mapping[str, Any] | None]]:
+    def changes(self, start: Position) -> Generator[tuple[Document | None, Mapping[str, Any] | None], None, None]:
         """Each whole event, or None after a short silence. Both come with the token to resume after them."""
         settings, target = self._settings, self._settings.capture_target
         watched = self._collection(target) if "." in target else self._client[target] if target else self._client

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, Literal, NamedTuple
 
-from barnabas.connect.changes.documents import is_document_event, with_rows
+from barnabas.connect.changes.documents import is_document_event, is_from_mongodb, with_rows
 from barnabas.connect.changes.events import is_change_event, typed_fields
 from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes, SourceColumn
 from barnabas.connect.connectors.cautions import Warn
@@ -24,6 +24,7 @@ _Columns = Mapping[str, SourceColumn]
 
 _COORDINATE_SCHEMAS: Final = (Schema("string"), Schema("int32"), Schema("int64"))
 _LEFT_OUT: Final = "an inserted row lacks an untouched large value; give the source's table REPLICA IDENTITY FULL"
+_VANISHED: Final = "a column keeps its value when a document loses the field; send whole events for an exact copy"
 _NO_NOTES: Final = RowNotes()
 
 
@@ -66,6 +67,8 @@ class Changes:
             if row["op"] == "t":
                 return Change(table, "truncate", (), {})
             schema, row = schema and schema.fields.get("after"), row.get("after")
+        elif row and not columns and settings.insert_mode != "insert" and is_from_mongodb(record):
+            self._warn(_VANISHED, str(table))
         if row is None:
             if not settings.delete_enabled:
                 raise DataError("the record deletes a row, which needs delete.enabled=true and pk.mode=record_key")

@@ -1,0 +1,50 @@
+# Mirrors collections of MongoDB in Iceberg. demo.py sets the variables, and runs `barnabas apply` on this file.
+connectors:
+  database:
+    config:
+      connector.class: io.debezium.connector.mongodb.MongoDbConnector
+      mongodb.connection.string: ${env:DATABASE_URL}
+      capture.scope: database
+      capture.target: ${env:DATABASE_NAME}
+      collection.include.list: ${env:TABLES}
+      snapshot.mode: when_needed  # copy again if the oplog has lost the position
+      skipped.operations: none  # tell the sink of a collection that is empty now
+      exactly.once.support: required
+      topic.prefix: db
+      topic.creation.default.max.message.bytes: 67108864  # a document may have 16 MB
+      topic.creation.default.partitions: 1
+      topic.creation.default.replication.factor: -1
+      key.converter: org.apache.kafka.connect.json.JsonConverter
+      value.converter: org.apache.kafka.connect.json.JsonConverter
+  lake:
+    config:
+      connector.class: org.apache.iceberg.connect.IcebergSinkConnector
+      tasks.max: 2
+      topics.regex: db\..+
+      key.converter: org.apache.kafka.connect.json.JsonConverter
+      value.converter: org.apache.kafka.connect.json.JsonConverter
+      consumer.override.isolation.level: read_committed
+      consumer.override.metadata.max.age.ms: 2000  # find a new topic soon
+      consumer.override.session.timeout.ms: 10000
+
+      # The topic db.shop.orders fills the table shop.orders, with the columns id and document.
+      transforms: [shorten, route]
+      transforms.shorten.type: org.apache.kafka.connect.transforms.RegexRouter
+      transforms.shorten.regex: db\.(.*)
+      transforms.shorten.replacement: $1
+      transforms.route.type: org.apache.kafka.connect.transforms.InsertField$Value
+      transforms.route.topic.field: table
+      iceberg.tables.dynamic-enabled: true
+      iceberg.tables.route-field: table
+
+      iceberg.tables.upsert-mode-enabled: true
+      iceberg.tables.auto-create-enabled: true
+      iceberg.tables.evolve-schema-enabled: true
+      iceberg.catalog.type: jdbc
+      iceberg.catalog.uri: jdbc:sqlite:${env:LAKE}/catalog.db
+      iceberg.catalog.warehouse: file://${env:LAKE}
+
+      # These times are for watching. A real lake commits every few minutes, and keeps snapshots for days.
+      iceberg.control.commit.interval-ms: 2000
+      iceberg.tables.auto-create-props.history.expire.max-snapshot-age-ms: 300000
+      iceberg.tables.auto-create-props.write.metadata.delete-after-commit.enabled: true

@@ -1,0 +1,1 @@
+"""The parts of change capture from MongoDB that need no server."""
