@@ -114,7 +114,7 @@ class ExtractNewDocumentState(Transform[DocumentSettings]):
 
     def _document(self, event: dict[str, Any], id: Any) -> dict[str, Any]:
         if event["op"] == "d":
-            return _parsed(event["before"] or "{}") | ({"_id": id} if self.settings.rewrites_with_id else {})
+            return dict(_parsed(event["before"] or "{}")) | ({"_id": id} if self.settings.rewrites_with_id else {})
         update = event["updateDescription"] or {}
         if event["after"] is not None:
             document: dict[str, Any] = _parsed(event["after"])
@@ -206,6 +206,6 @@ def _widened(value: Any, schema: Schema) -> Any:
         return {name: _widened(value.get(name), field) for name, field in schema.fields.items()}
     if isinstance(value, list) and schema.values is not None:
         return [_widened(each, schema.values) for each in value]
-    if type(value) in (int, Int64):
+    if isinstance(value, int) and not isinstance(value, bool):
         return float(value) if schema.type == "float64" else int(value)
     return value

@@ -7,6 +7,7 @@ from datetime import datetime
 
 import bson
 import pytest
+import trustme
 from bson import Binary, Code, DatetimeMS, DBRef, Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex, Timestamp
 from bson.json_util import JSONOptions, loads
 
@@ -253,3 +254,36 @@ def test_a_wrong_password_or_option_is_named_without_the_password(servers, db):
             with pytest.raises(ConnectError, match=text) as failure:
                 driver.poll()
         assert "hunter2" not in f"{refusal.value} {failure.value}"
+
+
+@costly
+def test_the_roles_of_the_manual_are_enough_and_tls_is_verified(tmp_path):
+    authority, pem, ca, key = trustme.CA(), tmp_path / "server.pem", tmp_path / "ca.pem", tmp_path / "key"
+    authority.issue_cert("127.0.0.1").private_key_and_cert_chain_pem.write_to_path(pem)
+    authority.cert_pem.write_to_path(ca)
+    key.write_text("sharedkey")
+    key.chmod(0o600)
+    tls = "--tlsMode", "allowTLS", "--tlsCertificateKeyFile", pem, "--tlsCAFile", ca
+    with running_mongodb("--keyFile", key, *tls, "--tlsAllowConnectionsWithoutCertificates") as servers:
+        db = servers.new_database()
+        servers.client.admin.command("createUser", "root", pwd="root", roles=["root"])
+        with servers.connect(username="root", password="root") as root:
+            for number, (role, more) in enumerate(
+                [
+                    ("readAnyDatabase", {}),
+                    ({"role": "read", "db": db.name}, {"capture.scope": "database", "capture.target": db.name}),
+                ]
+            ):
+                root.admin.command("createUser", f"user{number}", pwd="p@ss/word", roles=[role])
+                root[db.name].things.insert_one({})
+                login = {"mongodb.user": f"user{number}", "mongodb.password": "p@ss/word", "mongodb.ssl.enabled": True}
+                with started(servers, db, login | more | {"mongodb.ssl.truststore": ca}) as driver:
+                    driver.validate()
+                    take(driver, 2 * number + 1)
+                    root[db.name].things.insert_one({})
+                    assert take(driver, 1)[0].value["op"] == "c"
+        with (
+            started(servers, db, login | {"mongodb.server.selection.timeout.ms": 5000}) as driver,
+            pytest.raises(SettingError, match="certificate verify failed"),
+        ):
+            driver.validate()

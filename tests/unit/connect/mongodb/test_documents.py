@@ -14,10 +14,12 @@ from barnabas.connect.connectors.mongodb.extended_json import writer
 from barnabas.connect.connectors.mongodb.fields import filtered, rules_of
 from barnabas.connect.connectors.mongodb.position import Position
 from barnabas.connect.connectors.mongodb.settings import MongodbSettings
+from barnabas.connect.converters.json.converter import JsonConverter
 from barnabas.connect.data import SinkRecord
 from barnabas.connect.driver import SinkDriver
 from barnabas.connect.runtime.plugins import Plugins
 from barnabas.connect.transforms.mongodb import ExtractNewDocumentState
+from tests.support.connect.captured import warned_of
 
 OID = ObjectId("65a1b2c3d4e5f60718293a4b")
 SAMPLE = {"o": OID, "i": 1, "l": Int64(2), "d": 1e7, "t": DatetimeMS(1500), "b": b"ab", "r": Regex("a", "im")}
@@ -52,6 +54,8 @@ def test_the_strict_form_is_that_of_debeziums_documents():
 )
 def test_the_other_forms_mean_what_pymongos_mean(form, options):
     more = [DatetimeMS(0), DatetimeMS(-1), DatetimeMS(10**15), float("-inf"), Binary(b"a", 0x80), Code("f", {"a": 1})]
+    more += [datetime(1, 1, 1), datetime(2020, 1, 1, 0, 0, 10, 120_000), datetime(1969, 12, 31, 23, 59, 59, 999_000)]
+    more += map(Decimal128, ("-0", "NaN", "-Infinity", "1E+6111", "-1E-6176", "9" * 34, "0.000001", "1.0E+3"))
     ours, theirs = writer(form)(value := SAMPLE | {"more": more}), json_util.dumps(value, json_options=options)
     reading = json_util.JSONOptions(datetime_conversion=bson.DatetimeConversion.DATETIME_MS)
     assert len({bson.encode(json_util.loads(text, json_options=reading)) for text in (ours, theirs)}) == 1
@@ -88,12 +92,25 @@ def test_the_transform_gives_each_value_its_type():
     row = unwrapped(record, {"add.fields": "op,collection", "add.headers": "db"})
     assert (row.key, row.header("__db").value, row.value_schema.name) == ({"id": str(OID)}, "shop", "db.shop.users")
     assert row.value == {
-        "o": str(OID), "i": 1, "l": 2, "d": 1e7, "t": datetime.fromtimestamp(1.5, UTC), "b": b"ab",
-        "r": {"regex": "a", "options": "im"}, "a": [None, True], "m": "1.10", "s": datetime.fromtimestamp(1, UTC),
+        "o": str(OID),
+        "i": 1,
+        "l": 2,
+        "d": 1e7,
+        "t": datetime.fromtimestamp(1.5, UTC),
+        "b": b"ab",
+        "r": {"regex": "a", "options": "im"},
+        "a": [None, True],
+        "m": "1.10",
+        "s": datetime.fromtimestamp(1, UTC),
         "items": [{"n": 1.0, "tags": None}, {"n": 2.5, "tags": []}, None],
-        "null": None, "max": "MaxKey", "__op": "c", "__collection": "users",
+        "null": None,
+        "max": "MaxKey",
+        "__op": "c",
+        "__collection": "users",
     }
     assert [row.value_schema.fields[name].type for name in "ildm"] == ["int32", "int64", "float64", "string"]
+    converter = JsonConverter(JsonConverter.settings_class.parse({}))
+    assert converter.decode("t", converter.encode("t", row.value_schema, row.value)) == (row.value_schema, row.value)
 
 
 def test_an_array_of_several_types_needs_another_encoding():
@@ -120,7 +137,7 @@ def test_the_transform_and_updates_without_a_document():
     assert unwrapped(*records("update", 7, **update)) is None
 
 
-def test_a_copy_refuses_a_partial_update(tmp_path):
+def test_a_copy_refuses_a_partial_update_and_warns_of_unwrapped_documents(tmp_path):
     def put(record):
         parts = record.topic, record.value, record.key, record.value_schema, record.key_schema, record.headers
         sink.put([SinkRecord(*parts)])
@@ -132,5 +149,8 @@ def test_a_copy_refuses_a_partial_update(tmp_path):
         put(*records("update", 7, **update))
         with pytest.raises(DataError, match="change_streams_update_full"):
             put(*records("update", 7, "change_streams", **update))
+        with warned_of("loses the field") as tables:
+            put(unwrapped(*records("insert", "other", fullDocument={"document": "x"})))
+        assert tables == ["db_shop_users"]
     with contextlib.closing(sqlite3.connect(tmp_path / "copy.db")) as copy:
-        assert copy.execute("SELECT id, document FROM db_shop_users").fetchall() == [("7", '{"_id": 7,"a": 1}')]
+        assert copy.execute("SELECT id, document FROM db_shop_users").fetchone() == ("7", '{"_id": 7,"a": 1}')

@@ -9,6 +9,7 @@ import math
 from base64 import b64encode
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta
+from decimal import Decimal
 from json.encoder import encode_basestring as _quoted
 from typing import Any, Final, Literal
 
@@ -21,11 +22,21 @@ Write = Callable[[Any], str]
 Form = Literal["strict", "relaxed", "extended"]
 
 _EPOCH: Final = datetime(1970, 1, 1)
+_MILLISECOND: Final = timedelta(milliseconds=1)
 _YEAR_10000: Final = 253_402_300_800_000
 
 
+def _decimal_text(value: Decimal128) -> str:
+    """Like `str`, which takes as long as all the rest of an event."""
+    bits = int.from_bytes(value.bid, "little")
+    digits, exponent = bits & (1 << 113) - 1, (bits >> 113 & 0x3FFF) - 6176
+    if bits >> 125 & 3 == 3 or digits >= 10**34:  # not an ordinary number
+        return str(value)
+    return str(Decimal(f"{'-' * (bits >> 127)}{digits}E{exponent}"))
+
+
 def writer(form: Form, comma: str = ",") -> Write:
-    """For what pymongo has decoded, with dates as DatetimeMS."""
+    """For what pymongo has decoded, with dates in UTC and without a zone."""
 
     def document(value: Mapping[str, Any]) -> str:
         return f"{{{comma.join([f'{_quoted(name)}: {writers[type(it)](it)}' for name, it in value.items()])}}}"
@@ -37,8 +48,7 @@ def writer(form: Form, comma: str = ",") -> Write:
         text = double_text(value)
         return text if form != "extended" and math.isfinite(value) else f'{{"$numberDouble": "{text}"}}'
 
-    def date(value: DatetimeMS) -> str:
-        millis = int(value)
+    def date(millis: int) -> str:
         if form == "strict":
             return f'{{"$date": {millis}}}'
         if form == "extended" or not 0 <= millis < _YEAR_10000:
@@ -67,8 +77,9 @@ def writer(form: Form, comma: str = ",") -> Write:
         bool: lambda it: "true" if it else "false",
         type(None): lambda _: "null",
         ObjectId: lambda it: f'{{"$oid": "{it}"}}',
-        Decimal128: lambda it: f'{{"$numberDecimal": "{it}"}}',
-        DatetimeMS: date,
+        Decimal128: lambda it: f'{{"$numberDecimal": "{_decimal_text(it)}"}}',
+        datetime: lambda it: date((it - _EPOCH) // _MILLISECOND),
+        DatetimeMS: lambda it: date(int(it)),
         bytes: binary,
         Binary: binary,
         Regex: regex,

@@ -14,7 +14,7 @@ from msgspec import Struct
 from barnabas.connect.api import Json
 
 CODEC: CodecOptions[dict[str, Any]] = CodecOptions(
-    datetime_conversion=DatetimeConversion.DATETIME_MS, unicode_decode_error_handler="replace"
+    datetime_conversion=DatetimeConversion.DATETIME_AUTO, unicode_decode_error_handler="replace"
 )
 """Python's own dates end with the year 9999."""
 

@@ -21,6 +21,8 @@ Document: TypeAlias = dict[str, Any]
 
 WRITES: Final = ("insert", "update", "replace", "delete")
 _DDL: Final = ("create", "drop", "rename", "dropDatabase", "invalidate")
+_CHEAPER: Final = {"collectionUUID": "$$REMOVE", "wallTime": {"$toLong": "$wallTime"}}
+"""To decode."""
 _LONGEST_WAIT_MS: Final = 100
 """The driver does not tell where a response ends, so a batch is over only when a request for more finds nothing."""
 _GAPS: Final = (136, 280, 286)
@@ -113,7 +115,7 @@ class Server:
         token = start.token
         while True:  # a stream ends when its own database or collection is dropped
             with watched.watch(
-                [{"$match": _wanted(settings)}, {"$changeStreamSplitLargeEvent": {}}],
+                [{"$match": _wanted(settings)}, {"$set": _CHEAPER}, {"$changeStreamSplitLargeEvent": {}}],
                 full_document=after if settings.has_whole_updates else None,
                 full_document_before_change="whenAvailable" if settings.has_pre_images else None,
                 start_after=token,
@@ -181,6 +183,7 @@ def _client(settings: MongodbSettings) -> MongoClient[Document]:
     }
     options = {name: value for name, value in options.items() if value and name.lower() not in given}
     options |= {"datetime_conversion": CODEC.datetime_conversion, "uuidRepresentation": "unspecified"}
+    options["tz_aware"] = False
     options |= {"unicode_decode_error_handler": CODEC.unicode_decode_error_handler, "readConcernLevel": "majority"}
     try:
         if given:

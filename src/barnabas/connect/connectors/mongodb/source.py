@@ -124,7 +124,7 @@ class MongodbSource(ChangeSource[MongodbSettings]):
         settings, events, connected = self.settings, self._events, server.now()
         with closing(server.changes(position)) as changes:
             while True:
-                records, token = list[SourceRecord](), position.token
+                records, event, token = list[SourceRecord](), None, position.token
                 full_at, deadline = events.size + settings.batch_bytes, time.monotonic() + _BATCH_SECONDS
                 for event, token in changes:  # noqa: B007
                     if event is None:
