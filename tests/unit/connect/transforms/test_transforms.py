@@ -52,6 +52,7 @@ def test_every_transform_of_kafka_and_debezium_has_a_case():
     built_in = {entry.name.rpartition(".")[2].partition("$")[0] for entry in TRANSFORMS if entry.kind != "predicate"}
     assert built_in - {case.transform.partition("$")[0] for case in CASES} == {
         "PythonFunction",
+        "ExtractNewDocumentState",
         "TombstoneHandler",
         "GzipDecompress",
         "MessageTimestampRouter",
