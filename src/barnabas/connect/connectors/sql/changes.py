@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, Literal, NamedTuple
 
+from barnabas.connect.changes.documents import is_document_event, is_from_mongodb, with_rows
 from barnabas.connect.changes.events import is_change_event, typed_fields
 from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes, SourceColumn
 from barnabas.connect.connectors.cautions import Warn
@@ -23,6 +24,7 @@ _Columns = Mapping[str, SourceColumn]
 
 _COORDINATE_SCHEMAS: Final = (Schema("string"), Schema("int32"), Schema("int64"))
 _LEFT_OUT: Final = "an inserted row lacks an untouched large value; give the source's table REPLICA IDENTITY FULL"
+_VANISHED: Final = "a column keeps its value when a document loses the field; send whole events for an exact copy"
 _NO_NOTES: Final = RowNotes()
 
 
@@ -56,14 +58,17 @@ class Changes:
     def of(self, record: SinkRecord) -> Change | None:
         """None for a record that changes nothing. Raises DataError."""
         settings, table = self._settings, self.table(record.topic)
-        schema, row = record.value_schema, record.value
         columns, notes = COLUMNS.read(record) or {}, ROW.read(record) or _NO_NOTES
-        if notes.superseded and settings.delete_enabled:
+        if notes.superseded and (settings.delete_enabled or is_document_event(record.value)):
             return None
+        record = with_rows(record)
+        schema, row = record.value_schema, record.value
         if is_change_event(schema, row):
             if row["op"] == "t":
                 return Change(table, "truncate", (), {})
             schema, row = schema and schema.fields.get("after"), row.get("after")
+        elif row and not columns and settings.insert_mode != "insert" and is_from_mongodb(record):
+            self._warn(_VANISHED, str(table))
         if row is None:
             if not settings.delete_enabled:
                 raise DataError("the record deletes a row, which needs delete.enabled=true and pk.mode=record_key")
