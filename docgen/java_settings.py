@@ -24,7 +24,7 @@ def page() -> str:
     for title, settings in ({"Every connector": CommonSettings} | classes).items():
         if lacks := settings._lacks:
             parts += [f"## {title}", _table(lacks)]
-    source = "src/barnabas/connect/connectors/java_settings.py"
+    source = "the files `java_settings.py` in `connect/connectors/`"
     return markdown.page("Settings of Java's connectors", source, _INTRODUCTION, *parts)
 
 
