@@ -18,6 +18,7 @@ import msgspec
 from msgspec import Struct
 
 from barnabas.connect.changes.copies import Copied
+from barnabas.connect.changes.documents import is_document_event, with_rows
 from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.changes.events import from_plain, is_change_event
 from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, ROW, Copy, RowNotes, schema_of
@@ -88,6 +89,10 @@ class Mirror:
         self, record: SinkRecord, *, is_written: bool, partitions: int, on_empty: Callable[[], None]
     ) -> tuple[Insert, bytes] | None:
         """The row that an event makes, if any. Raises DataError."""
+        if is_document_event(record.value):
+            if (ROW.read(record) or _NO_NOTES).superseded:
+                return None
+            record = with_rows(record)
         schema, row = record.value_schema, record.value
         is_event = is_change_event(schema, row)
         is_truncate = is_event and row["op"] == "t"
