@@ -20,11 +20,6 @@ def test_a_collection_is_mirrored_as_ids_and_documents(db):
         *records("delete", 2),
     ]
     with db.driver(MIRROR) as driver:
-        driver.put(
-            *(
-                SinkRecord("t", it.value, it.key, it.value_schema, it.key_schema, it.headers, offset=offset)
-                for offset, it in enumerate(changes)
-            )
-        )
+        driver.put([SinkRecord("t", it.value, it.key, it.value_schema, it.key_schema, it.headers) for it in changes])
         driver.flush()
     assert db.rows("SELECT id, document FROM $.t FINAL") == [("1", '{"_id": 1,"n": "two"}')]
