@@ -16,6 +16,7 @@ from tests.support.waiting import eventually
 pytestmark = [pytest.mark.cluster, pytest.mark.proof]
 
 KINDS = (
+    of_brokers.Load,
     of_brokers.Transactions,
     of_brokers.Groups,
     of_brokers.Compaction,

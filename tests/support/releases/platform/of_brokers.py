@@ -1,8 +1,39 @@
 """Work for the features of the brokers."""
 
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
 from barnabas.client import NewTopic
 from barnabas.client.blocking import Admin, Consumer, Producer, ShareConsumer
 from tests.support.releases.platform.work import Work
+from tests.support.waiting import SECONDS, eventually
+
+
+class Load(Work):
+    """One producer writes up to 500 records a second, through every restart."""
+
+    def create(self):
+        self.create_topic("load")
+        self.acknowledged, stopping = 0, threading.Event()
+        self.running = self.site.stack.enter_context(ThreadPoolExecutor(1)).submit(self._produce, stopping)
+        self.site.stack.callback(stopping.set)
+
+    def _produce(self, stopping):
+        with self.site.client(Producer, delivery_timeout=SECONDS) as producer:
+            while not stopping.wait(0.1):
+                numbers = range(self.acknowledged, self.acknowledged + 50)
+                for receipt in [producer.send_soon("load", b"%d" % number) for number in numbers]:
+                    receipt.wait()
+                self.acknowledged = numbers.stop
+
+    def feed(self, numbers):
+        before = self.acknowledged
+        eventually(lambda: self.running.done() or self.acknowledged > before, "the load goes on")
+        assert not self.running.done(), self.running.exception()
+
+    def results(self, numbers):
+        acknowledged, found = self.acknowledged, self.site.numbers("load")
+        yield found, list(range(max(acknowledged, len(found))))
 
 
 class Transactions(Work):

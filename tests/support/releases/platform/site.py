@@ -59,6 +59,7 @@ class Site:
         self.processes = [*self.nodes, *self.services.values(), self.application]
 
     def start(self, stack):
+        self.stack = stack
         for broker in self.layout.of("broker"):
             broker.config_file.write_text(broker.config_file.read_text() + _OF_BROKERS)
         for process in self.processes:
