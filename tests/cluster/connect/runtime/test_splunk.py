@@ -41,7 +41,7 @@ async def test_a_wrong_token_shows_in_the_status_and_reads_no_further(bootstrap,
         server.indexer.token = TOKEN
         await until_committed(bootstrap, config, 5002)
     assert server.indexer.values == list(map(str, range(5000)))
-    assert (await values_of(bootstrap, dead), task.statistics.record_errors) == ([POISON], 2)
+    assert (await values_of(bootstrap, dead), task.statistics.record_errors) == ([POISON], 1)
 
 
 async def test_what_splunk_has_not_confirmed_outlives_a_crash(bootstrap, config, server):

@@ -12,6 +12,7 @@ from barnabas.connect.connectors.splunk.sink import SplunkSink
 from barnabas.connect.data import Header
 from barnabas.connect.driver import SinkDriver
 from tests.support.connect.hec_server import POISON, TOKEN, Indexer, hec_server, response
+from tests.support.logs import capture_logs
 from tests.support.security.tls import authority
 
 T = ("t", 0)
@@ -60,6 +61,14 @@ def test_each_topic_has_its_metadata_and_each_event_its_time_in_seconds(server, 
         {"event": '"\n', "index": "audit", "source": "kafka"},
         {"event": "é", "index": "audit", "source": "kafka"},
     ]
+
+
+def test_a_tombstone_or_an_empty_line_is_no_bad_record(server, indexer):
+    with capture_logs(every_thread=True) as logs, sink(server.url) as driver:
+        driver.task.context.drop = lambda _: pytest.fail("this raises an alert")
+        driver.send("t", [None, "a", "", b""])
+        assert (driver.flush(), indexer.values) == ({T: 4}, ["a"])
+    assert sum("tombstones" in str(each) for each in logs) == 1
 
 
 def test_raw_records_never_run_together(server, indexer):
@@ -159,6 +168,19 @@ def test_a_response_that_would_meet_any_record_drops_none(server, indexer, outag
         server.answer = indexer
         driver.send("t", "abcde")
         assert (refused(driver), indexer.values, driver.flush()) == ([], list("abcde"), {T: 5})
+
+
+@pytest.mark.parametrize("code", [24, 25])
+def test_a_warning_of_a_nearly_full_queue_repeats_no_event(server, indexer, code):
+    def warn(request):
+        status, headers, body = indexer(request)
+        return status, headers, json.dumps(json.loads(body) | {"code": code})
+
+    server.answer, indexer.acks = warn, True
+    with sink(server.url, ACKS) as driver:
+        driver.send("t", "ab")
+        assert after(driver, 10) == {T: 2}
+    assert indexer.values == ["a", "b"]
 
 
 @pytest.mark.parametrize("raw", [False, True])

@@ -25,6 +25,8 @@ from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect")
 _SUCCESS, _INCORRECT_INDEX, _ACK_IS_DISABLED = 0, 7, 14
+_TAKEN: Final = (_SUCCESS, 24, 25)
+"""Also with a warning that HEC's queue, or its room for acknowledgements, is nearly full."""
 _NO_DATA: Final = 5
 _ABOUT_AN_EVENT: Final = (_NO_DATA, 6, 12, 13, 15)
 """Also: an invalid format, no `event`, an empty one, and invalid indexed fields."""
@@ -118,7 +120,7 @@ class Collector:
                 problems.append(SettingError("splunk.hec.uri", str(error)))
                 continue
             body = _body_of(answer)
-            if body.acks is not None or body.code in (_SUCCESS, _NO_DATA) or answer.status in (429, 503):
+            if body.acks is not None or body.code in (*_TAKEN, _NO_DATA) or answer.status in (429, 503):
                 return
             name = "token" if answer.status in (401, 403) else "uri"
             name = "ack.enabled" if body.code == _ACK_IS_DISABLED else name
@@ -127,7 +129,7 @@ class Collector:
 
     def _meaning(self, channel: _Channel, answer: Answer, batch: Batch) -> Taken | Refused:
         body, target = _body_of(answer), batch.events[0].target
-        if 200 <= answer.status < 300 and body.code == _SUCCESS:
+        if 200 <= answer.status < 300 and body.code in _TAKEN:
             if body.ack_id is None and self._settings.splunk_hec_ack_enabled:
                 raise FatalError(
                     f"{_host(channel)} confirms nothing: enable indexer acknowledgement for the token, "

@@ -9,6 +9,7 @@ from typing import Final
 import trio
 
 from barnabas.connect.api import Place, RetriableError, Sink
+from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.splunk.collector import Collector
 from barnabas.connect.connectors.splunk.events import Events
 from barnabas.connect.connectors.splunk.outbox import Limits, Outbox
@@ -52,6 +53,7 @@ class SplunkSink(Sink[SplunkSettings]):
         )
         self._outbox = Outbox(limits, needs_acks=settings.splunk_hec_ack_enabled, is_tolerant=self.context.tolerant)
         self._events = Events(settings, self.context.connector)
+        self._warn = once_a_field(self.context.connector)
         self._collector = Collector(settings, self.now)
         self._held: Place | None = None
         """The outbox has the records of this partition's last `put`, which the worker will offer again."""
@@ -106,8 +108,8 @@ class SplunkSink(Sink[SplunkSettings]):
     def _add(self, place: Place, records: Sequence[SinkRecord]) -> None:
         events, event_of = [], self._events.of
         for record in records:
-            if record.value in (None, "", b""):  # Splunk has no empty events
-                self.context.drop(record)
+            if record.value in (None, "", b""):
+                self._warn("tombstones and empty values are skipped: Splunk has no empty events", place[0])
                 continue
             try:
                 events.append(event_of(record))
