@@ -5,7 +5,7 @@ import tracemalloc
 
 import pytest
 
-from barnabas.connect import ConnectError, DataError, RetriableError, SettingError, SinkRecord
+from barnabas.connect import ConnectError, DataError, FatalError, RetriableError, SettingError, SinkRecord
 from barnabas.connect.connectors.clickhouse.sink import ClickHouseSink
 from barnabas.connect.driver import SinkDriver
 from tests.support.connect.clickhouse.servers import PASSWORD, relay
@@ -15,6 +15,7 @@ from tests.support.logs import capture_logs
 CREATE = {"auto.create": True, "auto.evolve": True}
 TABLE = "CREATE TABLE $.t (n Int32{}) ENGINE = MergeTree ORDER BY n"
 WINDOW = " SETTINGS non_replicated_deduplication_window = 100"
+NO_GRANT = 500, b"Code: 497. DB::Exception: kafka: Not enough privileges. (ACCESS_DENIED)"
 
 
 def records(numbers, partition=0, shift=0):
@@ -146,17 +147,68 @@ def test_an_insert_for_too_many_of_the_tables_partitions_is_split(db):
     assert numbers(db) == list(range(8))
 
 
-def test_a_view_that_fails_is_no_rows_fault(db):
+@pytest.mark.parametrize(
+    ("columns", "bad"),
+    [
+        ("s String DEFAULT '1', m MATERIALIZED toInt32(s)", {"s": ""}),
+        ("s String DEFAULT 'true', m MATERIALIZED toBool(s)", {"s": "maybe"}),
+        ("s String DEFAULT '[]', m MATERIALIZED CAST(s, 'Array(Int8)')", {"s": "1"}),
+        ("e Nested(a Int8, b Int8)", {"e.a": [1], "e.b": [1, 2]}),
+    ],
+)
+def test_a_value_that_a_column_cannot_work_with_is_one_dead_letter(db, columns, bad):
+    db.sql(TABLE.format(f", {columns}") + WINDOW)
+    batch = records(range(3))
+    batch[1].value |= bad
+    with db.driver(tolerant=True) as driver:
+        driver.put(batch)
+        flush_all(driver)
+        assert [record.offset for record, _ in driver.reported] == [1]
+    assert numbers(db) == [0, 2]
+
+
+def test_a_setting_that_the_server_cannot_parse_is_no_rows_fault(db):
+    with db.driver(CREATE | {"clickhouseSettings": "insert_quorum=majority"}, tolerant=True) as driver:
+        driver.put(records(range(2)))
+        with pytest.raises(RetriableError, match="majority"):
+            driver.flush()
+        assert not driver.reported
+
+
+def test_a_server_takes_an_insert_without_rows(old):
+    """The sink sends one before it blames a row."""
+    old.sql("CREATE TABLE $.t (n Int32, s String, m Int32 MATERIALIZED toInt32(s)) ENGINE = MergeTree ORDER BY n")
+    with old.driver(tolerant=True) as driver:
+        driver.send("t", [{"n": 0, "s": "x"}, {"n": 1, "s": "1"}])
+        flush_all(driver)
+        assert [record.offset for record, _ in driver.reported] == [0]
+    assert numbers(old) == [1]
+
+
+def test_a_view_that_refuses_a_value_stops_the_task_until_it_is_mended(db):
+    """Each retry would store the rows again in any table or view that ignores tokens."""
     db.sql(TABLE.format("") + WINDOW)
-    db.sql("CREATE MATERIALIZED VIEW $.v ENGINE = Memory AS SELECT throwIf(n = 1) AS x FROM $.t")
+    db.sql("CREATE TABLE $.u (x UInt8) ENGINE = Memory")
+    db.sql("CREATE MATERIALIZED VIEW $.v TO $.u AS SELECT throwIf(n = 1) AS x FROM $.t")
     with db.driver(tolerant=True) as driver:
         driver.put(records(range(3)))
-        with pytest.raises(RetriableError):
+        with pytest.raises(FatalError, match="mend the view"):
             driver.flush()
-        db.sql("DROP VIEW $.v")
-        driver.flush()
         assert not driver.reported
+    db.sql("ALTER TABLE $.v MODIFY QUERY SELECT n = 1 AS x FROM $.t")
+    with db.driver(tolerant=True) as driver:
+        driver.put(records(range(3)))
+        assert driver.flush() == {("t", 0): 3}
     assert numbers(db) == [0, 1, 2]
+    assert db.rows("SELECT x FROM $.v") == [(0,), (1,), (0,)]
+
+
+def test_a_user_needs_no_grant_for_the_servers_table_settings(db):
+    db.sql(TABLE.format(""))
+    with capture_logs(every_thread=True) as logs, relay(db) as between, db.driver(between.config) as driver:
+        between.fault = lambda statement: NO_GRANT if "merge_tree_settings" in statement else None
+        driver.put(records([1]))
+    assert [each for each in logs if "ignores deduplication tokens" in each["event"]]
 
 
 def test_the_rows_before_a_bad_one_are_committed_before_the_task_fails(either):
@@ -169,6 +221,14 @@ def test_the_rows_before_a_bad_one_are_committed_before_the_task_fails(either):
         with pytest.raises(DataError, match="column n Int32: the value is out of range"):
             driver.put(batch[2:])
     assert numbers(either) == [0, 1]
+
+
+def test_a_tombstone_is_no_bad_record(db):
+    with capture_logs(every_thread=True) as logs, db.driver(CREATE) as driver:
+        driver.task.context.drop = lambda _: pytest.fail("this raises an alert")
+        driver.send("t", [{"n": 0}, None, None])
+        assert driver.flush() == {("t", 0): 3}
+    assert sum("tombstones" in str(each) for each in logs) == 1
 
 
 def test_a_missing_table_is_waited_for(either):

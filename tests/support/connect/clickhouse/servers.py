@@ -99,6 +99,8 @@ class _Relay(BaseHTTPRequestHandler):
         fault = self.server.fault(statement)
         if isinstance(fault, int):
             status, content = fault, b"no backend"
+        elif isinstance(fault, tuple):
+            status, content = fault
         else:
             response = _post(self.server.behind, self.path, body, {"Authorization": self.headers["Authorization"]})
             status, content = response.status_code, response.content
@@ -116,7 +118,7 @@ class _Relay(BaseHTTPRequestHandler):
 
 @contextlib.contextmanager
 def relay(database):
-    """`fault(statement)` gives None, a status, "lost", or a function to call in place of the response."""
+    """`fault(statement)` gives None, a status, a status and a body, "lost", or a function to call instead."""
     with ThreadingHTTPServer(("127.0.0.1", 0), _Relay) as server:
         server.behind, server.statements, server.fault = database.port, [], lambda _: None
         server.config = {"port": server.server_port}

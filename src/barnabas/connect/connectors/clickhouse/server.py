@@ -21,8 +21,12 @@ from barnabas.net.addresses import host_port_text
 _CODE: Final = re.compile(r"Code: (\d+)")
 _NO_TABLE: Final = 60
 _TOO_MANY_PARTS: Final = 252
-_OF_A_VALUE: Final = frozenset((6, 26, 27, 38, 41, 69, 70, 72, 117, 131, 153, 349, 376, 395, 407, 469, 675, 676, 691))
-"""A constraint, a JSON column or a column's expression refuses a value. No row of the insert is stored then."""
+_NO_GRANT: Final = 497
+_OF_A_VALUE: Final = frozenset(
+    (6, 25, 26, 27, 32, 38, 41, 69, 70, 72, 117, 130, 131, 153, 190, 321, 349, 376, 395, 407, 467, 469, 675, 676, 691)
+)
+"""A constraint, a JSON or Nested column, or an expression refuses a value."""
+_VIEW: Final = re.compile(r"pushing to view (\S*[^\s.:])")
 _TOKEN: Final = "insert_deduplication_token"
 _FORCED: Final = {
     "async_insert": "0",
@@ -41,8 +45,9 @@ class ServerError(RetriableError):
         super().__init__(f"ClickHouse responded {status}: {text[:600].strip()}")
         self.code: Final = int(found[1]) if (found := _CODE.search(text)) else 0
         is_too_wide = self.code == _TOO_MANY_PARTS and "Too many partitions" in text
-        # A view fails after its table may have stored the rows, so only the same insert may follow.
-        self.blames_rows: Final = (self.code in _OF_A_VALUE or is_too_wide) and "pushing to view" not in text
+        self.blames_rows: Final = self.code in _OF_A_VALUE or is_too_wide
+        self.view: Final = found[1] if (found := _VIEW.search(text)) else ""
+        """A view fails after its table may have stored the rows, so only the same insert may follow."""
 
 
 class Server:
@@ -123,10 +128,16 @@ class Server:
         engine = table.engine.partition(" ")[0].partition("(")[0]
         if _TOKEN not in self._known or not engine.endswith("MergeTree"):
             return False
-        name = ("" if engine.startswith(("Replicated", "Shared")) else "non_") + "replicated_deduplication_window"
+        is_replicated = engine.startswith(("Replicated", "Shared"))
+        name = ("" if is_replicated else "non_") + "replicated_deduplication_window"
         if own := re.search(rf"\b{name} = '?(\d+)", table.engine):
             return int(own[1]) > 0
-        rows = await self.select(f"SELECT value FROM system.merge_tree_settings WHERE name = '{name}'")
+        try:
+            rows = await self.select(f"SELECT value FROM system.merge_tree_settings WHERE name = '{name}'")
+        except ServerError as error:
+            if error.code != _NO_GRANT:
+                raise
+            return is_replicated  # ClickHouse's default
         return any(row["value"] != "0" for row in rows)
 
     async def _post(self, body: bytes, settings: Mapping[str, str], seconds: float) -> bytes:

@@ -203,7 +203,7 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
         if is_written or is_empty_snapshot(record):
             return None
         if record.value is None:
-            self.context.drop(record)
+            self._warn("tombstones are skipped: the sink only appends, so deleted rows stay", record.original_topic)
             return None
         if isinstance(record.value, str | bytes):
             record = record.copy()

@@ -7,6 +7,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from barnabas.connect.api import FatalError
 from barnabas.connect.connectors.clickhouse.batches import Batch, Mark, Outcome
 from barnabas.connect.connectors.clickhouse.server import Server, ServerError
 from barnabas.connect.connectors.clickhouse.statements import Insert, TableName, literal
@@ -101,5 +102,9 @@ class ServerStore:
         except ServerError as error:
             if not error.blames_rows:
                 raise
+            if error.view:  # each retry would fail too, and add rows to any table or view that ignores tokens
+                raise FatalError(f"{error.view} refuses rows: mend the view, and restart the sink. {error}") from None
+            # A bad setting has the codes of a bad value, but also fails without rows.
+            await self._server.write(batch.insert.sql, b"", batch.token)
             return "refused", str(error)
         return "stored", ""
