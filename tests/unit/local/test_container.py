@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from docgen import DOCS
 
 from barnabas.cli.kafka_tools.command import PROGRAMS
 from barnabas.local.container.defaults import defaults, settings_file
@@ -59,8 +60,10 @@ def test_a_broker_with_its_own_zookeeper_gets_a_controller() -> None:
         filled_in(**broker, KAFKA_ZOOKEEPER_CONNECT="zookeeper:2181")
 
 
-def test_the_default_file_and_the_compose_file_are_accepted(tmp_path: Path) -> None:
-    services = yaml.safe_load((CONTAINER / "compose.yml").read_text())["services"].values()
+def test_the_default_file_and_the_compose_files_are_accepted(tmp_path: Path) -> None:
+    [of_manual] = re.findall(r"```yaml\n(services:.*?)```", (DOCS / "operate" / "containers.md").read_text(), re.DOTALL)
+    files = (CONTAINER / "compose.yml").read_text(), of_manual
+    services = [service for file in files for service in yaml.safe_load(file)["services"].values()]
     given = [Settings.load(CONTAINER / "etc" / "docker" / "server.properties")]
     for service in (each for each in services if "profiles" not in each):
         variables = {name: str(value) for name, value in service["environment"].items()}
