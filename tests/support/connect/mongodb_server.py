@@ -1,4 +1,4 @@
-"""A real replica set of MongoDB on this machine's loopback address."""
+"""A real replica set or sharded cluster of MongoDB on this machine's loopback address."""
 
 import contextlib
 import itertools
@@ -15,7 +15,7 @@ from tests.support.waiting import SECONDS, eventually
 
 PROGRAM = (Path(__file__).parents[3] / ".barnabas/mongodb/bin/mongod").resolve()
 CLASS = "io.debezium.connector.mongodb.MongoDbConnector"
-_OPTIONS = """--bind_ip 127.0.0.1 --nounixsocket --replSet rs --wiredTigerCacheSizeGB 0.25
+_OPTIONS = """--bind_ip 127.0.0.1 --nounixsocket --wiredTigerCacheSizeGB 0.25
     --setParameter diagnosticDataCollectionEnabled=false --setParameter periodicNoopIntervalSecs=1"""
 
 
@@ -26,11 +26,11 @@ def missing():
 
 
 class ReplicaSet:
-    def __init__(self, folder, ports, options):
-        self._folder, self._options, self._processes = folder, options, {}
+    def __init__(self, folder, ports, options, name):
+        self._folder, self._options, self._processes = folder, ("--replSet", name, *options), {}
         self._numbers = itertools.count(1)
-        self.ports = ports
-        self.url = f"mongodb://{','.join(f'127.0.0.1:{port}' for port in ports)}/?replicaSet=rs"
+        self.ports, self.name = ports, name
+        self.url = f"mongodb://{','.join(f'127.0.0.1:{port}' for port in ports)}/?replicaSet={name}"
 
     def start(self, port):
         (data := self._folder / str(port)).mkdir(exist_ok=True)
@@ -53,7 +53,7 @@ class ReplicaSet:
         members = [{"_id": number, "host": f"127.0.0.1:{port}"} for number, port in enumerate(self.ports)]
         settings = {"electionTimeoutMillis": 4000, "heartbeatIntervalMillis": 500}
         with MongoClient("127.0.0.1", self.ports[0], directConnection=True) as first:
-            first.admin.command("replSetInitiate", {"_id": "rs", "members": members, "settings": settings})
+            first.admin.command("replSetInitiate", {"_id": self.name, "members": members, "settings": settings})
 
     def connect(self, **options):
         patience = {"serverSelectionTimeoutMS": SECONDS * 1000, "heartbeatFrequencyMS": 500}
@@ -97,9 +97,9 @@ SMALL_OPLOG = ("--oplogSize", "1", "--syncdelay", "1", "--setParameter", "minSna
 
 
 @contextlib.contextmanager
-def running_mongodb(*options, nodes=1):
+def running_mongodb(*options, nodes=1, name="rs"):
     with tempfile.TemporaryDirectory(prefix="mongodb-") as folder, claimed(nodes, 0) as base:
-        servers = ReplicaSet(Path(folder), list(range(base, base + nodes)), options)
+        servers = ReplicaSet(Path(folder), list(range(base, base + nodes)), options, name)
         with contextlib.closing(servers):
             for port in servers.ports:
                 servers.start(port)
@@ -107,3 +107,22 @@ def running_mongodb(*options, nodes=1):
             with servers.connect() as servers.client:
                 servers.primary()
                 yield servers
+
+
+@contextlib.contextmanager
+def running_shards():
+    """The URL of a mongos with the shards `config` and `other`."""
+    with (
+        running_mongodb("--configsvr") as config,
+        running_mongodb("--shardsvr", name="other") as other,
+        claimed(1, 0) as port,
+    ):
+        options = f"--bind_ip 127.0.0.1 --nounixsocket --port {port} --configdb rs/127.0.0.1:{config.ports[0]}"
+        with subprocess.Popen([PROGRAM.with_name("mongos"), *options.split()], stdout=subprocess.DEVNULL) as mongos:
+            try:
+                with MongoClient(url := f"mongodb://127.0.0.1:{port}", serverSelectionTimeoutMS=SECONDS * 1000) as it:
+                    it.admin.command("transitionFromDedicatedConfigServer")
+                    it.admin.command("addShard", f"other/127.0.0.1:{other.ports[0]}")
+                yield url
+            finally:
+                mongos.kill()

@@ -1,4 +1,4 @@
-"""One task against a real replica set of one member."""
+"""One task against real servers, mostly a replica set of one member."""
 
 import json
 import re
@@ -6,18 +6,23 @@ import uuid
 from datetime import datetime
 
 import bson
+import dns.message
+import dns.resolver
 import pytest
 import trustme
 from bson import Binary, Code, DatetimeMS, DBRef, Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex, Timestamp
 from bson.json_util import JSONOptions, loads
+from pymongo import MongoClient
 
-from barnabas.connect.api import ConnectError, FatalError, SettingError
+from barnabas.connect.api import ConnectError, FatalError, RetriableError, SettingError
 from barnabas.connect.api.signals import Posted
 from barnabas.connect.changes.headers import ROW
+from barnabas.connect.connectors.mongodb import server
+from barnabas.connect.connectors.mongodb.position import unpacked
 from barnabas.connect.connectors.mongodb.source import MongodbSource
 from barnabas.connect.driver import SourceDriver
 from tests.support.connect import mongodb_server
-from tests.support.connect.mongodb_server import SMALL_OPLOG, running_mongodb
+from tests.support.connect.mongodb_server import SMALL_OPLOG, running_mongodb, running_shards
 from tests.support.waiting import SECONDS, eventually
 
 pytestmark = pytest.mark.cluster
@@ -198,6 +203,91 @@ def test_new_settings_copy_the_collections_that_they_affect(servers, db):
 
 
 @costly
+def test_leaving_out_the_collection_of_the_last_event_is_no_gap(servers, db):
+    db.a.insert_one({"_id": 1})
+    with started(servers, db, {"max.batch.size": 1}) as first:
+        take(first, 1)
+        db.b.insert_many([{"_id": 1}, {"_id": 2}])
+        take(first, 1)
+    db.a.insert_one({"_id": 2})
+    with started(servers, db, {"collection.exclude.list": r".*\.b"}, first.offsets) as driver:
+        assert brief(take(driver, 1)) == [("a", "c", "2")]
+
+
+@costly
+def test_a_last_event_that_the_server_never_had_is_a_gap(servers, db):
+    db.a.insert_one({"_id": 1})
+    with started(servers, db, {"max.batch.size": 1}) as first:
+        take(first, 1)
+        db.a.insert_many([{"_id": "b"}, {"_id": "c"}])
+        take(first, 1)
+    offset = (offsets := first.offsets).get({"server": "db"})
+    token = unpacked(offset["resume_token"])["_data"].replace("3C6200", "3C6100")  # the id "a" for "b"
+    offsets.set({"server": "db"}, offset | {"resume_token": token})
+    with started(servers, db, offsets=offsets) as driver, pytest.raises(FatalError, match="token was not found"):
+        take(driver, 1)
+
+
+@costly
+@pytest.mark.parametrize("successor", [{"viewOn": "b", "pipeline": []}, {"timeseries": {"timeField": "at"}}])
+def test_a_view_may_take_the_name_of_a_collection_with_unread_updates(servers, db, successor):
+    for name in "ab":
+        db[name].insert_one({"_id": name})
+    with started(servers, db) as driver:
+        take(driver, 2)
+        driver.restart()
+        for name in "ab":
+            db[name].update_one({}, {"$set": {"x": 1}})
+        db.a.drop()
+        db.create_collection("a", **successor)
+        assert [it.value["after"] for it in take(driver, 2)] == [None, '{"_id": "b","x": 1}']
+        for number in (2, 3):
+            db.b.update_one({}, {"$set": {"x": number}})
+            assert parsed(take(driver, 1)[0].value["after"])["x"] == number
+
+
+@costly
+@pytest.mark.usefixtures("servers")
+def test_a_document_whose_shard_key_changes_stays_in_the_copy():
+    with running_shards() as url, MongoClient(url) as client:
+        things, run = client.shop.things, client.admin.command
+        run("enableSharding", "shop", primaryShard="config")
+        run("shardCollection", "shop.things", key={"k": 1})
+        run("moveRange", "shop.things", min={"k": 100}, toShard="other")
+        things.insert_many([{"_id": n, "k": k} for n, k in enumerate((0, 100, 2, 3))])
+        with SourceDriver(MongodbSource, {"mongodb.connection.string": url, "topic.prefix": "db"}) as driver:
+            records = take(driver, 4)
+            things.update_one({"_id": 0, "k": 0}, {"$set": {"k": 50}})
+            with client.start_session() as session, session.start_transaction():
+                things.delete_one({"_id": 3, "k": 3}, session=session)
+                things.update_one({"_id": 2, "k": 2}, {"$set": {"k": 150}}, session=session)
+            things.insert_one({"_id": 4, "k": 4})
+            while records[-1].key != {"id": "4"}:
+                records += driver.take(1, timeout=SECONDS) or pytest.fail("the stream is silent")
+        copy = {it.key["id"]: it.value and it.value["after"] and parsed(it.value["after"]) for it in records}
+        assert copy == {str(it["_id"]): it for it in things.find()} | {"3": None}
+
+
+@costly
+def test_a_failure_of_dns_passes(servers, db, monkeypatch):
+    def resolve(*_, **__):
+        raise dns.resolver.NoNameservers(request=dns.message.make_query("a.invalid", "SRV"), errors=[])
+
+    monkeypatch.setattr(dns.resolver, "resolve", resolve)
+    db.things.insert_one({"_id": 1})
+    with started(servers, db) as driver:
+        take(driver, 1)
+        driver.task.stop()
+        driver.task._batches = None  # as after a lost connection
+        with monkeypatch.context() as patch:
+            patch.setattr(server, "_client", lambda _: MongoClient("mongodb+srv://one.cluster.invalid"))
+            with pytest.raises(RetriableError, match="nameservers"):
+                driver.task.poll()
+        db.things.insert_one({"_id": 2})
+        assert brief(take(driver, 1)) == [("things", "c", "2")]
+
+
+@costly
 @pytest.mark.parametrize("scope", ["database", "collection"])
 def test_a_narrow_stream_outlives_the_drop_of_its_database(servers, db, scope):
     db.things.insert_one({"_id": 1})
@@ -277,6 +367,7 @@ def test_the_roles_of_the_manual_are_enough_and_tls_is_verified(tmp_path):
                 root.admin.command("createUser", f"user{number}", pwd="p@ss/word", roles=[role])
                 root[db.name].things.insert_one({})
                 login = {"mongodb.user": f"user{number}", "mongodb.password": "p@ss/word", "mongodb.ssl.enabled": True}
+                login["mongodb.connection.string"] = servers.url.replace("/?", f"/{db.name}?")
                 with started(servers, db, login | more | {"mongodb.ssl.truststore": ca}) as driver:
                     driver.validate()
                     take(driver, 2 * number + 1)

@@ -18,6 +18,7 @@ from barnabas.connect.connectors.mongodb.settings import MongodbSettings
 from barnabas.runtime.logging import get_logger
 
 Document: TypeAlias = dict[str, Any]
+Changes: TypeAlias = Generator[tuple[Document | None, Mapping[str, Any] | None], None, None]
 
 WRITES: Final = ("insert", "update", "replace", "delete")
 _DDL: Final = ("create", "drop", "rename", "dropDatabase", "invalidate")
@@ -27,6 +28,8 @@ _LONGEST_WAIT_MS: Final = 100
 """The driver does not tell where a response ends, so a batch is over only when a request for more finds nothing."""
 _GAPS: Final = (136, 280, 286)
 """CappedPositionLost, ChangeStreamFatalError and ChangeStreamHistoryLost."""
+_TOKEN_NOT_FOUND: Final = 280
+_IS_A_VIEW: Final = 166
 _PASSING: Final = (6, 7, 43, 50, 63, 89, 91, 133, 134, 150, 175, 189, 234, 237, 262, 9001, 11600, 11601, 11602, 13388)
 """Elections, shutdowns, and cursors that the server has ended."""
 
@@ -38,7 +41,10 @@ def is_gap(error: PyMongoError) -> bool:
 
 
 def is_passing(error: PyMongoError) -> bool:
-    return isinstance(error, ConnectionFailure) or (isinstance(error, OperationFailure) and error.code in _PASSING)
+    """The driver reports a failure of DNS for mongodb+srv as a ConfigurationError."""
+    if isinstance(error, OperationFailure):
+        return error.code in _PASSING
+    return isinstance(error, ConnectionFailure | ConfigurationError)
 
 
 def text_of(error: PyMongoError) -> str:
@@ -100,40 +106,63 @@ class Server:
                     ids.append(document["_id"])
                     yield document
         stops_short = first is not None and len(ids) < most and MaxKey() not in ids[-1:]  # min() ends before MaxKey
-        if stops_short and (last := self.current(name, {"_id": MaxKey()}, time)):
+        if stops_short and (last := self.current(name, MaxKey(), time)):
             yield last
 
-    def current(self, name: str, key: Document, time: Timestamp) -> Document | None:
+    def current(self, name: str, id: object, time: Timestamp) -> Document | None:
         with self._session(time) as session:
-            return self._collection(name).find_one({field: {"$eq": it} for field, it in key.items()}, session=session)
+            return self._collection(name).find_one({"_id": {"$eq": id}}, session=session)
 
-    def changes(self, start: Position) -> Generator[tuple[Document | None, Mapping[str, Any] | None], None, None]:
-        """Each whole event, or None after a short silence. Both come with the token to resume after them."""
+    def changes(self, start: Position) -> Changes:
+        """Each whole event, or None after a short silence. Both come with the token to resume after them.
+
+        An update lacks `fullDocument` while the server cannot look documents up.
+        """
+        token, wanted = start.token, _wanted(self._settings)
+        at_start = {"clusterTime": start.time}
+        no_lookups_until: Timestamp | None = None
+        while True:  # a stream ends when its own database or collection is dropped
+            try:
+                with contextlib.closing(self._stream(start.time, token, wanted, not no_lookups_until)) as stream:
+                    for event, latest in stream:
+                        yield event, (token := latest)
+                        if event and no_lookups_until and event["clusterTime"] > no_lookups_until:
+                            no_lookups_until = None
+                            break
+            except OperationFailure as error:
+                if error.code == _TOKEN_NOT_FOUND and at_start not in wanted:
+                    wanted.append(at_start)  # new filters may hide the token's own event
+                elif error.code == _IS_A_VIEW and not no_lookups_until:
+                    no_lookups_until = self.now()  # a view has taken the name of an updated collection
+                else:
+                    raise
+
+    def _stream(
+        self, time: Timestamp, token: Mapping[str, Any] | None, wanted: list[Document], may_look_up: bool
+    ) -> Changes:
         settings, target = self._settings, self._settings.capture_target
         watched = self._collection(target) if "." in target else self._client[target] if target else self._client
         after = "whenAvailable" if settings.capture_mode_full_update_type == "post_image" else "updateLookup"
-        token = start.token
-        while True:  # a stream ends when its own database or collection is dropped
-            with watched.watch(
-                [{"$match": _wanted(settings)}, {"$set": _CHEAPER}, {"$changeStreamSplitLargeEvent": {}}],
-                full_document=after if settings.has_whole_updates else None,
-                full_document_before_change="whenAvailable" if settings.has_pre_images else None,
-                start_after=token,
-                start_at_operation_time=None if token else Timestamp(start.time.time, start.time.inc + 1),
-                max_await_time_ms=min(settings.poll_interval_ms, _LONGEST_WAIT_MS),
-                batch_size=settings.max_batch_size,
-                show_expanded_events=True,
-            ) as stream:
-                parts: Document = {}
-                while stream.alive:
-                    if (event := stream.try_next()) is None:
-                        token = token if parts else stream.resume_token
-                    elif split := event.get("splitEvent"):
-                        parts |= event
-                        if split["fragment"] < split["of"]:
-                            continue
-                        event, parts = parts, {}
-                    yield event, (token := token if event is None else event["_id"])
+        with watched.watch(
+            [{"$match": {"$or": wanted}}, {"$set": _CHEAPER}, {"$changeStreamSplitLargeEvent": {}}],
+            full_document=after if settings.has_whole_updates and may_look_up else None,
+            full_document_before_change="whenAvailable" if settings.has_pre_images else None,
+            start_after=token,
+            start_at_operation_time=None if token else Timestamp(time.time, time.inc + 1),
+            max_await_time_ms=min(settings.poll_interval_ms, _LONGEST_WAIT_MS),
+            batch_size=settings.max_batch_size,
+            show_expanded_events=True,
+        ) as stream:
+            parts: Document = {}
+            while stream.alive:
+                if (event := stream.try_next()) is None:
+                    token = token if parts else stream.resume_token
+                elif split := event.get("splitEvent"):
+                    parts |= event
+                    if split["fragment"] < split["of"]:
+                        continue
+                    event, parts = parts, {}
+                yield event, (token := token if event is None else event["_id"])
 
     def _collection(self, name: str) -> Collection[Document]:
         database, _, collection = name.partition(".")
@@ -146,7 +175,7 @@ class Server:
             yield session
 
 
-def _wanted(settings: MongodbSettings) -> Document:
+def _wanted(settings: MongodbSettings) -> list[Document]:
     """It only spares the network and the server's lookups. The connector checks each name again."""
     tests: list[Document] = []
     for name, included, excluded in (
@@ -156,20 +185,22 @@ def _wanted(settings: MongodbSettings) -> Document:
         if patterns := included or excluded:
             test = {"$regexMatch": {"input": name, "regex": f"^(?:{'|'.join(patterns)})$", "options": "i"}}
             tests.append(test if included else {"$not": [test]})
-    wanted = [{"operationType": {"$in": _DDL}}, {"operationType": {"$in": WRITES}, "$expr": {"$and": tests}}]
+    wanted: list[Document] = [{"operationType": {"$in": _DDL}}]
+    wanted.append({"operationType": {"$in": WRITES}, "$expr": {"$and": tests}})
     if settings.signal_table:
         database, _, collection = settings.signal_table.partition(".")
         wanted.append({"operationType": "insert", "ns.db": database, "ns.coll": collection})
-    return {"$or": wanted}
+    return wanted
 
 
 def _client(settings: MongodbSettings) -> MongoClient[Document]:
     """As in Debezium, an option of the connection string wins over a setting."""
     url, given = settings.mongodb_connection_string, settings.url_options
+    has_password = settings.mongodb_password and given.get("authmechanism") != "PLAIN"
     options: dict[str, Any] = {
         "username": settings.mongodb_user,
         "password": settings.mongodb_password,
-        "authSource": settings.mongodb_authsource,
+        "authSource": settings.mongodb_authsource or (has_password and "admin"),  # not the URL's database
         "tls": settings.mongodb_ssl_enabled and "ssl" not in given,
         "tlsAllowInvalidHostnames": settings.mongodb_ssl_invalid_hostname_allowed,
         "tlsCAFile": str(settings.mongodb_ssl_truststore or ""),

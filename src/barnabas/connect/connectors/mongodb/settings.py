@@ -100,6 +100,9 @@ class MongodbSettings(ChangeSettings):
         expect("capture.target", self.capture_target, form, "name the database or database.collection of capture.scope")
         for entry in self.field_exclude_list:
             expect("field.exclude.list", entry, _FIELD, "write database.collection.field")
+            if re.search(r"[\\\[]", entry) or "*" in entry.split(".", 2)[2]:
+                advice = "it takes no regular expressions, and * only in the database and the collection"
+                raise SettingError("field.exclude.list", advice)
             if entry.split(".")[2] == "_id":
                 raise SettingError("field.exclude.list", "_id cannot be hidden, because it is each record's key")
         for entry in self.field_renames:

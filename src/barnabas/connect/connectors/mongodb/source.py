@@ -153,11 +153,19 @@ class MongodbSource(ChangeSource[MongodbSettings]):
             return []
         if kind != "insert" and settings.has_pre_images and event.get("fullDocumentBeforeChange") is None:
             self._warn(_NO_IMAGE, name)
-        wants_image = settings.capture_mode_full_update_type == "post_image" and settings.has_whole_updates
-        if kind == "update" and wants_image and event.get("fullDocument") is None:
-            self._warn(_NO_IMAGE, name)
-            event["fullDocument"] = server.current(name, event["documentKey"], event["clusterTime"])
-        return self._events.change(collection, event)
+        id, is_sharded = event["documentKey"]["_id"], len(event["documentKey"]) > 1
+        if kind == "update" and settings.has_whole_updates and event.get("fullDocument") is None:
+            wants_image = settings.capture_mode_full_update_type == "post_image"
+            if wants_image:
+                self._warn(_NO_IMAGE, name)
+            if wants_image or is_sharded or "fullDocument" not in event:  # the server looks under the old shard key
+                event["fullDocument"] = server.current(name, id, event["clusterTime"])
+        records = self._events.change(collection, event)
+        # A new shard key may move a document, and a transaction may tell of its insert before its delete.
+        may_have_moved = kind == "delete" and is_sharded and "lsid" in event
+        if may_have_moved and records and (moved := server.current(name, id, event["clusterTime"])):
+            records += self._events.reads(collection, [self._events.row(collection, moved)], "incremental")
+        return records
 
     def _hear(self, signal: Document) -> None:
         data = signal.get("data")
