@@ -22,6 +22,7 @@ from barnabas.connect.connectors.mongodb.position import unpacked
 from barnabas.connect.connectors.mongodb.source import MongodbSource
 from barnabas.connect.driver import SourceDriver
 from tests.support.connect import mongodb_server
+from tests.support.connect.captured import warned_of
 from tests.support.connect.mongodb_server import SMALL_OPLOG, running_mongodb, running_shards
 from tests.support.waiting import SECONDS, eventually
 
@@ -200,6 +201,32 @@ def test_new_settings_copy_the_collections_that_they_affect(servers, db):
             ("b", '{"_id": 1,"x": 1}'),
         ]
         assert {it.state for it in driver.task.table_states.values()} == {"in sync"}
+
+
+def test_a_skipped_event_leaves_its_collection_out_of_sync_until_a_snapshot(servers, db):
+    def states():
+        return [it.state for it in driver.task.table_states.values()]
+
+    db.things.insert_one({"_id": 1})
+    signal = {"type": "execute-snapshot", "data": {"data-collections": [".*things"]}}
+    with started(servers, db) as driver:
+        driver.task.rejected(*take(driver, 1), ValueError("the registry refuses its schema"))
+        driver.poll()
+        assert states() == ["out of sync"]
+        driver.restart()
+        driver.poll()
+        assert states() == ["out of sync"]
+        driver.task.inbox.posted.append(Posted(json.dumps(signal).encode()))
+        take(driver, 1)
+        assert states() == ["in sync"]
+
+
+def test_an_exclusion_that_matches_no_collection_gets_a_warning(servers, db):
+    db.users.insert_one({"_id": 1})
+    more = {"field.exclude.list": "*.user.password,*.users.pin"}
+    with warned_of("hides nothing") as entries, started(servers, db, more) as driver:
+        driver.poll()
+    assert entries == ["*.user.password"]
 
 
 @costly

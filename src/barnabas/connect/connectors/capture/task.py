@@ -70,11 +70,17 @@ class ChangeSource(SignalledSource[C]):
             f"its events fail at the stage {stage}, as when the schema registry finds its new schema incompatible. "
             "The worker's log says why. Mend that first"
         )
-        copy, start = COPY.read(record), len(self.settings.topic_prefix) + 1
-        if copy is None or not self._shared.ledger.refuse(copy.table[start:], why):
+        if (table := self._table_of(record)) is None or not self._shared.ledger.refuse(table, why):
             return None
         self._show_tables()
         return self._shared.history.take_news()
+
+    def rejected(self, record: SourceRecord, error: Exception) -> None:
+        if (table := self._table_of(record)) is not None:
+            self._shared.ledger.lose(table)
+
+    def _table_of(self, record: SourceRecord) -> str | None:
+        return None if (copy := COPY.read(record)) is None else copy.table[len(self.settings.topic_prefix) + 1 :]
 
     def committed(self, offsets: Offsets) -> None:
         if (offset := offsets.get(self._partition)) is not None:

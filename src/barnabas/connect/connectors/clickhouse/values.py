@@ -41,6 +41,9 @@ _EXACT: Final = Context(MAX_PREC, ROUND_HALF_UP)
 _MOST_DIGITS: Final = 80
 _YEAR_1900: Final = -25_567 * DAY
 _YEAR_2300: Final = 120_530 * DAY
+_MILLI: Final = SECOND // 1000
+_TOO_EARLY: Final = 50 * DAY
+"""Where today's milliseconds end up in a finer column. JSON without schemas has its times in milliseconds."""
 _JSON: Final = msgspec.json.Encoder(decimal_format="number")
 _READABLE: Final = TextValues("", ["*"], is_readable=True)
 _DOUBLE: Final = struct.Struct("<d").pack
@@ -204,7 +207,7 @@ def _scaled(number: Decimal, scale: int, rounds: bool) -> int:
         raise ValueError("the value is out of range")
     fitted = _EXACT.quantize(number, Decimal(1).scaleb(-scale))
     if fitted != number and not rounds:
-        raise ValueError("the value has more digits after the point; see round.fields")
+        raise ValueError("the value has more digits after the point: widen the column, or see round.fields")
     return int(_EXACT.scaleb(fitted, scale))
 
 
@@ -264,6 +267,10 @@ def _moment(name: str, inner: list[str], schema: Schema | None, target: Target) 
     def encode(value: Any) -> bytes:
         if is_bare and type(value) is int:
             count = value
+            if unit < _MILLI and 0 < count * unit < _TOO_EARLY and not target.rounds:
+                raise ValueError(
+                    "the integer would be a time in 1970; for milliseconds, use a DateTime64(3) or a schema"
+                )
         else:
             if isinstance(value, SourceText):
                 raise _misfit(value)

@@ -28,6 +28,10 @@ def rules_of(settings: MongodbSettings, collection: str) -> list[Rule]:
     return rules
 
 
+def idle_exclusions(settings: MongodbSettings, collections: Sequence[str]) -> list[str]:
+    return [entry for entry in settings.field_exclude_list if not any(any(_paths(entry, it)) for it in collections)]
+
+
 def _paths(entry: str, collection: str) -> Iterator[tuple[str, ...]]:
     """A collection's name may have dots too."""
     parts = entry.strip().split(".")

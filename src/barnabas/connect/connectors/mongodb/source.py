@@ -22,6 +22,7 @@ from barnabas.connect.connectors.mongodb.chunks import Chunks
 from barnabas.connect.connectors.mongodb.coverage import Coverage, name_of
 from barnabas.connect.connectors.mongodb.events import MongodbEvents
 from barnabas.connect.connectors.mongodb.extended_json import writer
+from barnabas.connect.connectors.mongodb.fields import idle_exclusions
 from barnabas.connect.connectors.mongodb.position import Position, Progress
 from barnabas.connect.connectors.mongodb.server import WRITES, Document, Server, is_gap, is_passing, text_of
 from barnabas.connect.connectors.mongodb.settings import URL, MongodbSettings
@@ -104,6 +105,8 @@ class MongodbSource(ChangeSource[MongodbSettings]):
                 server.now(), snapshot=Progress() if self.settings.takes_snapshots else None
             )
             names, self._has_connected = server.collections(), True
+            for entry in idle_exclusions(self.settings, names):
+                self._warn("an entry of field.exclude.list hides nothing, because it matches no collection", entry)
             self._coverage.start(names, begins_snapshot=position.snapshot == Progress())
             chunks = Chunks(server, self._events, self._coverage, position.time)
             self._snapshots.connect(chunks)

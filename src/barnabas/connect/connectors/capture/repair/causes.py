@@ -39,6 +39,7 @@ JOINED: Final = Cause("it has joined the capture with rows, or has a new name", 
 REPLACED: Final = Cause("rows have come or gone without events", Need.REMOVAL, adds_rows=True)
 DROPPED: Final = Cause("it was dropped or renamed, and created again", Need.REMOVAL)
 TRUNCATED: Final = Cause("it was truncated, and skipped.operations leaves that event out", Need.REMOVAL)
+SKIPPED: Final = Cause("errors.tolerance=all has skipped an event. Mend its cause first", Need.REMOVAL, adds_rows=True)
 GAP: Final = Cause("the server had lost changes before the connector read them", Need.REMOVAL)
 
 

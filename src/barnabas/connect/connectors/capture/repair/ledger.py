@@ -21,7 +21,7 @@ from barnabas.connect.api.tables import TableState
 from barnabas.connect.changes.headers import Copy
 from barnabas.connect.connectors.capture.hidden.suspects import Suspected
 from barnabas.connect.connectors.capture.history import ColumnHistory
-from barnabas.connect.connectors.capture.repair.causes import JOINED, Cause, Need
+from barnabas.connect.connectors.capture.repair.causes import JOINED, SKIPPED, Cause, Need
 from barnabas.connect.connectors.capture.settings import ChangeSettings, matches
 
 T = TypeVar("T")
@@ -158,6 +158,12 @@ class Ledger:
         self._owe(table)
         self.version += 1
         return True
+
+    def lose(self, table: str) -> None:
+        """The worker has skipped an event. No snapshot follows by itself, because it might skip that row again."""
+        if self.tracks(table):
+            self.note(table, SKIPPED)
+            self._keep(table, replace(self._entry(table), is_stopped=True))
 
     def _owe(self, table: str) -> None:
         self.note(table, JOINED._replace(reason="its events were left out while it waited"))
