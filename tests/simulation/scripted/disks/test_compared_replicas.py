@@ -72,7 +72,10 @@ def test_a_batch_has_moved_within_a_gap(damaged, kind):
         nodes[damaged].replace_disks(*nodes[damaged].platters)
         nodes[damaged].start()
         await settled(site)
-        assert set((await compared(site)).values()) == {None}
+        with trio.fail_after(PATIENCE):  # the leader knows its new ISR before the brokers' metadata has it
+            while "is not in sync" in str(found := await compared(site)):
+                pass
+        assert set(found.values()) == {None}
         assert list(await values(site)) == [40, 45, 46]
 
     run(script, brokers=3, **COMPACTED)

@@ -40,6 +40,7 @@ async def cut_power_at_every_change(archive):
             for records in (2, 1):
                 await send(archive, records)
                 await settled(archive)
+            await until(lambda: len(archive.state().isr) == 2, PATIENCE, "the follower does not catch up")
             cluster.weather.clear_up()
             for node in cluster.brokers:
                 node.before_each_change(None)

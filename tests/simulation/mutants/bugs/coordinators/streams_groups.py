@@ -46,6 +46,7 @@ MUTANTS: Final = (
         "a stream task counts as given back at once",
         Patch(reconciliation, "_still_holds", nothing),
         promise="two members run",
+        seed=2,
     ),
     _bug(
         "stream tasks from a lost answer are not sent again",

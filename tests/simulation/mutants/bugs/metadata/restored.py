@@ -21,8 +21,8 @@ MUTANTS: Final = (
     Mutant(
         "the metadata of restored controllers are believed",
         (Patch(RestoredMetadata, "doubtful", _doubt_nothing),),
-        promise="equal replicas: .* differ",
-        seed=5,
+        promise="was acknowledged at .*, where",
+        seed=6,
         alone=run_restored,
     ),
     Mutant(
