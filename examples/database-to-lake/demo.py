@@ -143,7 +143,7 @@ def main(stack: ExitStack) -> None:
     log = stack.enter_context(next(Path(addresses["dir"]).glob("connect-*/connect-*.log")).open("rb"))
     shown: set[str] = set()
     while True:
-        if not options.url:
+        if not options.url and isinstance(database, Database):
             shop.sell(database.engine)
         lines = {*news(catalog, worker), *warnings(log)}
         for line in sorted(lines - shown):
