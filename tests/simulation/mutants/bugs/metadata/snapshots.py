@@ -31,8 +31,8 @@ MUTANTS: Final = (
     Mutant(
         "snapshots forget the earlier epochs of the quorum",
         (Patch(LogEpochs, "then", lambda epochs, later, end_offset: LogEpochs((1,), (0,))),),
-        promise="leads as if it lacked nothing",
-        seed=6,
+        promise="metadata log has gone back in time",
+        seed=9,
         kinds=QUORUM,
         settings=OFTEN,
     ),

@@ -45,7 +45,7 @@ MUTANTS: Final = (
     Mutant(
         "syncs do nothing, though acknowledged means synced",
         (Patch(Flush, "run", nothing),),
-        promise="the metadata log: .* is not what was committed there",
+        promise="leads the quorum in epoch .* though .* is committed",
         seed=11,
         kinds=POWER,
         synced=True,
