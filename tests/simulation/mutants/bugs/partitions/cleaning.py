@@ -171,7 +171,8 @@ MUTANTS: Final = (
     _cleaning(
         "compaction takes the old segments away before the new one counts",
         Patch(CleanedSegment, "replace", _delete_first),
-        promise="not recovered .* keyed-0",
+        promise="keyed-0: the last record of .* is gone",
+        seed=5,
         kinds=("crash within compaction",),
         synced=True,
     ),
