@@ -61,7 +61,7 @@ MEANINGS: Final[Mapping[str, Mapping[str, str]]] = {
         "local.retention.bytes": "How much of a partition stays on disk after its upload. -2 means `retention.bytes`.",
         "remote.copy.lag.ms": "Delays a segment's upload until it is this old. -1 means the local retention.",
         "remote.copy.lag.bytes": "Delays a segment's upload until this much follows it. -1 means the local retention.",
-        "remote.log.copy.disable": "Stops uploads. What is in the bucket stays readable.",
+        "remote.log.copy.disable": "Stops uploads. The uploaded records stay readable.",
         "remote.log.delete.on.disable": "Allows `remote.storage.enable=false`, which deletes the uploaded records.",
         "barnabas.restore.source": "The original of a topic that `barnabas tier restore` is filling. Do not set it.",
         "barnabas.restore.leader.epoch": "The first leader epoch of such a topic. Do not set it.",

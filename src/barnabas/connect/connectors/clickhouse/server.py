@@ -116,12 +116,13 @@ class Server:
     async def describe(self, table: TableName) -> Table | None:
         if (columns := await self.columns(table)) is None:
             return None
-        wanted = "engine_full, sorting_key, uuid" if self.is_current else "engine_full"
+        wanted = "engine_full, sorting_key, uuid, dependencies_table" if self.is_current else "engine_full"
         where = f"database = {literal(table.database)} AND name = {literal(table.name)}"
         for row in await self.select(f"SELECT {wanted} FROM system.tables WHERE {where}"):
             engine, key = row["engine_full"], row.get("sorting_key", "")
             key = key[1:-1] if key.startswith("(") and key.endswith(")") else key
-            return Table(table, columns, engine, key, row.get("uuid", ""), self.zone, self.is_current)
+            views = tuple(row.get("dependencies_table", ()))
+            return Table(table, columns, engine, key, row.get("uuid", ""), self.zone, self.is_current, views)
         return None
 
     async def honours_tokens(self, table: Table) -> bool:

@@ -31,6 +31,8 @@ class Table:
     zone: str
     marks_defaults: bool
     """Whether the server reads RowBinaryWithDefaults, in which rows with different fields share an insert."""
+    views: tuple[str, ...] = ()
+    """The materialized views that read it."""
 
 
 class Layout:

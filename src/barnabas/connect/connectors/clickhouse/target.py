@@ -42,6 +42,13 @@ class TargetTable:
                     table=str(self.name),
                     remedy=f"on a current MergeTree: ALTER TABLE {self.name.sql} MODIFY SETTING {_WINDOW}",
                 )
+            if self._table and self._table.views and not self._table.engine.startswith(("Replicated", "Shared")):
+                _log.warning(
+                    "a retry can repeat rows in a view's table, unless that has a deduplication window too",
+                    connector=self._connector,
+                    views=list(self._table.views),
+                    remedy=f"ALTER TABLE ... MODIFY SETTING {_WINDOW}",
+                )
         return self._table
 
     def recheck(self) -> None:
