@@ -12,7 +12,8 @@ from barnabas.storage.log.blocking_work import Flush
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import _Recovery
 from barnabas.storage.producers.state import ProducerStates
-from tests.simulation.mutants.mutant import DIVERGING, POWER, STOPS, Mutant, Patch, nothing, wrapped
+from tests.simulation.mutants.mutant import POWER, STOPS, Mutant, Patch, nothing, wrapped
+from tests.simulation.scripted.disks import cut_logs
 
 
 def _forget_producers(original: Callable[..., Any], log: PartitionLog, *args: Any, **kwargs: Any) -> Any:
@@ -53,16 +54,10 @@ MUTANTS: Final = (
     Mutant(
         "a cut is not durable before it is written over",
         (wrapped(PartitionLog, "_make_durable", _cut_without_sync),),
-        promise=r"has \d+ after \d+|timeindex has \d+ at",
-        seed=443,
-        kinds=("isolated node", "host crash", "slow disks"),
-        synced=True,
-        replicas=(3, 2),
-        settings={"replica.high.watermark.checkpoint.interval.ms": 200},
-        load=DIVERGING,
-        pause=0.5,
-        length=2.5,
-        seconds=15.0,
+        promise="a batch that was truncated at .* is back",
+        seed=1,
+        in_ci=True,
+        alone=cut_logs.run,
     ),
     Mutant(
         "checkpoints are not compared with their checksums",
