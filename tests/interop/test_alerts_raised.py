@@ -109,13 +109,16 @@ def lose_members(running: Cluster) -> None:
 
 
 class Moody(Sink):
-    """Does what its connector is called."""
+    """Is healthy until its first record. Then it does what its connector is called."""
+
+    has_records = False
 
     @property
     def table_states(self):
-        return {"t": TableState("out of sync")}
+        return {"t": TableState("out of sync")} if self.has_records else {}
 
     def put(self, records):
+        self.has_records = True
         if self.context.connector == "skips":
             return self.context.report(records[0], DataError("not this one"))
         raise (RetriableError if self.context.connector == "waits" else RuntimeError)("not now")
