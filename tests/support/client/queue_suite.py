@@ -260,8 +260,8 @@ async def check_administration(bootstrap):
             await queue.commit()
             assert queue.assignment == {place}
             await eventually(lambda: lag_of(bootstrap, group), 6)
-            # Apache Kafka's stored start offset is one write behind.
-            assert (await admin.share_group_offsets(group))[place] in (ShareOffset(4, 6), ShareOffset(0, 6))
+            # Apache Kafka's stored start offset is one write behind, and the acknowledgements may take several writes.
+            assert (await admin.share_group_offsets(group))[place] in [ShareOffset(start, 6) for start in range(5)]
             described = (await admin.describe_share_groups([group]))[group]
             assert described == (await admin.describe_groups([group]))[group]
             assert (described.type, described.state) == ("share", "Stable")
