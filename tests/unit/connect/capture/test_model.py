@@ -27,11 +27,13 @@ BUGS = {
 }
 
 
+RARE_BUG = "the next snapshot begins in the same poll"
 BUGS_OF_REPAIRS = {
     "a cause during a snapshot is forgotten": (Ledger, "note", ", is_covered=False)", ")"),
     "no stale row is removed": (Ledger, "begin", "entry.need is Need.REMOVAL", "False"),
     "a snapshot keeps the old number": (Ledger, "_renumbered", "max(self.now, entry.number + 1, self._era + 1)", "1"),
     "a snapshot covers what came after its view": (Snapshots, "_send", "is_covered=is_covered", "is_covered=True"),
+    RARE_BUG: (Snapshots, "step", " and not self._is_ending", ""),
     "the first chunk has a later view": (snapshot_model.Database, "read", "earlier if begins else ", ""),
 }
 
@@ -51,7 +53,9 @@ def test_the_copy_equals_the_source_and_no_row_is_stale(seeds):
     run(seeds, Repairs)
 
 
-@pytest.mark.parametrize("bug", BUGS | BUGS_OF_REPAIRS)
+@pytest.mark.parametrize(
+    "bug", [pytest.param(bug, marks=[pytest.mark.proof] * (bug == RARE_BUG)) for bug in BUGS | BUGS_OF_REPAIRS]
+)
 def test_the_model_finds(monkeypatch, bug):
     owner, name, right, wrong = (BUGS | BUGS_OF_REPAIRS)[bug]
     function = getattr(owner, name)
