@@ -9,6 +9,7 @@ import trio
 
 from barnabas.broker.repair import replica_repair
 from barnabas.broker.repair.scrubber import Scrubber
+from barnabas.client.config_kinds import TOPIC
 from barnabas.operations.repairs import acknowledge_losses, list_losses, retry_repairs
 from tests.simulation.scripted.power_cuts import cut_power_under_services
 from tests.simulation.scripted.script import until
@@ -88,6 +89,8 @@ def test_the_best_log_leads_when_no_replica_is_known_to_be_complete():
 def test_the_bucket_mends_an_only_replica():
     async def script(year):
         year.may_lose = False
+        # Otherwise retention may delete the corrupt segment before the scrubber reads it.
+        await year.admin(lambda admin: admin.alter_configs(TOPIC, {TIERED: {"local.retention.ms": "600000"}}))
         files.segments(*year.nodes, TIERED)[-2].inode.data[100] ^= 1
         await goes_on(year)
         assert copied
