@@ -173,6 +173,9 @@ class Run:
     def _events(self, mark):
         return self._database.log[mark]
 
+    def _fails_with(self, records):
+        return False
+
     def _post(self, action):
         self._inbox.posted.append(Posted(f'{{"type": "{action}-snapshot"}}'.encode(), action, "topic"))
 
@@ -194,7 +197,7 @@ class Run:
         for mark in range(self._position, end):
             records += snapshots.before_change(TABLE, mark) + self._events(mark)
         records += snapshots.step(end)
-        if fails:
+        if fails or self._fails_with(records):
             snapshots.connect(self._database)
         else:
             snapshots.settle()

@@ -1,9 +1,12 @@
 """The model of incremental snapshots, with changes that make no events. The real ledger must have them repaired."""
 
+from functools import partial
+
 from barnabas.connect.api import Offsets
 from barnabas.connect.api.signals import Inbox
 from barnabas.connect.connectors.capture.history import ColumnHistory
 from barnabas.connect.connectors.capture.incremental.snapshots import Snapshots
+from barnabas.connect.connectors.capture.incremental.state import State
 from barnabas.connect.connectors.capture.repair.causes import JOINED, REPLACED
 from barnabas.connect.connectors.capture.repair.ledger import Ledger
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
@@ -12,9 +15,10 @@ from tests.support.connect.debezium.snapshot_model import KEYS, NEEDED, TABLE, R
 
 class Repairs(Run):
     def __init__(self, seed):
-        self._silent, self._notes, self._now = set(), Offsets(), 0
+        self._silent, self._notes, self._now = {}, Offsets(), 0
         super().__init__(seed)
         self._database.records = self._read
+        self._database.last_key = partial(self._overtaken, self._database.last_key)
         self._ledger.note(TABLE, JOINED)
         self._store()
 
@@ -23,18 +27,34 @@ class Repairs(Run):
         for _ in range(self._rng.randrange(120)):
             self._step()
             if self._rng.random() < 0.06 and not database.hidden:
-                self._silent.add(len(database.log))
-                gone, changed = self._rng.sample(KEYS, 2)
-                database.log.append([("d", gone, 0, None), ("c", changed, len(database.log), -1)])
+                self._change_silently()
         database.is_quiet = True
         for _ in range(1000):
             database.work()
             self._poll()
             is_read = not database.hidden and self._position == len(database.log)
-            if is_read and self._ledger.states()[TABLE].state == "in sync":
+            is_sent = not State.from_offset(self._snapshots.offset).jobs  # a failed poll may owe the last chunk
+            if is_read and is_sent and self._ledger.states()[TABLE].state == "in sync":
                 assert self._copy() == database.visible(), "the copy differs"
                 return
         raise AssertionError("the repair never ends")
+
+    def _change_silently(self):
+        """The task hears of it from the stream, or at once from a look at the catalog."""
+        log = self._database.log
+        self._silent[len(log)] = is_in_stream = self._rng.random() < 0.5
+        gone, changed = self._rng.sample(KEYS, 2)
+        log.append([("d", gone, 0, None), ("c", changed, len(log), -1)])
+        if not is_in_stream:
+            self._ledger.note(TABLE, REPLACED)
+            self._store()
+
+    def _overtaken(self, last_key):
+        """Somebody may insert a row with a higher key, just after the search for the last one."""
+        last, log = last_key(), self._database.log
+        if self._rng.random() < 0.2:
+            log.append([("c", max(*KEYS, *self._database.visible()) + 1, len(log), 0)])
+        return last
 
     def _copy(self):
         rows, numbers, read, floor = {}, {}, set(), 0
@@ -53,9 +73,14 @@ class Repairs(Run):
 
     def _events(self, mark):
         if mark in self._silent:
-            self._ledger.note(TABLE, REPLACED)
+            if self._silent[mark]:
+                self._ledger.note(TABLE, REPLACED)
             return []
         return [(event, self._ledger.header(TABLE)) for event in self._database.log[mark]]
+
+    def _fails_with(self, records):
+        """Half of the polls that end a snapshot fail."""
+        return any(copy.is_read and copy.phase == "ended" for _, copy in records) and self._rng.random() < 0.5
 
     def _post(self, action):
         """Nobody steers these snapshots."""

@@ -27,14 +27,15 @@ BUGS = {
 }
 
 
-RARE_BUG = "the next snapshot begins in the same poll"
 BUGS_OF_REPAIRS = {
     "a cause during a snapshot is forgotten": (Ledger, "note", ", is_covered=False)", ")"),
     "no stale row is removed": (Ledger, "begin", "entry.need is Need.REMOVAL", "False"),
     "a snapshot keeps the old number": (Ledger, "_renumbered", "max(self.now, entry.number + 1, self._era + 1)", "1"),
-    "a snapshot covers what came after its view": (Snapshots, "_send", "is_covered=is_covered", "is_covered=True"),
-    RARE_BUG: (Snapshots, "step", " and not self._is_ending", ""),
+    "a snapshot begins in the poll that chose it": (Snapshots, "step", " and not self._has_new_job", ""),
     "the first chunk has a later view": (snapshot_model.Database, "read", "earlier if begins else ", ""),
+}
+RARE_BUGS_OF_REPAIRS = {
+    "a snapshot covers what came after its view": (Snapshots, "_send", "is_covered=is_covered", "is_covered=True"),
 }
 
 
@@ -54,10 +55,10 @@ def test_the_copy_equals_the_source_and_no_row_is_stale(seeds):
 
 
 @pytest.mark.parametrize(
-    "bug", [pytest.param(bug, marks=[pytest.mark.proof] * (bug == RARE_BUG)) for bug in BUGS | BUGS_OF_REPAIRS]
+    "bug", [*BUGS, *BUGS_OF_REPAIRS, *(pytest.param(bug, marks=pytest.mark.proof) for bug in RARE_BUGS_OF_REPAIRS)]
 )
 def test_the_model_finds(monkeypatch, bug):
-    owner, name, right, wrong = (BUGS | BUGS_OF_REPAIRS)[bug]
+    owner, name, right, wrong = (BUGS | BUGS_OF_REPAIRS | RARE_BUGS_OF_REPAIRS)[bug]
     function = getattr(owner, name)
     source, names = textwrap.dedent(inspect.getsource(function)), dict(vars(sys.modules[function.__module__]))
     assert source.count(right) == 1

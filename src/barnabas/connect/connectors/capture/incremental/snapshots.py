@@ -72,9 +72,8 @@ class Snapshots:
         """The fields to store with the stream's position."""
         self._merge = Merge()
         self._taken = 0
-        self._is_ending = False
-        """A snapshot has ended in this poll. The next one waits, because a failed poll would end this one again, and
-        the ledger would credit it with the next one's view."""
+        self._has_new_job = False
+        """It waits for the next poll. A failed poll takes the job back, but not what the ledger has heard of it."""
         self._unstored: set[str] = set()
         """Signals that a crash would lose. Their snapshots wait: sinks that saw one end would skip older numbers."""
         self._next_try = 0.0
@@ -95,7 +94,7 @@ class Snapshots:
         self._reader, self._merge = reader, Merge()
 
     def roll_back(self) -> None:
-        self._state, self._taken, self._is_ending = self._settled, 0, False
+        self._state, self._taken, self._has_new_job = self._settled, 0, False
 
     def settle(self) -> bool:
         """Returns whether `offset` has changed."""
@@ -131,7 +130,7 @@ class Snapshots:
         """Call it after each batch of the stream."""
         self.hear_inbox()
         self._queue_repair()
-        if self.has_work and not self._is_ending:
+        if self.has_work and not self._has_new_job:
             try:
                 self._read(self._state.jobs[0])
             except (Refused, FatalError) as error:
@@ -208,7 +207,7 @@ class Snapshots:
 
     def _announce(self, state: State) -> None:
         if state.job is not self._state.job:
-            self._merge, self._waiting_since = Merge(), None
+            self._merge, self._waiting_since, self._has_new_job = Merge(), None, True
         self._state, self._inbox.has_answer = state, True
 
     def _read(self, job: Job) -> None:
@@ -243,7 +242,6 @@ class Snapshots:
         if chunk.cursor is None:
             self._tell("the incremental snapshot of a table is complete", id=job.signal, table=job.table)
             self._announce(state)
-            self._is_ending = True
         self._state = state
         return records
 
