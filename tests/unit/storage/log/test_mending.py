@@ -157,6 +157,7 @@ def test_each_open_transaction_gets_an_offset_for_its_abort(make, producers, bet
         machine.write(f"{between}|r|r")
         machine.checkpoint()
         machine.restart_without(machine.log.segments[-2].log_path.removeprefix("t-0/"))
+        machine.disk.sync()  # or the power cut may bring the file back
         return machine
 
     last = kept + len(aborted)
