@@ -19,7 +19,7 @@ export PATH := $(CURDIR)/.barnabas/helm/bin:$(PATH)
 PYTEST = $(BIN)/python -m pytest -q -ra --continue-on-collection-errors --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(filter 1,$(NO_SKIPS)),--no-skips) $(OPTIONS)
 SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-worker-restart 0 --hung-after $(or $(HUNG),1200)
 
-KINDS := hosts restored upgrades permissions clients streams connect sql replays shapes standard journeys mirror lineages year
+KINDS := hosts restored upgrades permissions clients streams connect sql power replays shapes standard journeys mirror lineages year
 LINTERS := $(addprefix lint-,format ruff mypy security-events database-to-lake pyright imports)
 PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts image lowest newest)
 
