@@ -226,7 +226,7 @@ class Ledger:
         await self._ended.wait()
         ids = [lives.name for lives in self._writers]
         async with self._world.client(0, "ledger") as client:
-            if self._clocks_were_off or self._expects_nothing:
+            if self._expects_nothing:
                 await take_over(client, ids)
 
             async def ongoing(client: ClientCluster) -> str | None:

@@ -147,7 +147,6 @@ class Transacting:
         self._load = load
         self._scope = trio.CancelScope()
         self._ended = trio.Event()
-        self._clocks_were_off = False
         self.history = TransactionHistory(world.history)
         self.isolation = IsolationHistory(self.history)
         self._own = [*((OWN, index) for index in range(_OWN_PARTITIONS)), *load.exchanged]
@@ -168,14 +167,7 @@ class Transacting:
                 for lives in self.lives:
                     nursery.start_soon(lives.run, nursery)
                 nursery.start_soon(self._read_committed)
-                nursery.start_soon(self._watch_clocks)
         self._ended.set()
-
-    async def _watch_clocks(self) -> None:
-        """By the wall clock transactions time out; one that was begun on a clock far ahead is open for hours."""
-        while True:
-            self._clocks_were_off |= any(node.clock_offset_ms for node in self._world.cluster.nodes)
-            await trio.sleep(_POLL_SECONDS * self._world.load.pace)
 
     async def _read_committed(self) -> None:
         """What others see meanwhile."""
@@ -201,13 +193,11 @@ class Transacting:
     async def stop(self) -> None:
         """Everything is processed, then all end, and no transaction stays open."""
         async with self._world.client(0, "transactions") as client:
-            if self._clocks_were_off:  # a transaction that is open for hours keeps the processors from their offsets
-                await take_over(client, self._ids)
             if not self.history.lossy:
                 await until(self._unprocessed, client, "not all is processed")
             self._scope.cancel()
             await self._ended.wait()
-            if self._clocks_were_off or self.history.lossy:
+            if self.history.lossy:
                 await take_over(client, self._ids)
             await until(_ongoing, client, "a transaction is not ended")
             if not self.history.lossy:

@@ -346,6 +346,29 @@ def test_a_timeout_counts_from_the_beginning_over_a_failover(coordinator: Transa
     assert coordinator.state().state is TransactionState.PREPARE_ABORT
 
 
+@pytest.mark.parametrize("fails_over", [False, True])
+def test_a_transaction_times_out_although_the_clock_was_set_back(coordinator, fails_over):
+    producer = begun(coordinator)
+    coordinator.now_ms -= 11 * 3_600_000
+    if fails_over:
+        coordinator.fail_over()
+    coordinator.advance(10)
+    coordinator.advance(49)
+    assert coordinator.add(producer, ("t", 1)) == {("t", 1): ErrorCode.NONE}
+    coordinator.advance(12)
+    assert coordinator.state().state is TransactionState.PREPARE_ABORT
+
+
+def test_each_transaction_of_a_producer_gets_the_whole_timeout(coordinator):
+    producer = begun(coordinator)
+    for _ in range(2):
+        coordinator.advance(10)
+        coordinator.advance(49)
+        assert coordinator.ended(producer, commit=True) == ErrorCode.NONE
+        coordinator.write_markers()
+        coordinator.add(producer, T0)
+
+
 def test_ids_that_are_not_used_are_forgotten(coordinator: TransactionHarness) -> None:
     begun(coordinator)
     coordinator.initialized(id="idle")

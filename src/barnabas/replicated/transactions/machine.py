@@ -17,6 +17,7 @@ The durable state is `_transactions`, which only replay changes. The rest is los
 - the previous epochs of ids, which Kafka does not write either. So a producer that repeats its InitProducerId after a
   failover is fenced.
 - orders for markers whose record is not committed
+- since when this coordinator has seen each open transaction
 - the time of the next check for timeouts and expired ids. Open transactions are checked at intervals, so a timeout may
   be late by one interval.
 """
@@ -77,8 +78,8 @@ class TransactionCoordinator:
         self._take_producer_id: Final = take_producer_id
         self._expiry_time: Final = expiry_time
         self._transactions: dict[str, TransactionMetadata] = {}
-        self._ongoing: dict[str, None] = {}
-        """Used as a set, in the order in which the transactions began."""
+        self._ongoing: dict[str, float] = {}
+        """By id, when a check for timeouts first saw its open transaction; `inf` until then."""
         self._last_epochs: dict[str, tuple[int, int, int]] = {}
         """By id, for a record that is being written: its producer id and epoch, and the epoch before."""
         self._unsent: deque[tuple[int, MarkerOrder]] = deque()
@@ -210,7 +211,8 @@ class TransactionCoordinator:
         if self._clocks.have_parted(now, now_ms):
             self.woke(now)
         if self._ongoing and self._next_abort <= now:
-            aborts = chain.from_iterable(self._abort(metadata, now_ms) for metadata in self._timed_out(now_ms))
+            self._ongoing = {transactional_id: min(seen, now) for transactional_id, seen in self._ongoing.items()}
+            aborts = chain.from_iterable(self._abort(metadata, now_ms) for metadata in self._timed_out(now, now_ms))
             records += islice(aborts, _RECORDS_AT_ONCE)
             if len(records) < _RECORDS_AT_ONCE:
                 self._next_abort = now + self._config.abort_interval
@@ -230,10 +232,11 @@ class TransactionCoordinator:
             return ()
         return self._decide(metadata.aborted_and_fenced(version, new_id, now_ms)).records
 
-    def _timed_out(self, now_ms: int) -> Iterator[TransactionMetadata]:
-        for transactional_id in self._ongoing:
+    def _timed_out(self, now: float, now_ms: int) -> Iterator[TransactionMetadata]:
+        """The wall clock counts across failovers. The monotonic one counts even if the wall clock was set back."""
+        for transactional_id, seen in self._ongoing.items():
             metadata = self._transactions[transactional_id]
-            if metadata.start_ms + metadata.timeout_ms < now_ms:
+            if max(now_ms - metadata.start_ms, (now - seen) * 1000) > metadata.timeout_ms:
                 yield metadata
 
     def _expired(self, now_ms: int) -> Iterator[str]:
@@ -275,7 +278,7 @@ class TransactionCoordinator:
                 self._replay(record.key.transactional_id, cast("TransactionLogValue | None", record.value), last_offset)
 
     def _replay(self, transactional_id: str, value: TransactionLogValue | None, last_offset: int) -> None:
-        self._ongoing.pop(transactional_id, None)
+        seen = self._ongoing.pop(transactional_id, inf)
         if value is None:
             self._transactions.pop(transactional_id, None)
             self._last_epochs.pop(transactional_id, None)
@@ -283,7 +286,7 @@ class TransactionCoordinator:
         metadata = TransactionMetadata.from_record(transactional_id, value)
         self._transactions[transactional_id] = metadata = self._with_last_epoch(metadata)
         if metadata.state is TransactionState.ONGOING:
-            self._ongoing[transactional_id] = None
+            self._ongoing[transactional_id] = seen
         elif metadata.state.is_prepared and self._serving:
             self._unsent.append((last_offset, MarkerOrder.of(metadata, self.partition, self._coordinator_epoch)))
 
