@@ -101,6 +101,11 @@ class Case:
         return self.source.startswith("capture")
 
     @property
+    def may_repair(self):
+        """Whether a migration may make the source send rows again."""
+        return self.is_captured and bool(self.having("add-default", "widen"))
+
+    @property
     def key(self):
         return ", ".join(["id", *(each.name for each in self.having("typed-key"))])
 

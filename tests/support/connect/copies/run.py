@@ -13,9 +13,10 @@ from confluent_kafka.admin import NewTopic
 from google.protobuf.wrappers_pb2 import Int32Value
 
 from barnabas.connect.connectors.capture.incremental.state import State
+from barnabas.connect.runtime.offsets.file import decode
 from tests.support.connect.copies.cases import CATCH_UP, KILL, MIRRORS, SNAPSHOT, START, History
 from tests.support.connect.copies.connectors import prepare_sink, source_config
-from tests.support.connect.copies.verdicts import Original, Verdict, compare
+from tests.support.connect.copies.verdicts import Original, Verdict, compare, tolerated_columns
 from tests.support.waiting import eventually
 
 
@@ -75,6 +76,8 @@ class _Run:
             else:
                 self._write(step)
         self._wait("source", lambda: "incremental" not in self._case.features or not self._snapshots().jobs)
+        if self._case.may_repair:
+            self._wait_for_repairs()
         self._catch_up(self._partitions)
         if "source" not in self._failures:
             for kind in self._sinks:
@@ -113,9 +116,11 @@ class _Run:
         if answer.status_code == 404 or any(connector == kind for connector, _ in verdict.faults):
             return  # older releases lack the route
         last, _ = json.JSONDecoder().raw_decode(answer.text.rpartition("data: ")[2])
+        tolerated = tolerated_columns(self._case, kind)
         for table in last.get("tables") or [{"state": "failed", "keys": []}]:
-            alarms = [each for each in table["keys"] if int(each["key"]["id"]) not in refused]
-            if alarms or table["state"] == "failed" or (table["state"] != "equal" and not refused):
+            keys = [each for each in table["keys"] if int(each["key"]["id"]) not in refused]
+            alarms = [each for each in keys if not (each["columns"] and tolerated.issuperset(each["columns"]))]
+            if alarms or table["state"] == "failed" or (table["state"] != "equal" and not refused and not keys):
                 verdict.fault(kind, "a false alarm of verify", str(alarms or last))
 
     def _path(self, connector):
@@ -140,6 +145,21 @@ class _Run:
     def _snapshots(self):
         offsets = self._servers.rest.ok("GET", f"{self._path('source')}/offsets")["offsets"]
         return State.from_offset(offsets[0]["offset"] if offsets else {})
+
+    def _wait_for_repairs(self):
+        """A status may lag, so the stored offsets decide. Their first change may come from before the migration."""
+        self._catch_up(1)
+        for _ in range(2):
+            before = self._stored()
+            self._catch_up(1)
+            self._wait("source", lambda before=before: self._stored() != before)
+        self._wait("source", lambda: not any("need" in json.loads(it.get("entry", "{}")) for it in self._stored()))
+
+    def _stored(self):
+        """The source's offsets, with the private ones that the REST API leaves out."""
+        path = self._servers.folder / "offsets"
+        entries = decode(path.read_bytes()) if path.exists() else []
+        return [json.loads(value) for key, value in entries if json.loads(key)[0] == f"{self._name}-source"]
 
     def _write(self, statements):
         self._source.run(*statements)

@@ -55,11 +55,19 @@ class Original:
         self.versions = self.last | self.versions
 
 
+def tolerated_columns(case, kind):
+    """`compare` lets these pass, but `connector verify` is right to name them."""
+    columns = case.having("generated") if case.source == "capture" else []
+    if "strings" in case.features and kind.endswith("-narrow"):  # widened to text, an older 6 is not "6.00"
+        columns += [each for each in case.columns if each.type.kind == "number"]
+    return {each.name for each in columns}
+
+
 def compare(verdict, original, kind, sink, refused):
     """`refused` counts the dead letters of each id. Such a row may be missing or old, but never wrong."""
     case, rows = original.history.case, sink.read()
     first_types = {each.name: each.type for each in case.columns}
-    may_repeat = sink.appends and case.features & {"kill", "deferrable", "incremental"}
+    may_repeat = sink.appends and (case.features & {"kill", "deferrable", "incremental"} or case.may_repair)
     found = Counter((int(row["id"]), int(row["rev"])) for row in rows)
     wanted = original.versions if sink.appends and case.is_captured else original.last
     if "incremental" in case.features:
