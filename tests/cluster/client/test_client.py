@@ -110,7 +110,7 @@ async def topic(three_by_three: Cluster) -> str:
     """A topic of three partitions, three replicas each, with leaders."""
     name = f"client-{next(_numbers)}"
     async with Admin(three_by_three.bootstrap) as admin:
-        created = await admin.create_topics([NewTopic(name, 3, 3, {"min.insync.replicas": "2"})])
+        created = await admin.create_topics([NewTopic(name, 3, 3, {"min.insync.replicas": "2", "retention.ms": "-1"})])
         assert isinstance(created[name], CreatedTopic), created[name]
         for partition in range(3):
             await admin.cluster.leader(name, partition)

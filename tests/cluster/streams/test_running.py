@@ -74,7 +74,7 @@ def status_of(kafka):
     return trio.run(read)
 
 
-@pytest.mark.barnabas(topics={"orders": 2, "users": 2, "spent": 1})
+@pytest.mark.barnabas(topics={"orders": 2, "users": 2, "spent": 1}, settings={"log.retention.ms": -1})
 def test_a_join_and_a_windowed_sum_give_final_results(barnabas, new_app):
     app = new_app(metrics_listener="127.0.0.1:0", status_interval=0.2)
     orders = app.stream("orders", key=str, value=Order)

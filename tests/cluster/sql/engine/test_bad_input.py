@@ -10,7 +10,7 @@ from barnabas.sql.errors import SqlError
 from barnabas.sql.reports import blocks_of
 from tests.support.sql.engines import ORDERS, TOTALS, take, until
 
-pytestmark = pytest.mark.barnabas(settings={"group.initial.rebalance.delay.ms": 0})
+pytestmark = pytest.mark.barnabas(settings={"group.initial.rebalance.delay.ms": 0, "log.retention.ms": -1})
 EARLIEST = "SET 'auto.offset.reset'='earliest';"
 CURE = "SET 'barnabas.sql.input.keys'='repartition';"
 
