@@ -103,7 +103,8 @@ class Case:
     @property
     def may_repair(self):
         """Whether a migration may make the source send rows again."""
-        return self.is_captured and bool(self.having("add-default", "widen"))
+        seems_rewritten = self.source == "capture" and {"add", "truncate"} <= self.features  # if the stream is behind
+        return seems_rewritten or (self.is_captured and bool(self.having("add-default", "widen")))
 
     @property
     def key(self):
