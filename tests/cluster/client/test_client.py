@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import time
 from collections.abc import Awaitable, Callable
 
 import pytest
@@ -110,7 +111,7 @@ async def topic(three_by_three: Cluster) -> str:
     """A topic of three partitions, three replicas each, with leaders."""
     name = f"client-{next(_numbers)}"
     async with Admin(three_by_three.bootstrap) as admin:
-        created = await admin.create_topics([NewTopic(name, 3, 3, {"min.insync.replicas": "2", "retention.ms": "-1"})])
+        created = await admin.create_topics([NewTopic(name, 3, 3, {"min.insync.replicas": "2"})])
         assert isinstance(created[name], CreatedTopic), created[name]
         for partition in range(3):
             await admin.cluster.leader(name, partition)
@@ -142,14 +143,15 @@ async def read(bootstrap: str, topic: str, partitions: int = 3) -> dict[int, lis
 async def test_what_is_sent_is_read(
     three_by_three: Cluster, topic: str, compression: CompressionName, acks: Acks
 ) -> None:
+    start = int(time.time() - 3600) * 1000
     with trio.fail_after(SETTLE_SECONDS):
         async with Producer(three_by_three.bootstrap, acks=acks, compression=compression) as producer:
             for number in range(RECORDS):
                 value = None if number == 7 else b"v%d" % number * 100
                 sent = await producer.send(
-                    topic, value, key=b"k%d" % number, headers=[("h", b"x"), ("n", None)], timestamp=1000 + number
+                    topic, value, key=b"k%d" % number, headers=[("h", b"x"), ("n", None)], timestamp=start + number
                 )
-                assert (sent.topic, sent.timestamp) == (topic, 1000 + number)
+                assert (sent.topic, sent.timestamp) == (topic, start + number)
 
         # Without acks the last records may still be on their way when the producer closes.
         while sum(map(len, (records := await read(three_by_three.bootstrap, topic)).values())) < RECORDS:
@@ -160,7 +162,7 @@ async def test_what_is_sent_is_read(
     for number in range(RECORDS):
         record = by_key[b"k%d" % number]
         assert record.value == (None if number == 7 else b"v%d" % number * 100)
-        assert (record.timestamp, record.headers) == (1000 + number, [("h", b"x"), ("n", None)])
+        assert (record.timestamp, record.headers) == (start + number, [("h", b"x"), ("n", None)])
 
 
 async def test_many_tasks_fill_batches_and_keep_order(three_by_three: Cluster, topic: str) -> None:
