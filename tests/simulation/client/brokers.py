@@ -178,10 +178,13 @@ class UnkindBrokers(FakeCluster):
         return None
 
     def _throttle(self, request: Request[Any], answer: Any) -> None:
+        """A request that is read right after any answer may have waited since before the pause."""
+        now = trio.current_time()
+        muted_until, _ = self._muted.get(request.connection, (0.0, 0.0))
         if hasattr(answer, "throttle_time_ms") and self.happens(_THROTTLE_RATE):
             answer.throttle_time_ms = self._rng.randrange(100, 2000)
-            now = trio.current_time()
-            self._muted[request.connection] = (now + answer.throttle_time_ms / 1000, now)
+            muted_until = now + answer.throttle_time_ms / 1000
+        self._muted[request.connection] = (muted_until, now)
 
     def _fail_after_the_work(self, answer: Any, version: int) -> None:
         """Batches are written, and the broker says that it does not know."""
