@@ -47,9 +47,13 @@ async def _live(life: Life) -> None:
             raise Fenced from error
     finally:
         for client in (consumer, producer):
-            # Both may wait for ever for brokers that are gone.
-            with suppress(KafkaError, TimeoutError):
-                await asyncio.wait_for(client.stop(), _STOP_SECONDS)
+            await _stop(client)
+
+
+async def _stop(client: AIOKafkaConsumer | AIOKafkaProducer) -> None:
+    # If a broker is gone, both may wait for ever. A consumer also raises the cancellation of a fetch that backs off.
+    with suppress(KafkaError, TimeoutError, asyncio.CancelledError):
+        await asyncio.wait_for(client.stop(), _STOP_SECONDS)
 
 
 def _is_fenced(error: BaseException | None) -> bool:
