@@ -67,9 +67,11 @@ class JoinFolded(steps.JoinTables):
 class SummariseAll(Summarise):
     """The key is the INT 1."""
 
+    without_closing: str = "WHERE k"
+
     def sql(self):
         text = super().sql().replace(f"{self.by} AS k, ", "")
-        return text.replace(f"GROUP BY {self.by}", f"WHERE k NOT LIKE '{CLOSING}%'")
+        return text.replace(f"GROUP BY {self.by}", f"{self.without_closing} NOT LIKE '{CLOSING}%'")
 
     def batch(self):
         return super().batch().replace(f"{self.by} AS k", "repeat(chr(0), 3) || chr(1) AS k")
@@ -144,7 +146,11 @@ class _Chain(Chain):
         is_session = plain.window is not None and plain.window.kind == "session"
         functions = [it for it in STANDARD if not (is_session and "DISTINCT" in it)]
         kind = rng.choice([Summarise, SummariseAll, EveryOtherWindow if plain.window and not is_session else Summarise])
-        return kind(plain.by, (*rng.sample(functions, 2), rng.choice(list(IN_SQL))), plain.window, plain.emit)
+        step = kind(plain.by, (*rng.sample(functions, 2), rng.choice(list(IN_SQL))), plain.window, plain.emit)
+        if kind is SummariseAll and plain.emit == "final" and self.has(Distinct, RollUp):
+            # Behind an aggregate, rows that a filter drops close no window.
+            return replace(step, without_closing="HAVING MAX(k)")
+        return step
 
     def _is_in_order(self):
         return not self.disorder and not self.has(steps.Pair, RollUp)

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.simulation.replays.case import Case
 from tests.simulation.replays.drawing import drawn
 from tests.simulation.replays.run import run_case
 from tests.simulation.replays.shapes import shaped
@@ -32,6 +33,14 @@ def test_so_it_is_for_input_that_is_out_of_order_unless_rows_are_counted_as_late
 @pytest.mark.parametrize("seed", [0, 4, 5, 6, 8, 16, 19])
 def test_so_it_is_for_subqueries_and_distinct(seed):
     run_case(standard(seed))
+
+
+@pytest.mark.costly
+@pytest.mark.parametrize("seed", [76, 139])
+def test_silence_closes_the_windows_behind_an_aggregate_and_a_filter(seed, monkeypatch):
+    monkeypatch.setattr(Case, "silence", 10)
+    *earlier, last = (case := standard(seed)).steps
+    run_case(replace(case, steps=(*earlier, replace(last, without_closing="WHERE k"))))
 
 
 @pytest.mark.costly
