@@ -51,3 +51,8 @@ def test_so_it_is_if_a_joins_slower_stream_is_written_during_a_survey():
 @pytest.mark.costly
 def test_so_it_is_if_a_short_route_stalls_while_a_long_one_goes_on():
     run_case(drawn(600491))
+
+
+@pytest.mark.costly
+def test_so_it_is_if_a_held_result_leaves_between_two_surveys():
+    run_case(drawn(421))

@@ -126,6 +126,7 @@ class Watermarks(Waiter):
         self.trouble = ""
         """Why the last look has failed."""
         self._survey: Survey | None = None
+        self._latest: Survey | None = None
         self._began = 0.0
         self._counts: dict[str, int] = {}
         self._served: Mapping[int, Need] = {}
@@ -177,7 +178,9 @@ class Watermarks(Waiter):
             cut = await self._cut(_places(part.sources, counts)) if part.timing.gated else {}
             clock = present_time(self._clock(), self._max_ahead)
             survey = self._survey = Survey(lookout.application, part, route, counts, cut, wanted, clock, self._quiet)
-            self._counts, self._began, delay = counts, trio.current_time(), self._max_idle
+            if self._latest is not None:
+                survey.follow(self._latest)
+            self._latest, self._counts, self._began, delay = survey, counts, trio.current_time(), self._max_idle
         groups = {writer.application for writer in route} | ({lookout.application} if part.timing.following else set())
         offsets = {name: await lookout.offsets(name) for name in sorted(groups)}
         if delay:

@@ -83,7 +83,12 @@ class Survey:
         """The times of a writer's tasks when all of them had passed their inputs on."""
         self._held_on_the_way = _FREE
         """A result that has left its step since an earlier look may not have passed the next writer."""
+        self._held_earlier = _FREE
         self.is_complete = False
+
+    def follow(self, earlier: Survey) -> None:
+        """A result that the earlier survey saw held may be on its way until this one is complete."""
+        self._held_earlier = min(earlier._held_earlier, earlier._held_on_the_way)
 
     def look(
         self,
@@ -117,6 +122,9 @@ class Survey:
             default=_FREE,
         )
         self.is_complete = bound.time == FOREVER
+        if self.is_complete:
+            self._held_earlier = _FREE
+        held = min(held, self._held_earlier)
         firsts = (writer for writer in self.route if bounds.keys().isdisjoint(writer.inputs))
         if not self.is_complete and all(writer in self._passed for writer in firsts):
             # A later writer may have come to records that are newer than the survey.
