@@ -10,6 +10,7 @@ from typing import Final
 import msgspec
 
 from barnabas.storage.disk.checkpoint import CorruptCheckpoint, verified, with_checksum
+from barnabas.storage.disk.disk import Disk, StorageError
 
 REPAIR_STATE: Final = "repair-state"
 
@@ -49,6 +50,16 @@ class Aside(Note, frozen=True):
     """A damaged file or folder, until its records are replaced or their loss is acknowledged."""
 
     path: str
+
+    def remove_from(self, disk: Disk) -> None:
+        """Durably, or a power cut could bring it back without its note."""
+        folder = self.path.rpartition("/")[0]
+        (disk.remove if folder else disk.remove_tree)(self.path)
+        try:
+            disk.fsync_directory(folder)
+        except StorageError:
+            if disk.exists(folder):  # its replica may be deleted at any moment
+                raise
 
 
 class Scrub(msgspec.Struct, frozen=True):

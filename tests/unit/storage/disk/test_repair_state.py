@@ -1,11 +1,14 @@
 """The file `repair-state` gives back what was saved, or is not used."""
 
 from contextlib import suppress
+from random import Random
 
 import pytest
 
 from barnabas.storage.disk.checkpoint import CorruptCheckpoint
+from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.disk.repair_state import Aside, Loss, LostEnd, RepairState, Scrub
+from tests.simulation.world.disk import Platter, SimulatedDisk
 from tests.support.nodes.one_log import Machine
 
 KEY = (b"\xff" * 16, 3)
@@ -38,3 +41,20 @@ def test_a_directory_opens_with_a_whole_or_a_cut_file(state, size):
     [directory] = machine.logs.directories
     assert vars(directory.repairs) == vars(state if size is None else RepairState())
     assert ("repair-state is not used" in str(directory.notes)) == (size is not None)
+
+
+def test_a_power_cut_does_not_bring_a_quarantined_file_back(state):
+    (aside,) = state.aside
+    for seed in range(10):
+        disk = SimulatedDisk(Platter(Random(seed)), "/data")
+        disk.make_directory("t-3")
+        disk.write_file(aside.path, b"records")
+        disk.sync()
+        aside.remove_from(disk)
+        disk.platter.crash(Random(seed))
+        assert not disk.exists(aside.path)
+
+
+def test_a_quarantined_file_may_be_gone_with_its_replica(state, tmp_path):
+    state.aside[0].remove_from(RealDisk(tmp_path))
+    assert not list(tmp_path.iterdir())
