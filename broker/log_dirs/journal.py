@@ -83,7 +83,7 @@ class Journal:
         try:
             for aside in filter(self._is_needless, list(state.aside)):
                 state.aside.remove(aside)
-                await threads(partial(disk.remove if "/" in aside.path else disk.remove_tree, aside.path))
+                await threads(partial(aside.remove_from, disk))
             if (data := state.to_file()) != state.saved:
                 await threads(partial(disk.write_file, REPAIR_STATE, data))
                 state.saved = data

@@ -41,6 +41,8 @@ def in_circumstances(chain, seed, *, plain=False):
 def _varied(case, chain, rng):
     """Some cases get a circumstance or an ending that only a few chains allow."""
     read, first, *_ = case.steps
+    if chain.foreign and chain.has(steps.Merge) and chain.has(steps.Deduplicate):
+        return replace(case, input_keys="repartition")  # the keys of a processor are not checked
     if read.gives != "stream" or case.future or chain.foreign or rng.random() < 0.4:
         return case
     if isinstance(first, steps.Pair) and len(case.inputs) == 2:
