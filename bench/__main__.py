@@ -54,6 +54,8 @@ GROUPS = {
 }
 OVER_TLS = ("start", *LOADS, "kill", "idle", "connections", "partitions", "more-brokers", "memory")
 """Only their clients learn from `--tls` how to connect."""
+THE_REST = "the rest"
+"""It counts as a failed step until a run has ended, so that nobody publishes half a run as a whole one."""
 
 
 def scenarios(
@@ -154,6 +156,8 @@ def measure(options: argparse.Namespace) -> None:
     results.versions["client"] = f"librdkafka {confluent_kafka.libversion()[0]}"
     results.repeats += [Results() for _ in range(options.runs - len(results.runs))]
     save = partial(results.save, options.json)
+    for figures in results.runs[: options.runs]:
+        figures.failures[THE_REST] = "the run was cut off"
     try:
         with security.encrypted(logins=options.secure) if options.tls else contextlib.nullcontext():
             loads = chosen_loads(options.only, options.nodes)
@@ -161,6 +165,8 @@ def measure(options: argparse.Namespace) -> None:
             for figures in results.runs[: options.runs]:
                 chosen = players if figures is results and not options.pair else rivals
                 Run(chosen, figures, save, options.minutes * 60, options.small).measure(options.only, loads, more)
+                del figures.failures[THE_REST]
+                save()
     finally:
         print(tables.document(results))
         print(f"the figures are in {options.json}", file=sys.stderr)

@@ -16,7 +16,8 @@ PAGES = (ROOT / "README.md", ROOT / "docs" / "reference" / "performance.md")
 ALONE = (tables.EVENT_TABLE, "large-node", "churn")
 """Tables of those pages that always have a run of their own."""
 PARTS = ROOT / "docs" / "reference" / "performance-of-parts.md"
-"""A table names the machine, unless one run has measured all tables."""
+"""A table names the machine, unless one run has measured all tables. `SETTING_OF_PARTS` then names it once."""
+SETTING_OF_PARTS = "setting-of-parts"
 _BLOCK = re.compile(r"<!-- bench: (\S+) -->\n.*?<!-- /bench -->", re.DOTALL)
 
 
@@ -45,13 +46,13 @@ def publish(results: Results, pages: tuple[Path, ...] = PAGES, parts: Path = PAR
     texts = {page: page.read_text(encoding="utf-8") for page in (*pages, parts)}
     blocks = tables.blocks(results)
     together = {name for page in pages for name in _BLOCK.findall(texts[page])} - {*ALONE}
-    of_parts = {*_BLOCK.findall(texts[parts])}
+    of_parts = {*_BLOCK.findall(texts[parts])} - {SETTING_OF_PARTS}
     signed = {name: f"{table}\n\n{blocks['setting']}" for name, table in blocks.items()}
     new = {name: signed[name] for name in (*ALONE, *of_parts) if name in blocks}
     if not results.secure and together <= {*blocks}:
         new |= {name: blocks[name] for name in together}
         if of_parts - {"secure"} <= {*blocks}:
-            new |= {name: blocks[name] for name in of_parts if name in blocks}
+            new |= {name: blocks[name] for name in of_parts if name in blocks} | {SETTING_OF_PARTS: blocks["setting"]}
     elif not results.secure and {*LIBRDKAFKA_LOADS} <= {*results.loads.get(1, ())}:
         new |= {name: signed[name] for name in ("loads-1", "warm-up")}
         new["headline"] = _with_kept_rows(blocks["headline"], texts[pages[0]])

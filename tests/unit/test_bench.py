@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import json
 import os
@@ -13,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from bench import __main__ as command
 from bench import turns
 from bench.events.catalog import EVENTS
 from bench.events.turn_meter import TurnMeter
@@ -301,6 +303,15 @@ def test_publishing_fills_the_real_pages_and_changes_nothing_else(results, copie
         assert pages.filled(text, blanks) == pages.filled(page.read_text(encoding="utf-8"), blanks)
 
 
+def test_the_parts_keep_their_machine_until_one_run_has_measured_them_all(results, copies, parts):
+    heading = f"<!-- bench: {pages.SETTING_OF_PARTS} -->\n\n{tables.setting(results)}"
+    pages.publish(results, copies, parts)
+    assert heading not in parts.read_text(encoding="utf-8")
+    results.figures |= {name: {"Barnabas": {"records/s": 1.0}} for name in (*command.PARTS, "console", "pipeline")}
+    pages.publish(results, copies, parts)
+    assert heading in parts.read_text(encoding="utf-8")
+
+
 @pytest.mark.parametrize(
     "spoil",
     [
@@ -317,6 +328,24 @@ def test_an_incomplete_run_changes_no_page(results, copies, parts, spoil):
         pages.publish(results, copies, parts)
     assert parts.read_bytes() == pages.PARTS.read_bytes()
     assert [page.read_bytes() for page in copies] == [page.read_bytes() for page in pages.PAGES]
+
+
+@pytest.mark.parametrize(("ended", "failed"), [(1, ["the rest in run 2", "the rest in run 3"]), (3, [])])
+def test_runs_that_were_cut_off_count_as_failed(monkeypatch, tmp_path, ended, failed):
+    begun = []
+
+    def measure(run, *_):
+        begun.append(run)
+        run.save()
+        if len(begun) > ended:
+            raise KeyboardInterrupt
+
+    monkeypatch.setattr(command.Run, "measure", measure)
+    monkeypatch.setattr(command, "chosen_contenders", lambda _: [])
+    monkeypatch.setattr("sys.argv", ["bench", "--runs", "3", "--json", str(tmp_path / "runs.json")])
+    with contextlib.suppress(KeyboardInterrupt):
+        command.measure(command.parse())
+    assert list(Results.read(tmp_path / "runs.json").all_failures) == failed
 
 
 def test_the_manual_names_every_load_and_event():
