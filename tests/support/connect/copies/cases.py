@@ -103,6 +103,8 @@ class Case:
     @property
     def may_repair(self):
         """Whether a migration may make the source send rows again."""
+        if "incremental" in self.features:  # its snapshot.mode=no_data turns repairs off
+            return False
         seems_rewritten = self.source == "capture" and {"add", "truncate"} <= self.features  # if the stream is behind
         return seems_rewritten or (self.is_captured and bool(self.having("add-default", "widen")))
 

@@ -82,13 +82,15 @@ def compare(verdict, original, kind, sink, refused):
             continue
         source, columns = known[version]
         may_lack = rev != id and case.source == "capture" and "full-identity" not in case.features
+        is_read_again = id in refused and (case.may_repair or case.features & {"kill", "incremental"})
+        may_be_read_late = is_read_again or ("incremental" in case.features and sink.appends)
         for column in columns:
             value, cell = source[column.name], row.get(column.name)
             if kind == "file-csv" and cell == "" and value is None:
                 continue
             if column.role == "generated" and case.source == "capture" and cell in (None, ""):
                 continue  # the WAL lacks it
-            if column.role == "drop" and cell in (None, "") and "incremental" in case.features and sink.appends:
+            if column.role == "drop" and cell in (None, "") and may_be_read_late:
                 continue  # the row may have been read after the drop
             if column.role == "drop" and cell in (None, "") and found[version] > 1:
                 copies = (each for each in rows if (int(each["id"]), int(each["rev"])) == version)
