@@ -148,7 +148,7 @@ bench: $(VENV)/installed-dev ## compare the speed with that of a warm Apache Kaf
 		$(if $(GIGABYTES),--gigabytes $(GIGABYTES))
 	$(if $(PUBLISH),$(BIN)/python -m bench --publish $(BENCH_JSON))
 
-figures: ## measure the manual's comparisons on this commit, and write them; takes about four hours
+figures: ## measure the manual's comparisons on this commit, and write them; takes four to seven hours
 	$(MAKE) bench ONLY=published RUNS=3 MINUTES=120 JSON=.barnabas/figures.json PUBLISH=1
 	$(MAKE) bench ONLY="loads java" SECURE=1 NODES=1 RUNS=3 MINUTES=60 JSON=.barnabas/figures-secure.json PUBLISH=1
 	$(MAKE) bench ONLY="events large-node churn" JSON=.barnabas/figures-events.json PUBLISH=1

@@ -50,6 +50,7 @@ GROUPS = {
     "loads": LIBRDKAFKA_LOADS,
     "java": JAVA_LOADS,
     "replay": REPLAY_LOADS,
+    "parts": (CLIENT_TABLE, *PARTS, "console", "pipeline"),
     "published": (*DEFAULT, *JAVA_LOADS, *PARTS, "console", "pipeline"),
 }
 OVER_TLS = ("start", *LOADS, "kill", "idle", "connections", "partitions", "more-brokers", "memory")

@@ -49,10 +49,10 @@ def publish(results: Results, pages: tuple[Path, ...] = PAGES, parts: Path = PAR
     of_parts = {*_BLOCK.findall(texts[parts])} - {SETTING_OF_PARTS}
     signed = {name: f"{table}\n\n{blocks['setting']}" for name, table in blocks.items()}
     new = {name: signed[name] for name in (*ALONE, *of_parts) if name in blocks}
+    if of_parts - {"secure"} <= {*blocks}:
+        new |= {name: blocks[name] for name in of_parts if name in blocks} | {SETTING_OF_PARTS: blocks["setting"]}
     if not results.secure and together <= {*blocks}:
         new |= {name: blocks[name] for name in together}
-        if of_parts - {"secure"} <= {*blocks}:
-            new |= {name: blocks[name] for name in of_parts if name in blocks} | {SETTING_OF_PARTS: blocks["setting"]}
     elif not results.secure and {*LIBRDKAFKA_LOADS} <= {*results.loads.get(1, ())}:
         new |= {name: signed[name] for name in ("loads-1", "warm-up")}
         new["headline"] = _with_kept_rows(blocks["headline"], texts[pages[0]])

@@ -303,13 +303,17 @@ def test_publishing_fills_the_real_pages_and_changes_nothing_else(results, copie
         assert pages.filled(text, blanks) == pages.filled(page.read_text(encoding="utf-8"), blanks)
 
 
-def test_the_parts_keep_their_machine_until_one_run_has_measured_them_all(results, copies, parts):
+@pytest.mark.parametrize("with_loads", [True, False])
+def test_the_parts_keep_their_machine_until_one_run_has_measured_them_all(results, copies, parts, with_loads):
     heading = f"<!-- bench: {pages.SETTING_OF_PARTS} -->\n\n{tables.setting(results)}"
     pages.publish(results, copies, parts)
     assert heading not in parts.read_text(encoding="utf-8")
     results.figures |= {name: {"Barnabas": {"records/s": 1.0}} for name in (*command.PARTS, "console", "pipeline")}
+    if not with_loads:
+        results.loads.clear()
     pages.publish(results, copies, parts)
     assert heading in parts.read_text(encoding="utf-8")
+    assert parts.read_text(encoding="utf-8").count(tables.setting(results)) == 1
 
 
 @pytest.mark.parametrize(
