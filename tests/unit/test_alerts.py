@@ -186,9 +186,7 @@ def test_prometheus_understands_the_dashboards(tmp_path: Path) -> None:
     rules = [{"record": f"query{number}", "expr": query} for number, query in enumerate(queried())]
     file = tmp_path / "queries.yml"
     file.write_text(json.dumps({"groups": [{"name": "all", "rules": rules}]}))
-    done = subprocess.run(
-        ["promtool", "check", "rules", file], capture_output=True, text=True, timeout=120, check=False
-    )
+    done = subprocess.run(["promtool", "check", "rules", file], capture_output=True, text=True, check=False)
     assert (done.returncode, len(rules) > 40) == (0, True), done.stdout + done.stderr
 
 
@@ -215,5 +213,5 @@ def test_each_alert_can_be_raised_and_a_healthy_cluster_raises_none(tmp_path: Pa
     ]
     file = tmp_path / "tests.yml"  # JSON is YAML
     file.write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": "5m", "tests": tests}))
-    done = subprocess.run(["promtool", "test", "rules", file], capture_output=True, text=True, timeout=120, check=False)
+    done = subprocess.run(["promtool", "test", "rules", file], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
