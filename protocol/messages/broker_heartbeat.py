@@ -25,6 +25,7 @@ class BrokerHeartbeatRequest(RequestMessage, kw_only=True):
     buckets: list[BrokerHeartbeatRequest.Bucket] = []
     heard_peers: list[int] | None = None
     silent_peers: list[int] = []
+    full_log_dirs: list[bytes] = []
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("broker_id", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -40,6 +41,7 @@ class BrokerHeartbeatRequest(RequestMessage, kw_only=True):
         ("buckets", "[]Bucket", (0, 32767), None, (0, 32767), 10003, (), True, True),
         ("heard_peers", "[]int32", (0, 32767), (0, 32767), (0, 32767), 10004, None, True, True),
         ("silent_peers", "[]int32", (0, 32767), None, (0, 32767), 10005, (), True, True),
+        ("full_log_dirs", "[]uuid", (0, 32767), None, (0, 32767), 10006, (), True, True),
     )
     NAME: ClassVar[str] = "BrokerHeartbeatRequest"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 2)
