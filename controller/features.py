@@ -68,8 +68,8 @@ def handle_update_features(
         response.results.append(
             UpdateFeaturesResponse.UpdatableFeatureResult(feature=update.feature, error_message=None)
         )
-    is_fourth = FeatureLevelRecord(name=BARNABAS_VERSION, feature_level=1) in records
-    marks = list(_unknown_uploads(state)) if is_fourth else []
+    is_raised = any(isinstance(each, FeatureLevelRecord) and each.name == BARNABAS_VERSION for each in records)
+    marks = list(_unknown_uploads(state)) if is_raised and not state.image.features.level(BARNABAS_VERSION) else []
     return Result([] if request.validate_only else [*marks, *records], response, atomic=not marks)
 
 

@@ -27,7 +27,10 @@ SHARE_VERSION = "share.version"
 STREAMS_VERSION = "streams.version"
 """1: streams groups (KIP-1071)."""
 BARNABAS_VERSION = "barnabas.version"
-"""Rises with a release that stores something for which Apache Kafka has no level. 1: `Release.FOURTH`."""
+"""Rises with a release that stores something for which Apache Kafka has no level.
+
+1: `Release.FOURTH`; 2: `Release.SIXTH`.
+"""
 
 FIRST_METADATA_VERSION = 30
 """The level of Apache Kafka 4.3. Earlier releases format clusters at this level."""
@@ -46,7 +49,7 @@ SUPPORTED: Mapping[str, FeatureRange] = {
         FeatureRange(name=TRANSACTION_VERSION, min_supported=0, max_supported=2),
         FeatureRange(name=SHARE_VERSION, min_supported=0, max_supported=2),
         FeatureRange(name=STREAMS_VERSION, min_supported=0, max_supported=1),
-        FeatureRange(name=BARNABAS_VERSION, min_supported=0, max_supported=1),
+        FeatureRange(name=BARNABAS_VERSION, min_supported=0, max_supported=2),
     )
 }
 """The features that this release supports, by name."""
@@ -58,7 +61,7 @@ NEW_CLUSTER_LEVELS: Mapping[str, int] = {
     TRANSACTION_VERSION: 2,
     SHARE_VERSION: 2,
     STREAMS_VERSION: 1,
-    BARNABAS_VERSION: 1,
+    BARNABAS_VERSION: 2,
 }
 """The levels that a new cluster starts with. The level of kraft.version is in the log's own control records."""
 
@@ -69,6 +72,8 @@ class Release(IntEnum):
     THIRD = 3
     """0.3: tiered topics and mirror links."""
     FOURTH = 4
+    SIXTH = 6
+    """0.6: replicas compare their logs, in place of the election of the last known leader."""
 
 
 class FeaturesImage(msgspec.Struct, frozen=True):
@@ -92,7 +97,7 @@ class FeaturesImage(msgspec.Struct, frozen=True):
 
     def has_release(self, release: Release) -> bool:
         """Whether a finalised level keeps the nodes of all earlier releases out (docs/internals/formats.md)."""
-        if self.level(BARNABAS_VERSION) >= 1:
+        if self.level(BARNABAS_VERSION) >= (2 if release is Release.SIXTH else 1):
             return True
         return release is Release.THIRD and (self.has_share_groups or self.has_streams_groups)
 

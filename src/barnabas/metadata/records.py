@@ -483,15 +483,16 @@ _LAYOUTS: dict[int, _Layout] = {
         MirrorPartitionRecord,
     )
 }
-_OWN_LEVEL_TYPE = 1005
-"""The record type for `barnabas.version`. Controllers of 0.3 ignore an unknown feature, but stop at this."""
-_LAYOUTS[_OWN_LEVEL_TYPE] = _LAYOUTS[FeatureLevelRecord.TYPE]
+_OWN_LEVEL_TYPES = {1: 1005, 2: 1006}
+"""The record type for each level of `barnabas.version`. Older controllers ignore an unknown level, but stop at this."""
+_LAYOUTS.update(dict.fromkeys(_OWN_LEVEL_TYPES.values(), _LAYOUTS[FeatureLevelRecord.TYPE]))
 
 
 def encode_record(record: MetadataRecord) -> bytes:
     """The record as the value of a Kafka record in `__cluster_metadata`."""
-    is_own_level = isinstance(record, FeatureLevelRecord) and record.name == "barnabas.version"
-    number = _OWN_LEVEL_TYPE if is_own_level else record.TYPE
+    number = record.TYPE
+    if isinstance(record, FeatureLevelRecord) and record.name == "barnabas.version":
+        number = _OWN_LEVEL_TYPES.get(record.feature_level, _OWN_LEVEL_TYPES[1])
     return cast(bytes, msgpack.packb((number, _VERSION, _LAYOUTS[number].to_map(record))))
 
 

@@ -220,7 +220,7 @@ def test_a_new_cluster_starts_with_its_levels_once(cluster: ControllerHarness) -
         "transaction.version": 2,
         "share.version": 2,
         "streams.version": 1,
-        "barnabas.version": 1,
+        "barnabas.version": 2,
         "kraft.version": 1,
     }
     before = len(cluster.log.records)
@@ -275,7 +275,7 @@ def test_an_older_cluster_is_raised_to_the_newest_level(cluster: ControllerHarne
         handle_update_features(state, request, CONTEXT)
 
 
-@pytest.mark.parametrize(("name", "level"), [("share.version", 2), ("streams.version", 1), ("barnabas.version", 1)])
+@pytest.mark.parametrize(("name", "level"), [("share.version", 2), ("streams.version", 1), ("barnabas.version", 2)])
 def test_new_features_wait_until_every_node_knows_them(cluster: ControllerHarness, name: str, level: int) -> None:
     state = cluster.controller.state
     delta = MetadataDelta(state.image)
@@ -362,6 +362,6 @@ def test_a_new_cluster_starts_with_what_it_was_formatted_with() -> None:
         FeatureLevelRecord(name="transaction.version", feature_level=2),
         FeatureLevelRecord(name="share.version", feature_level=2),
         FeatureLevelRecord(name="streams.version", feature_level=1),
-        FeatureLevelRecord(name="barnabas.version", feature_level=1),
+        FeatureLevelRecord(name="barnabas.version", feature_level=2),
         ConfigRecord(resource_type=ResourceType.BROKER, resource_name="", name="min.insync.replicas", value="2"),
     ]

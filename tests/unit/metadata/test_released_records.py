@@ -72,8 +72,10 @@ def test_the_parts_of_registrations_stay() -> None:
     assert names(FeatureRange) == ["name", "min_supported", "max_supported"]
 
 
-@pytest.mark.parametrize(("name", "stored_type"), [(SHARE_VERSION, 12), (BARNABAS_VERSION, 1005)])
-def test_only_the_level_of_barnabas_has_a_type_that_stops_older_nodes(name: str, stored_type: int) -> None:
-    record = FeatureLevelRecord(name=name, feature_level=1)
+@pytest.mark.parametrize(
+    ("name", "level", "stored_type"), [(SHARE_VERSION, 1, 12), (BARNABAS_VERSION, 1, 1005), (BARNABAS_VERSION, 2, 1006)]
+)
+def test_only_the_levels_of_barnabas_have_types_that_stop_older_nodes(name: str, level: int, stored_type: int) -> None:
+    record = FeatureLevelRecord(name=name, feature_level=level)
     stored = encode_record(record)
     assert (msgspec.msgpack.decode(stored)[0], decode_record(stored)) == (stored_type, record)
