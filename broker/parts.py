@@ -19,6 +19,7 @@ from barnabas.broker.mirroring.following.wiring import Followers
 from barnabas.broker.mirroring.wiring import Mirroring
 from barnabas.broker.produce.refusals import Refusals
 from barnabas.broker.produce.schema_validation import schema_checks
+from barnabas.broker.repair.latecomers import Latecomers
 from barnabas.broker.repair.repairs import Repairs
 from barnabas.broker.replication.wiring import Replication
 from barnabas.broker.share_state.wiring import ShareStateParts
@@ -73,6 +74,8 @@ class BrokerParts(BrokerContext):
         self.share_offsets: Final = wire_offsets_and_lags(self, self.groups, self.share_state.client, self.cut_offsets)
         self.late_requests: Final = LateRequests(self.groups)
         self.transactions: Final = Transactions(self, self.groups)
+        self.log_dirs.ends.coordinators = self.transactions.losses
+        self.replication.fetchers.may_truncate = Latecomers(self, self.log_dirs.journal, self.cut_offsets).may_truncate
         self.share_delivery: Final = ShareDelivery(self, self.share_state.client, self.forwarder)
         self.client_metrics: Final = wire_client_metrics(self)
         self.schema_checks: Final = schema_checks(settings, environment.network, self.rng, self.spawn)

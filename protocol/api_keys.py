@@ -113,6 +113,7 @@ class ApiKey(IntEnum):
     ALTER_MIRROR_PARTITIONS = 20006
     READ_REPLICA = 20007
     ALTER_REPAIRS = 20008
+    REPORT_LOST_RECORDS = 20009
 
 
 class ApiVersions(NamedTuple):
@@ -232,5 +233,6 @@ API_VERSIONS: dict[int, ApiVersions] = {
     20006: ApiVersions(0, 0, 0, 0, False, ("controller",)),
     20007: ApiVersions(0, 0, 0, 0, False, ("broker",)),
     20008: ApiVersions(0, 0, 0, 0, False, ("broker",)),
+    20009: ApiVersions(0, 0, 0, 0, False, ("broker",)),
 }
 """By API key, for every API that has a valid version."""

@@ -40,19 +40,23 @@ class Journal:
         found = (loss for each in self._logs.directories for loss in each.repairs.losses.values())
         return ((topics[loss.topic_id].name, loss) for loss in found if loss.topic_id in topics)
 
-    def lose(self, log: PartitionLog, key: PartitionKey, start: int, end: int, *, is_exact: bool = True) -> None:
+    def lose(
+        self, log: PartitionLog, key: PartitionKey, start: int, end: int, *, is_exact: bool = True, kept_in: str = ""
+    ) -> None:
         losses, now_ms = self._logs.directory_of(log).repairs.losses, self._context.environment.clock_ms()
         if (known := losses.get((key, start))) is not None:
             end, is_exact = max(end, known.end), is_exact and known.is_exact
         losses[key, start] = Loss(*key, start, end, is_exact, now_ms)
+        event = "records are lost, and no other copy has them" if start < end else "records may be lost"
         logger.error(
-            "records are lost, and no other copy has them",
+            f"records are lost to an election without this replica, and kept in {kept_in}" if kept_in else event,
             topic=log.topic,
             partition=log.partition,
             start=start,
             end=end if is_exact else f"{end} or later",
             advice=f"the partition goes on; `barnabas topic losses {log.topic} --acknowledge` ends the report",
         )
+        self.save_soon()
 
     def acknowledge(self, loss: Loss) -> None:
         for directory in self._logs.directories:

@@ -2,18 +2,22 @@
 
 The broker first notes how far such a log had got. Unless a power cut explains the loss, it then tells the controller,
 which no longer elects the replica. If the replica follows a leader, it gets the records again. If it leads after all,
-it goes on after the last offset that it knew, and reports the loss.
+it goes on after the last offset that it knew, reports the loss, and tells the transaction coordinators.
+
+A log cannot show what a power cut has taken since the last checkpoint. So each log may have lost its end if the host
+has restarted while the broker was running.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Final
+from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec.structs import replace
 
 from barnabas.metadata.cluster import is_known
-from barnabas.metadata.records import DIRECTORY_LOST, NO_LEADER, SOME_FAILED_DIRECTORY
+from barnabas.metadata.records import DIRECTORY_LOST, SOME_FAILED_DIRECTORY
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.repair_state import LostEnd
@@ -28,6 +32,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.topics import PartitionImage, PartitionKey
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.partition_log import PartitionLog
+    from barnabas.storage.producers.state import ProducerState
 
 logger = get_logger("barnabas.broker.repair")
 
@@ -35,8 +40,19 @@ CONTINUE_AFTER_LOSS: Final = "barnabas.log.continue.after.loss"
 CONSENT: Final = f"your consent to a loss, because {CONTINUE_AFTER_LOSS} is false"
 
 
+class Coordinators(Protocol):
+    """`transactions/lost_records.py`"""
+
+    async def report(self, topic: str, index: int, open_ones: Sequence[ProducerState]) -> set[int]: ...
+
+    def end_transactions(
+        self, partition: Partition, open_ones: Sequence[ProducerState], then: Callable[[list[ProducerState]], None]
+    ) -> None: ...
+
+
 class LostEnds:
     def __init__(self, context: BrokerContext, assignments: AssignmentSender, journal: Journal) -> None:
+        self.coordinators: Coordinators
         self.journal: Final = journal
         self.may_lose: Final = context.settings.bool(CONTINUE_AFTER_LOSS)
         self._context: Final = context
@@ -78,6 +94,7 @@ class LostEnds:
         logs, topics, me = self._logs, self._context.image().topics, self._context.broker_id
         all_work, ids = all(each.offline is None for each in directories), {each.directory_id for each in directories}
         found: dict[PartitionKey, Findings] = {}
+        unpowered = [each.disk for each in directories if self._has_lost_power(each)]
         unlisted, flawed, missing = set(), [], dict(logs.missing) if all_work else {}
         for state in topics.hosted_by(me):
             name, directory = (topics.by_id[state.topic_id].name, state.index), state.directory(me)
@@ -91,16 +108,25 @@ class LostEnds:
                 is_outdated = log.latest_epoch < state.emptied_epoch and name not in logs.failed_in
                 if is_outdated and is_unlisted and me not in state.emptied:
                     unlisted.add(state.key)
-                found[state.key] = replace(log.findings, is_foreign=state.key in unlisted)
+                is_torn = log.disk in unpowered and log.config.flush_messages != 1
+                found[state.key] = replace(log.findings, is_foreign=state.key in unlisted, may_be_torn=is_torn)
             elif name in missing:
                 found[state.key] = missing[name]
             elif is_unlisted:
                 found[state.key] = Findings(reached=earlier_ends.get(state.key, 0), has_lost_end=True)
                 unlisted.add(state.key)
+            elif all_work and unpowered:
+                found[state.key] = Findings(may_be_torn=True)
         await self.note(found, () if any(each.is_new for each in directories) else unlisted)
         await self._assignments.report(flawed, SOME_FAILED_DIRECTORY)
         for name in missing:
             logs.missing.pop(name, None)
+
+    def _has_lost_power(self, directory: LogDirectory) -> bool:
+        """Also notes this boot, which becomes durable together with the lost ends."""
+        before, now = directory.repairs.boot_id, self._context.environment.boot_id
+        directory.repairs.boot_id = now
+        return not directory.clean and before not in ("", now) and self._context.image().features.compares_logs
 
     async def note(self, found: Mapping[PartitionKey, Findings], unlisted: Collection[PartitionKey] = ()) -> None:
         """Act on these verdicts. Afterwards replicas may take the logs, or create them."""
@@ -121,7 +147,8 @@ class LostEnds:
         if known is not None and found.end > known.end and self._context.broker_id in state.emptied:
             return LostEnd(*state.key, found.end, max(known.reached, found.reached), True, False)  # its files are back
         if known is not None:
-            return replace(known, end=min(known.end, found.end), reached=max(known.reached, found.reached))
+            end, reached = min(known.end, found.end), max(known.reached, found.reached)
+            return replace(known, end=end, reached=reached, is_exact=known.is_exact and not found.may_be_torn)
         if verdict is Verdict.WHOLE or state.blank:
             return None
         is_exact, was_durable = found.last_end is not None, verdict is not Verdict.TORN_TAIL
@@ -130,10 +157,11 @@ class LostEnds:
     # When replicas take roles
 
     def _forget_followers(self) -> None:
+        """Only those in sync. After a power cut, the metadata may name a leader that has yet to boot."""
         topics, me = self._context.image().topics, self._context.broker_id
         for key in [key for each in self._logs.online for key in each.repairs.lost_ends]:
             state = topics.partition(*key)
-            if state is None or me not in state.replicas or state.leader not in (NO_LEADER, me):
+            if state is None or me not in state.replicas or (me in state.isr and me != state.leader):
                 self._forget(key)
 
     def _go_on(self, partition: Partition) -> None:
@@ -141,16 +169,45 @@ class LostEnds:
         lost, role, log, replicas = self.of(partition.key), partition.leader, partition.log, self._context.replicas
         if lost is None or role is None or partition.error or partition.awaits_bucket:
             return
-        start = log.log_end_offset if log.config.remote_storage_enable else lost.end
-        if partition.mirror is None and (start < lost.reached or (lost.was_durable and not lost.is_exact)):
-            # After a power cut, the coordinator may have lost the same transaction's end, and ends it again.
-            open_ones = [each for each in log.producers if lost.was_durable and 0 <= each.txn_first_offset < start]
-            first = max(min([start, *(each.txn_first_offset for each in open_ones)]), log.log_start_offset)
-            self.journal.lose(log, partition.key, first, max(lost.reached, start), is_exact=lost.is_exact)
-            end, now_ms = max(lost.reached, log.log_end_offset + len(open_ones)), replicas.wall_clock_ms()
-            try:
-                for batch in stand_ins(end, open_ones, log.epochs, now_ms) if end > log.log_end_offset else ():
-                    partition.append_mirrored(role, batch.view, [batch], replicas.clock(), now_ms)
-            except StorageError as error:
-                replicas.storage_failed(error)
-        replicas.flusher.sync_then(partition, lambda: None if partition.error else self._forget(partition.key))
+        start = log.log_end_offset if log.config.remote_storage_enable or role.followers else lost.end
+        if partition.mirror is not None or self._was_in_sync(partition) or (start >= lost.reached and lost.is_exact):
+            self._forget_once_synced(partition)
+            return
+        self.journal.lose(
+            log, lost.key, max(start, log.log_start_offset), max(lost.reached, start), is_exact=lost.is_exact
+        )
+        try:
+            now_ms = replicas.wall_clock_ms()
+            for batch in stand_ins(lost.reached, (), log.epochs, now_ms) if lost.reached > log.log_end_offset else ():
+                partition.append_mirrored(role, batch.view, [batch], replicas.clock(), now_ms)
+        except StorageError as error:
+            replicas.storage_failed(error)
+        has_synced_them = not role.followers and replicas.config.syncs_only_replica  # `coordinators/synced_writes.py`
+        if lost.was_durable or (self._context.image().features.compares_logs and not has_synced_them):
+            open_ones = [each for each in log.producers if 0 <= each.txn_first_offset < start]
+            self.coordinators.end_transactions(partition, open_ones, partial(self._aborted, partition, lost))
+        else:
+            self._forget_once_synced(partition)
+
+    def _was_in_sync(self, partition: Partition) -> bool:
+        """It may have joined the ISR in the same delta that made it the leader."""
+        image = self._context.image()
+        state = image.topics.partition(*partition.key)
+        return (
+            state is not None
+            and len(state.replicas) > 1
+            and image.features.elr_enabled
+            and not state.leader_recovery_state
+        )
+
+    def _aborted(self, partition: Partition, lost: LostEnd, aborted: list[ProducerState]) -> None:
+        """Nobody may know any more that one of these was committed."""
+        if aborted:
+            first = max(min(each.txn_first_offset for each in aborted), partition.log.log_start_offset)
+            end = max(first, lost.end) if lost.is_exact else first
+            self.journal.lose(partition.log, lost.key, first, end, is_exact=lost.is_exact)
+        self._forget_once_synced(partition)
+
+    def _forget_once_synced(self, partition: Partition) -> None:
+        flusher = self._context.replicas.flusher
+        flusher.sync_then(partition, lambda: None if partition.error else self._forget(partition.key))

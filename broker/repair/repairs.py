@@ -11,9 +11,9 @@ import trio
 from msgspec.structs import replace
 
 from barnabas.broker.repair.copies import Copies, Copy
-from barnabas.broker.repair.orphans import Orphans
 from barnabas.broker.repair.replica_repair import Gone, ReplicaRepair, Waits
 from barnabas.broker.repair.scrubber import Scrubber
+from barnabas.broker.repair.unclean_recovery import UncleanRecovery
 from barnabas.broker.replicas.metadata_changes import ReplicaChanges
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsResponse
@@ -35,6 +35,7 @@ _FIRST_PAUSE: Final = 0.1
 _LONGEST_PAUSE: Final = 2.0
 _MOST_TRIES: Final = 5
 _HOUR: Final = 3600.0
+_NO_LEADER: Final = "no replica is known to be complete"
 _A_PERSON: Final = f"a sound disk, because {_MOST_TRIES} tries have failed"
 
 
@@ -49,7 +50,7 @@ class Repairs:
         self._log_dirs: Final = log_dirs
         self._bucket_of: Final = bucket_of
         self.copies: Final = Copies(context, log_dirs.ends)
-        self._orphans: Final = Orphans(context, log_dirs.ends, self.copies)
+        self._recovery: Final = UncleanRecovery(context, log_dirs.ends, self.copies)
         self._running: Final[dict[tuple[str, int], ReplicaRepair]] = {}
         self._tries: Final[defaultdict[tuple[str, int], list[tuple[str | None, float]]]] = defaultdict(list)
         self._turns: Final = trio.CapacityLimiter(_AT_ONCE)
@@ -59,13 +60,13 @@ class Repairs:
             self._begin(log) if get_ident() == thread else token.run_sync_soon(self._begin, log)
         )
         self._begun, self._to_run = trio.open_memory_channel[ReplicaRepair](float("inf"))
-        for task in self._run_all, self._orphans.run, Scrubber(context, log_dirs.journal).run:
+        for task in self._run_all, self._recovery.run, Scrubber(context, log_dirs.journal).run:
             context.while_serving(task)
         metrics = context.metrics
         metrics.gauge(
             "barnabas_damaged_replicas",
             "Replicas here that are corrupt, and whose repair waits",
-            lambda: sum(bool(each.waits_for) for each in self.described()),
+            lambda: sum(bool(each.waits_for) for each in self.described() if each.problem != _NO_LEADER),
         )
         metrics.counter(
             "barnabas_repaired_replicas_total", "Repairs of replicas that have ended", lambda: self._repaired
@@ -75,8 +76,9 @@ class Repairs:
         new = DescribeLogDirsResponse.Repair
         for (topic, index), each in self._running.items():
             yield new(topic=topic, partition=index, problem=each.problem, waits_for=each.waits_for)
-        for (topic, index), waits_for in self._orphans.waiting.items():
-            yield new(topic=topic, partition=index, problem="its newest records are missing", waits_for=waits_for)
+        for (topic, index), it in self._recovery.waiting.items():
+            problem = "its newest records are missing" if self._context.broker_id in it.state.emptied else _NO_LEADER
+            yield new(topic=topic, partition=index, problem=problem, waits_for=it.waits_for)
 
     def try_again(self, topic: str, *, accepts_loss: bool) -> None:
         for repair in (each for each in self._running.values() if each.log.topic == topic):
@@ -84,7 +86,7 @@ class Repairs:
             repair.waits_for = ""
             repair.is_forced |= accepts_loss
         if accepts_loss:
-            self._orphans.force(topic)
+            self._recovery.force(topic)
 
     def _begin(self, log: PartitionLog) -> None:
         name = (log.topic, log.partition)

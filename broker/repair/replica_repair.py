@@ -23,7 +23,7 @@ from barnabas.runtime.steps import take_steps
 from barnabas.storage.disk.folder_names import SECOND
 from barnabas.storage.disk.repair_state import Aside
 from barnabas.storage.disk.waiting import retrying
-from barnabas.storage.log.mending import DAMAGED_SUFFIX, Patch, prepare_giving_up, salvage
+from barnabas.storage.log.mending import DAMAGED_SUFFIX, Patch, open_transactions, prepare_giving_up, salvage
 from barnabas.storage.log.verdict import Damage, Gap
 from barnabas.storage.segments.segment import MAX_RELATIVE_OFFSET
 
@@ -32,11 +32,14 @@ if TYPE_CHECKING:
     from barnabas.broker.log_dirs.wiring import LogDirs
     from barnabas.metadata.topics import PartitionImage
     from barnabas.storage.log.partition_log import PartitionLog
+    from barnabas.storage.producers.state import ProducerState
     from barnabas.storage.segments.segment import Segment
 
 logger = get_logger("barnabas.broker.repair")
 
 T = TypeVar("T")
+
+_COORDINATOR_SECONDS: Final = 10.0
 
 
 class Waits(Exception):
@@ -235,7 +238,14 @@ class ReplicaRepair:
 
     async def _give_up(self, gap: Gap) -> None:
         """The loss is on disk before its evidence goes. The log keeps its start, or else consumers would reset."""
-        patch, start = await self._in_thread(partial(prepare_giving_up, self.log, gap))
+        open_ones = await self._in_thread(partial(open_transactions, self.log, gap.start))
+        committed: list[ProducerState] = []
+        with trio.move_on_after(_COORDINATOR_SECONDS) as waiting:
+            ids = await self._log_dirs.ends.coordinators.report(*self.name, open_ones)
+            committed = [each for each in open_ones if each.producer_id in ids]
+        if waiting.cancelled_caught and not self.is_forced:
+            raise Waits("the transaction coordinators")
+        patch, start = await self._in_thread(partial(prepare_giving_up, self.log, gap, committed))
         self._journal.lose(self.log, self.key, max(start, self.log.log_start_offset), gap.end)
         await self._journal.save()
         await self._in_thread(patch.commit)

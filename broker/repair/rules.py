@@ -2,24 +2,26 @@
 
     verdict                     the replica
     whole                       serves
-    torn tail                   serves, with a lost end
+    torn tail, or a power cut   serves, with a lost end
     incomplete at its end       leaves the ISR and the ELR, and follows with a lost end
     foreign, or no folder       the same, with an empty log
     incomplete before its end   stops serving; its damage becomes gaps, and each gap gets a `Step`
 
-A lost end is forgotten when the replica follows a leader. If it leads instead, it skips the lost offsets and reports
+A lost end is forgotten when the replica is in sync again. If it leads instead, it skips the lost offsets and reports
 them (`broker/log_dirs/lost_ends.py`).
 
-Records are given up only when every other replica, and the bucket, has answered that it lacks them.
+No replica leads, or gives records up, on its own knowledge. A gap is given up when every other replica, and the bucket,
+has answered that it lacks them. A log's end is given up when no log of the comparison has it (`unclean_recovery.py`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple
 
 from barnabas.broker.log_dirs.lost_ends import CONSENT
+from barnabas.storage.disk.repair_state import LostEnd
 
 if TYPE_CHECKING:
     from barnabas.metadata.topics import PartitionImage
@@ -66,5 +68,39 @@ def others_in_repair(state: PartitionImage, me: int) -> list[int]:
 
 
 def best_log(answers: Mapping[int, ReadReplicaResponse]) -> int:
-    """The broker whose log has the newest records."""
-    return max(answers, key=lambda each: (answers[each].last_epoch, answers[each].log_end_offset, -each))
+    """The first of the brokers whose logs have the newest records. An empty log knows no epoch, but has a start."""
+    start = max(each.log_start_offset for each in answers.values())
+    ends = {it: (each.last_epoch * (each.log_end_offset > start), each.log_end_offset) for it, each in answers.items()}
+    return max(ends, key=ends.__getitem__)
+
+
+def covers(state: PartitionImage, brokers: Collection[int], min_isr: int) -> bool:
+    """Whether each committed record was written to one of these replicas."""
+    return len(brokers) > max(len(state.replicas) - min_isr, 0) or any(it in brokers for it in state.last_known_elr)
+
+
+def obstacle(
+    state: PartitionImage, answers: Mapping[int, ReadReplicaResponse], min_isr: int, *, has_waited: bool, may_lose: bool
+) -> str:
+    """What the partition waits for before its best log leads, or an empty string."""
+    absent = [f"broker {each}" for each in state.replicas if each not in answers]
+    absent += (each.waits_for for each in answers.values() if each.waits_for not in ("", CONSENT))
+    is_covered = covers(state, answers.keys() - state.emptied, min_isr)
+    if absent:
+        return "" if has_waited and is_covered and may_lose else " and ".join(absent)
+    if not is_covered and all(each.reached < 0 for each in answers.values()):
+        return "your consent to a loss, because no replica knows what it has lost"
+    return "" if is_covered or may_lose else CONSENT
+
+
+def lost_end(state: PartitionImage, answers: Mapping[int, ReadReplicaResponse], min_isr: int) -> LostEnd:
+    """What even the best log lacks. It lacks nothing unknown if the logs that have lost nothing cover the partition."""
+    end, lost = (
+        answers[best_log(answers)].log_end_offset,
+        {it: each for it, each in answers.items() if each.reached >= 0},
+    )
+    is_exact = covers(state, answers.keys() - lost.keys() - set(state.emptied), min_isr) or (
+        len(answers) == len(state.replicas) and bool(lost) and all(each.is_exact for each in lost.values())
+    )
+    was_durable = not covers(state, answers.keys() - state.emptied, min_isr)
+    return LostEnd(*state.key, end, max([end, *(each.reached for each in lost.values())]), is_exact, was_durable)

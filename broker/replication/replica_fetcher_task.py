@@ -101,6 +101,7 @@ class ReplicaFetchers:
         self.heard: Final = heard
         self.ask_broker: Final = ask_broker
         self.nursery: Final = nursery
+        self.may_truncate: Callable[[Partition, Diverged], bool] = lambda partition, diverged: True
         self._by_leader: dict[tuple[int, bool], LeaderFetcher] = {}
         """By leader, and whether they are for replicas in sync."""
         self._fetched_by: dict[Key, LeaderFetcher] = {}
@@ -343,7 +344,9 @@ class LeaderFetcher:
                 self._report(outcome)
             elif partition is None:
                 continue  # lost with its disk while the previous outcome was applied
-            elif partition in self._manager.rewinds:
+            elif partition in self._manager.rewinds or (
+                isinstance(outcome, Diverged) and not self._fetchers.may_truncate(partition, outcome)
+            ):
                 core.delay(outcome.key, now)
             elif isinstance(outcome, Diverged):
                 self._rewind(partition, partition.truncating_diverged(outcome.epoch, outcome.end_offset, now_ms))

@@ -3,6 +3,7 @@ leaders. The state machine is imported when it is first needed.
 
     producer ──► coordinator (`coordinators`) ──► markers (`sender`) ──► leaders of partitions (`write_markers`)
     producer ──► leader of a partition ──► `verification` ──► `questions` ──► coordinator (`ask_here`)
+    a partition that has lost records ──► `losses` ──► all coordinators
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from barnabas.broker.coordinators.coordinators import Coordinators
 from barnabas.broker.coordinators.kinds import transaction_kind
 from barnabas.broker.produce.producer_ids import ProducerIds
 from barnabas.broker.reconfiguration import VERIFICATION, named
+from barnabas.broker.transactions.lost_records import LostRecords
 from barnabas.broker.transactions.marker_sender import MarkerSender
 from barnabas.broker.transactions.verification import TransactionVerification, VerificationConfig
 from barnabas.broker.transactions.verification_requests import TransactionQuestions
@@ -59,6 +61,7 @@ class Transactions:
             spawn=spawn,
         )
         self.sender.complete = self._complete
+        self.losses: Final = LostRecords(context, self.sender)
         self.coordinators: Final[Coordinators[TransactionCoordinator]] = Coordinators(
             transaction_kind(
                 settings,

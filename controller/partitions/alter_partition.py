@@ -4,8 +4,8 @@ After the controllers were restored from a backup, a broker's logs may be newer 
 claims the partition with the same request. It names itself as the only replica in sync, and a leader epoch that no log
 knows yet (`broker/restore/leader_claims.py` chooses the broker).
 
-If all replicas that could be elected have lost records, the one with the best log asks for an unclean election in the
-same way, in the current epochs (`broker/repair/orphans.py`).
+If no running replica is known to be complete, the one with the best log asks for an unclean election in the same way,
+in the current epochs (`broker/repair/unclean_recovery.py`).
 """
 
 from __future__ import annotations
@@ -92,7 +92,8 @@ def _altered(
         _check_eligible(state, new_isr)
         placed = replace(partition, directories=_directories(state, partition, (broker_id,)))
         return partition, _claimed(placed, broker_id, asked.leader_epoch)
-    if partition.is_orphaned and asked.leader_recovery_state == LeaderRecoveryState.RECOVERING:
+    is_compared = partition.needs_comparison(is_upgraded=state.image.features.compares_logs)
+    if is_compared and asked.leader_recovery_state == LeaderRecoveryState.RECOVERING:
         _check_epochs(replace(partition, leader=broker_id), broker_id, asked)
         if broker_id not in partition.replicas or not state.may_lead(partition, broker_id):
             raise WireError(ErrorCode.INELIGIBLE_REPLICA)

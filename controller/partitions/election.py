@@ -54,7 +54,8 @@ def rules_for(
 
     if election is None:
         election = Election.UNCLEAN if settings.unclean_elections else Election.ONLINE
-    return Rules(may_lead, settings.min_isr, state.image.features.elr_enabled, election, state.notes_cuts)
+    features = state.image.features
+    return Rules(may_lead, settings.min_isr, features.elr_enabled, election, state.notes_cuts, features.compares_logs)
 
 
 def changes_without(

@@ -274,6 +274,8 @@ MODULES: dict[str, str] = {
     "ReadReplicaResponse": "read_replica",
     "AlterRepairsRequest": "alter_repairs",
     "AlterRepairsResponse": "alter_repairs",
+    "ReportLostRecordsRequest": "report_lost_records",
+    "ReportLostRecordsResponse": "report_lost_records",
 }
 """Module by message name."""
 
@@ -382,5 +384,6 @@ APIS: dict[int, str] = {
     20006: "AlterMirrorPartitions",
     20007: "ReadReplica",
     20008: "AlterRepairs",
+    20009: "ReportLostRecords",
 }
 """API name by API key."""

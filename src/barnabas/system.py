@@ -33,6 +33,15 @@ def require_unix(what: str) -> None:
         raise NeedsUnix(f"{what} needs Linux or macOS; on Windows, use WSL or a container")
 
 
+def boot_id() -> str:
+    """Changes when the host restarts, and so may have lost its page cache. Empty where the system does not say."""
+    try:
+        with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
+            return file.read().strip()
+    except OSError:
+        return ""
+
+
 # Files
 
 SQLITE_FULL_SYNC: Final = "PRAGMA fullfsync = ON"

@@ -113,6 +113,11 @@ class FeaturesImage(msgspec.Struct, frozen=True):
         return self.level(ELIGIBLE_LEADER_REPLICAS_VERSION) >= 1
 
     @property
+    def compares_logs(self) -> bool:
+        """Whether the replicas of a partition without an ISR compare their logs, and repairs ask the coordinators."""
+        return self.has_release(Release.SIXTH)
+
+    @property
     def has_share_groups(self) -> bool:
         """Whether share groups may be used, and so whether their records may be written."""
         return self.level(SHARE_VERSION) >= 1

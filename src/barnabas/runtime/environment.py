@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 import msgspec
 import trio
 
+from barnabas import system
 from barnabas.net.transport import Network, TcpNetwork
 from barnabas.runtime.late_imports import import_late
 from barnabas.runtime.logging import get_logger
@@ -134,3 +135,4 @@ class Environment(msgspec.Struct, frozen=True):
     """How far retention stays behind `clock_ms`, for a test that has set its own clock back."""
     moved_ms: Callable[[], int] = lambda: 0
     """How far a test has moved `clock_ms` ahead. Expiry follows such a jump at once."""
+    boot_id: str = msgspec.field(default_factory=system.boot_id)

@@ -65,6 +65,7 @@ class Node:
         self.store: SimulatedStore | None = None
         """Another one than the cluster's, as under a wrong URL."""
         self.lives = 0
+        self._power_cuts = 0
         self.waits: list[str] = []
         """How its event loop has waited for the disk."""
         self.handle: Any = None
@@ -200,6 +201,7 @@ class Node:
             random=random.Random(seed),
             threads=self.cluster.in_no_thread,
             bucket=lambda _: (self.store or self.cluster.store).at(self.host),
+            boot_id=str(self._power_cuts),
         )
 
     async def start_again(self) -> str:
@@ -261,6 +263,7 @@ class Node:
 
     def lose_unsynced(self, rng: random.Random, loss: Loss) -> None:
         """Of what was not synced, some is not on the disks. For a node that does not run."""
+        self._power_cuts += 1
         for platter in self.platters.values():
             platter.crash(rng, loss)
 

@@ -114,7 +114,7 @@ class Machine:
                 [segment] = (each for each in self.log.segments if each.base_offset == damage.base_offset)
                 list(salvage(self.log, segment, damage.position))
             elif gaps := self.log.findings.gaps:
-                patch, start = prepare_giving_up(self.log, gaps[0])
+                patch, start = prepare_giving_up(self.log, gaps[0], ())
                 patch.commit()
                 lost.append((start, gaps[0].end))
             else:

@@ -205,10 +205,10 @@ def test_a_running_broker_that_empties_its_replica_begins_a_leader_epoch(cluster
         ((1, 2), (1,), 2, {}, ErrorCode.INELIGIBLE_REPLICA),
         ((1, 2), (1, 2), 2, {"leader_epoch": 0}, ErrorCode.FENCED_LEADER_EPOCH),
         ((1, 2), (1, 2), 2, {"partition_epoch": 0}, ErrorCode.INVALID_UPDATE_VERSION),
-        ((1,), (1,), 1, {}, ErrorCode.INVALID_REQUEST),
+        ((1,), (1,), 1, {}, ErrorCode.NONE),
     ],
 )
-def test_a_replica_may_ask_to_lead_only_an_orphaned_partition(cluster, emptied, back, asker, fields, error):
+def test_a_replica_may_ask_to_lead_a_partition_without_an_isr(cluster, emptied, back, asker, fields, error):
     cluster.create("t", [1, 2], min_insync_replicas="2")
     for broker_id in 1, 2:
         cluster.kill(broker_id)
@@ -219,7 +219,7 @@ def test_a_replica_may_ask_to_lead_only_an_orphaned_partition(cluster, emptied, 
     for broker_id in back:
         cluster.heartbeat(broker_id)
     before = cluster.partition()
-    assert (before.leader, before.is_orphaned) == (NO_LEADER, len(emptied) == 2)
+    assert (before.leader, before.needs_comparison(is_upgraded=False)) == (NO_LEADER, len(emptied) == 2)
     assert cluster.alter_isr("t", 0, asker, broker_id=asker, leader_recovery_state=1, **fields).error_code == error
     found = cluster.partition()
     if error:

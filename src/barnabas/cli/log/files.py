@@ -40,7 +40,9 @@ from barnabas.storage.producers.state import CorruptSnapshot, ProducerStates
 from barnabas.storage.segments.index import OffsetIndex, TimeIndex
 from barnabas.storage.segments.transaction_index import AbortedTransaction, TransactionIndex
 
-_SEGMENT_FILE: Final = re.compile(r"(?P<offset>\d{20})(?:-\d{10})?\.(?P<kind>\w+?)(?:\.deleted|\.cleaned|\.swap)?")
+_SEGMENT_FILE: Final = re.compile(
+    r"(?P<offset>\d{20})(?:-\d{10})?\.(?P<kind>\w+?)(?:\.deleted|\.cleaned|\.swap|\.quarantined)?"
+)
 _PARTITION_FOLDER: Final = re.compile(r"(?P<topic>.+)-(?P<partition>\d+)(?:\.[0-9a-f]{32}-(?:delete|stray|future))?")
 QUORUM_STATE: Final = "quorum-state"
 

@@ -23,7 +23,7 @@ def losses(
         list[str] | None, typer.Argument(metavar="TOPIC", show_default=False, help="Default: all, also internal ones.")
     ] = None,
     acknowledge: Annotated[
-        bool, typer.Option("--acknowledge", help="End their reports, and delete the corrupt files that were kept.")
+        bool, typer.Option("--acknowledge", help="End their reports, and delete the files that were quarantined.")
     ] = False,
     as_json: AsJson = False,
     *,
@@ -59,7 +59,7 @@ def repair(
     *,
     access: Access,
 ) -> None:
-    """Let the repairs of corrupt replicas try again. Exits with 1 if one still waits."""
+    """Let repairs try again, or end a partition's wait for a missing replica. Exits with 1 if one still waits."""
     if accept_loss:
         harm = "They do not come back, even if their other copy does."
         confirm(access, f"Give up the missing records of {named('topic', topics)}", harm, yes=yes)

@@ -11,6 +11,7 @@ These rules hold:
 - No marker is sent before its Prepare* is committed.
 - A new coordinator that finds Prepare* in the log sends all markers again, in its own epoch.
 - While an id is in Prepare*, nothing else happens to it.
+- No transaction is committed after one of its partitions has reported lost records.
 
 The durable state is `_transactions`, which only replay changes. The rest is lost with the coordinator:
 
@@ -30,7 +31,7 @@ from itertools import chain, islice
 from math import inf
 from typing import Final, cast
 
-from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.transaction_log_key import TransactionLogKey
 from barnabas.protocol.messages.transaction_log_value import TransactionLogValue
 from barnabas.replicated.answers import Answer, Decision, Waiter
@@ -53,6 +54,7 @@ from barnabas.replicated.transactions.partitions import add_partitions, verify_p
 
 _RECORDS_AT_ONCE: Final = 1000
 """The most aborts, and the most expired ids, that one periodic check writes."""
+_COMMITTED: Final = (TransactionState.PREPARE_COMMIT, TransactionState.COMPLETE_COMMIT)
 _UNKNOWN: Final = (NO_PRODUCER_ID, NO_EPOCH, NO_EPOCH)
 
 
@@ -80,6 +82,8 @@ class TransactionCoordinator:
         self._transactions: dict[str, TransactionMetadata] = {}
         self._ongoing: dict[str, float] = {}
         """By id, when a check for timeouts first saw its open transaction; `inf` until then."""
+        self._commits: dict[str, int] = {}
+        """By id, a bit for each epoch of its producer id whose transaction (KIP-890) the log shows as committed."""
         self._last_epochs: dict[str, tuple[int, int, int]] = {}
         """By id, for a record that is being written: its producer id and epoch, and the epoch before."""
         self._unsent: deque[tuple[int, MarkerOrder]] = deque()
@@ -185,6 +189,35 @@ class TransactionCoordinator:
             return self._decide(None, waiter)
         return self._decide(metadata.completed(now_ms), waiter)
 
+    def handle_lost_records(
+        self, lost: Sequence[tuple[TopicPartition, Sequence[ProducerIdentity]]], waiter: Waiter, now_ms: int
+    ) -> Decision:
+        """Abort the ongoing transactions of partitions that have lost records. Each comes with its open ones.
+
+        Answers with the open transactions that are committed, each as its place in `lost` and its producer id.
+        """
+        partitions, producer_ids = {each for each, _ in lost}, {it.producer_id for _, each in lost for it in each}
+        records: list[CoordinatorRecord] = []
+        for metadata in [self._transactions[each] for each in self._ongoing]:
+            if metadata.producer_id in producer_ids or not partitions.isdisjoint(metadata.partitions):
+                if not (abort := self._abort(metadata, now_ms)):
+                    raise WireError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+                records += abort
+        owners = {each.producer_id: each for each in self if each.producer_id in producer_ids}
+        committed = [
+            (index, producer_id)
+            for index, (partition, open_ones) in enumerate(lost)
+            for producer_id, epoch in open_ones
+            if producer_id in owners and self._has_committed(owners[producer_id], partition, epoch)
+        ]
+        return Result(records, [(waiter, committed)], atomic=False)
+
+    def _has_committed(self, metadata: TransactionMetadata, partition: TopicPartition, epoch: int) -> bool:
+        """In the first version of the protocol, the epoch does not say which of the ended transactions is meant."""
+        if metadata.state is TransactionState.PREPARE_COMMIT and metadata.producer_epoch == epoch:
+            return not metadata.bumps_epoch and partition in metadata.partitions
+        return epoch >= 0 and bool(self._commits.get(metadata.transactional_id, 0) >> epoch & 1)
+
     def _decide(
         self, changed: TransactionMetadata | None, waiter: Waiter | None = None, answer: object = None
     ) -> Decision:
@@ -282,13 +315,22 @@ class TransactionCoordinator:
         if value is None:
             self._transactions.pop(transactional_id, None)
             self._last_epochs.pop(transactional_id, None)
+            self._commits.pop(transactional_id, None)
             return
         metadata = TransactionMetadata.from_record(transactional_id, value)
+        self._note_commit(metadata)
         self._transactions[transactional_id] = metadata = self._with_last_epoch(metadata)
         if metadata.state is TransactionState.ONGOING:
             self._ongoing[transactional_id] = seen
         elif metadata.state.is_prepared and self._serving:
             self._unsent.append((last_offset, MarkerOrder.of(metadata, self.partition, self._coordinator_epoch)))
+
+    def _note_commit(self, metadata: TransactionMetadata) -> None:
+        key, before = metadata.transactional_id, self.get(metadata.transactional_id)
+        if before is not None and before.producer_id != metadata.producer_id:
+            self._commits.pop(key, None)
+        elif metadata.bumps_epoch and metadata.state in _COMMITTED and metadata.producer_epoch > 0:
+            self._commits[key] = self._commits.get(key, 0) | 1 << metadata.producer_epoch - 1
 
     def _with_last_epoch(self, metadata: TransactionMetadata) -> TransactionMetadata:
         producer_id, epoch, last_epoch = self._last_epochs.pop(metadata.transactional_id, _UNKNOWN)

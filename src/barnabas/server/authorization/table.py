@@ -139,6 +139,7 @@ ON_BROKERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     ApiKey.SYNC_MIRROR_LINK: [Whole(ALTER)],
     # Repairs
     ApiKey.READ_REPLICA: [NODE],
+    ApiKey.REPORT_LOST_RECORDS: [NODE],
     ApiKey.ALTER_REPAIRS: [Whole(ALTER)],
     # From brokers to share coordinators
     ApiKey.INITIALIZE_SHARE_GROUP_STATE: [NODE],

@@ -30,12 +30,15 @@ class Loss(Note, frozen=True):
     start: int
     end: int
     is_exact: bool
-    """If not, later records may be lost too."""
+    """If not, later records may be lost too. With `start == end`, the whole loss is only a possible one."""
     time_ms: int
 
 
 class LostEnd(Note, frozen=True):
-    """A log ends at `end`, and had `reached` more. That is a loss only if it goes on to lead."""
+    """A log ends at `end`, and had `reached` more. Unless that `is_exact`, it may have had even more.
+
+    That is a loss only if it goes on to lead.
+    """
 
     end: int
     reached: int
@@ -74,6 +77,7 @@ class _Stored(msgspec.Struct):
     aside: list[Aside] = []
     scrub: Scrub = Scrub()
     expiry_time_ms: int = 0
+    boot_id: str = ""
 
 
 class RepairState:
@@ -90,11 +94,12 @@ class RepairState:
         self.scrub = stored.scrub
         self.expiry_time_ms = stored.expiry_time_ms
         """The last time that retention trusted, or 0."""
+        self.boot_id = stored.boot_id
+        """That of the host when the logs were last opened. Empty if it is unknown."""
         self.saved = self.to_file()
         """What the disk has."""
 
     def to_file(self) -> bytes:
-        stored = _Stored(
-            list(self.losses.values()), list(self.lost_ends.values()), self.aside, self.scrub, self.expiry_time_ms
-        )
+        losses, lost_ends = list(self.losses.values()), list(self.lost_ends.values())
+        stored = _Stored(losses, lost_ends, self.aside, self.scrub, self.expiry_time_ms, self.boot_id)
         return with_checksum(msgspec.json.encode(stored))

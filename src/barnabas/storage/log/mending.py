@@ -7,8 +7,8 @@ as after a compaction that a crash has interrupted (`segment_swap.py`).
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Container, Iterable, Iterator, Sequence
+from contextlib import closing, suppress
 from typing import Final
 
 from barnabas.protocol.records.batch import (
@@ -16,6 +16,7 @@ from barnabas.protocol.records.batch import (
     BATCH_OVERHEAD,
     LOG_OVERHEAD,
     MAGIC_OFFSET,
+    CorruptRecords,
     RecordBatch,
     iter_batches,
 )
@@ -35,6 +36,7 @@ from barnabas.storage.segments.segment import MAX_RELATIVE_OFFSET, Segment
 from barnabas.storage.segments.segment_list import SegmentList
 
 DAMAGED_SUFFIX: Final = ".damaged"
+QUARANTINED_SUFFIX: Final = ".log.quarantined"
 _SECTOR: Final = 512
 
 
@@ -54,11 +56,11 @@ class Patch:
             self.end = batch.next_offset
         self._made.write()
 
-    def skip_to(self, end: int, open_ones: Sequence[ProducerState] = ()) -> None:
+    def skip_to(self, end: int, outcomes: Sequence[tuple[ProducerState, bool]] = ()) -> None:
         """The offsets up to `end` have no records. Their stand-ins expire with the next record."""
         if self.end < end:
             later = (each.read_first_timestamp() for each in self._log.segments if each.base_offset >= end)
-            self.add(stand_ins(end, open_ones, self._log.epochs, max(next(later, 1), 1)))
+            self.add(stand_ins(end, outcomes, self._log.epochs, max(next(later, 1), 1)))
 
     def seal(self) -> None:
         for file in self._made.finish(()):
@@ -71,12 +73,14 @@ class Patch:
         self._log.markers.sync()
 
 
-def stand_ins(end: int, open_ones: Sequence[ProducerState], epochs: LeaderEpochs, timestamp: int) -> list[RecordBatch]:
-    """The batches that take readers past lost offsets, up to `end`: an abort for each transaction whose marker may be
-    among them, or else an empty batch, as compaction leaves one.
+def stand_ins(
+    end: int, outcomes: Sequence[tuple[ProducerState, bool]], epochs: LeaderEpochs, timestamp: int
+) -> list[RecordBatch]:
+    """The batches that take readers past lost offsets, up to `end`: a marker for each transaction whose own may be
+    among them, or else an empty batch, as compaction leaves one. `outcomes` says of each whether it is committed.
     """
     times = {"base_timestamp": timestamp, "max_timestamp": timestamp}
-    batches = [each.marker(timestamp, commits=False) for each in open_ones] or [
+    batches = [each.marker(timestamp, commits=commits) for each, commits in outcomes] or [
         RecordBatch(assemble_batch(b"", attributes=0, last_offset_delta=0, producer=(-1, -1, -1), count=0, **times))
     ]
     for offset, batch in enumerate(batches, end - len(batches)):
@@ -84,13 +88,21 @@ def stand_ins(end: int, open_ones: Sequence[ProducerState], epochs: LeaderEpochs
     return batches
 
 
-def prepare_giving_up(log: PartitionLog, gap: Gap) -> tuple[Patch, int]:
-    """Returns a sealed patch without records, and the first offset that readers lose with it. Raises CorruptRecords."""
+def open_transactions(log: PartitionLog, offset: int) -> list[ProducerState]:
+    """The producers whose transaction is open at the end of a segment. Raises CorruptRecords."""
+    earlier = SegmentList(each for each in log.segments if each.base_offset < offset)
+    producers = load_producers(log.snapshots, earlier, offset, log.recovery_notes) if earlier else ()
+    return [each for each in producers if each.txn_first_offset >= 0]
+
+
+def prepare_giving_up(log: PartitionLog, gap: Gap, committed: Container[ProducerState]) -> tuple[Patch, int]:
+    """Returns a sealed patch without records, and the first offset that readers lose with it. Raises CorruptRecords.
+
+    The transactions that are open before the gap end within it, and are aborted unless they are `committed`.
+    """
     start, earlier = gap.start, SegmentList(each for each in log.segments if each.base_offset < gap.start)
     while True:
-        producers = load_producers(log.snapshots, earlier, start, log.recovery_notes) if earlier else ()
-        open_ones = [each for each in producers if each.txn_first_offset >= 0]
-        if open_ones:
+        if open_ones := open_transactions(log, start):
             log.markers.add(REPLAY_FROM, start)
         if len(open_ones) <= gap.end - start:
             break
@@ -98,9 +110,26 @@ def prepare_giving_up(log: PartitionLog, gap: Gap) -> tuple[Patch, int]:
         if not earlier[-1].size:
             earlier.pop()
     patch = Patch(log, start)
-    patch.skip_to(gap.end, open_ones)
+    patch.skip_to(gap.end, [(each, each in committed) for each in open_ones])
     patch.seal()
-    return patch, min([start, *(each.txn_first_offset for each in open_ones)])
+    return patch, min([start, *(each.txn_first_offset for each in open_ones if each not in committed)])
+
+
+def quarantine_tail(log: PartitionLog, start: int, end: int) -> str:
+    """Copy the batches at these offsets into a durable file beside the segments, and return its path.
+
+    The log may be in use, but must take no records. A corrupt batch ends the copy.
+    """
+    path = f"{log.directory}/{start:020d}-{log.latest_epoch:010d}{QUARANTINED_SUFFIX}"
+    with closing(log.disk.open(path, create=True)) as file:
+        position = 0
+        with suppress(CorruptRecords):
+            for batch in log.read_batches(start, end):
+                file.pwritev([batch.view], position)
+                position += batch.size
+        file.fdatasync()
+    log.disk.fsync_directory(log.directory)
+    return path
 
 
 def salvage(log: PartitionLog, segment: Segment, refused_at: int) -> Iterator[bool]:

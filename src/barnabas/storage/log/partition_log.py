@@ -599,6 +599,7 @@ class PartitionLog:
     def assign_epoch(self, leader_epoch: int) -> None:
         """A leader of `leader_epoch` writes from here on. It may not have written anything yet."""
         self.epochs.assign(leader_epoch, self.log_end_offset)
+        self.producers.in_doubt.clear()
 
     # Reading
 

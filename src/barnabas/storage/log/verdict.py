@@ -94,6 +94,8 @@ class Findings(msgspec.Struct, frozen=True):
     gaps: tuple[Gap, ...] = ()
     damage: Damage | None = None
     is_foreign: bool = False
+    may_be_torn: bool = False
+    """Whether a power cut may have taken records of which nothing tells."""
 
     @property
     def flaw(self) -> str | None:
@@ -108,4 +110,4 @@ def judge(found: Findings) -> Verdict:
         return Verdict.FOREIGN
     if found.flaw is not None or found.has_lost_end:
         return Verdict.INCOMPLETE
-    return Verdict.TORN_TAIL if found.end < found.reached else Verdict.WHOLE
+    return Verdict.TORN_TAIL if found.end < found.reached or found.may_be_torn else Verdict.WHOLE

@@ -16,8 +16,8 @@ every transaction has its own epoch (KIP-890), the marker's producer epoch must 
 late marker cannot end the next transaction (KIP-1228). The seal of a mirror ends all producers (`seal.py`).
 
 The state depends only on the log's batches up to `end_offset`, so it can always be rebuilt. Snapshots make this faster.
-Followers and recovery do not check the batches. Only the verifications (`verification.py`) are not in the log. They
-belong to the leader, and end with its leadership. KIP-98.
+Followers and recovery do not check the batches. Only the verifications (`verification.py`) and `in_doubt` are not in
+the log. They belong to the leader, and end with its leadership. KIP-98.
 
 A log may know hundreds of thousands of producers. Their states never change, but are replaced. So a thread can work on
 a shallow copy of them, and the garbage collector need not visit them.
@@ -176,12 +176,14 @@ class FrozenProducers(msgspec.Struct, frozen=True):
 class ProducerStates:
     """The producers of one log, as of `end_offset`."""
 
-    __slots__ = ("_producers", "end_offset", "unstable", "verifications")
+    __slots__ = ("_producers", "end_offset", "in_doubt", "unstable", "verifications")
 
     def __init__(self, end_offset: int = 0) -> None:
         self._producers: dict[int, ProducerState] = {}
         self.unstable = UnstableOffsets()
         self.verifications = Verifications()
+        self.in_doubt: set[int] = set()
+        """The producers whose open transaction may have lost its marker. A leader takes nothing of theirs."""
         self.end_offset = end_offset
         """The state includes the log up to here, exclusive."""
 
@@ -215,6 +217,8 @@ class ProducerStates:
             known = state.find(batch) if sequenced else None
             if known is not None:
                 return known
+            if batch.producer_id in self.in_doubt:
+                raise _in_doubt(state)
             _check_epoch(state, batch)
         if sequenced:
             self._check_verified_sequence(state, batch)
@@ -268,6 +272,8 @@ class ProducerStates:
         state = self._producers.get(batch.producer_id)
         if state is None:
             return
+        if batch.producer_id in self.in_doubt:
+            raise _in_doubt(state)
         if transaction_version < _FIRST_TRANSACTION_VERSION_WITH_EPOCH_BUMP:
             _check_epoch(state, batch)
         elif batch.producer_epoch <= state.epoch:
@@ -414,6 +420,12 @@ def _earlier_batches(data: bytes, position: int) -> tuple[tuple[BatchMetadata, .
 def next_sequence(batch: RecordBatch) -> int:
     """The first sequence number of the batch that its producer sends after this one."""
     return (batch.last_sequence + 1) % _SEQUENCES
+
+
+def _in_doubt(state: ProducerState) -> WireError:
+    """Nothing was written, and every client tries again after this error."""
+    text = f"The partition has lost records, and waits for the transaction coordinator of producer {state.producer_id}"
+    return WireError(ErrorCode.NOT_ENOUGH_REPLICAS, text)
 
 
 def _check_epoch(state: ProducerState, batch: RecordBatch) -> None:

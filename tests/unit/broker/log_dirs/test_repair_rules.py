@@ -5,7 +5,16 @@ from types import SimpleNamespace
 import pytest
 
 from barnabas.broker.log_dirs.lost_ends import CONSENT
-from barnabas.broker.repair.rules import Action, Step, best_log, others_by_rank, others_in_repair, step_for
+from barnabas.broker.repair.rules import (
+    Action,
+    Step,
+    best_log,
+    lost_end,
+    obstacle,
+    others_by_rank,
+    others_in_repair,
+    step_for,
+)
 from barnabas.protocol.messages.read_replica import ReadReplicaResponse as Answer
 from barnabas.storage.log.verdict import Gap
 
@@ -37,7 +46,55 @@ def test_the_other_replicas():
     assert (others_by_rank(state, 1), others_in_repair(state, 1)) == ([4, 3, 2, 5], [2, 5])
 
 
-@pytest.mark.parametrize(("epoch", "end", "best"), [(4, 1, 2), (2, 99, 1), (3, 11, 2), (3, 10, 1)])
-def test_the_best_log_goes_by_epoch_then_end_then_id(epoch, end, best):
+@pytest.mark.parametrize(("epoch", "end", "best"), [(4, 1, 2), (2, 99, 1), (3, 11, 2), (3, 10, 2)])
+def test_the_best_log_goes_by_epoch_then_end_then_preference(epoch, end, best):
     answers = {2: Answer(last_epoch=epoch, log_end_offset=end), 1: Answer(last_epoch=3, log_end_offset=10)}
     assert best_log(answers) == best
+
+
+def test_a_log_that_retention_has_emptied_beats_one_that_ends_before_its_start():
+    emptied = Answer(last_epoch=-1, log_start_offset=100, log_end_offset=100)
+    assert [best_log({1: Answer(last_epoch=3, log_end_offset=end), 2: emptied}) for end in (50, 101)] == [2, 1]
+
+
+def partition(last_leader=3, emptied=()):
+    return SimpleNamespace(key=(b"t", 0), replicas=(1, 2, 3), last_known_elr=(last_leader,), emptied=emptied)
+
+
+WHOLE, TORN = Answer(log_end_offset=10), Answer(log_end_offset=5, reached=8)
+UNLISTED = Answer(reached=0, waits_for="a directory")
+
+
+@pytest.mark.parametrize(
+    ("state", "answers", "min_isr", "has_waited", "may_lose", "waits_for"),
+    [
+        (partition(), {1: TORN, 2: TORN, 3: TORN}, 2, False, False, ""),
+        (partition(emptied=(3,)), {1: TORN, 2: TORN, 3: TORN}, 2, False, False, ""),
+        (partition(-1, emptied=(2, 3)), {1: TORN, 2: TORN, 3: TORN}, 2, False, True, ""),
+        (partition(-1, emptied=(2, 3)), {1: TORN, 2: TORN, 3: TORN}, 2, True, False, CONSENT),
+        (partition(), {1: WHOLE, 2: WHOLE}, 2, False, True, "broker 3"),
+        (partition(), {1: TORN, 2: TORN}, 2, True, True, ""),
+        (partition(), {1: TORN, 2: TORN}, 2, True, False, "broker 3"),
+        (partition(), {1: TORN, 2: TORN}, 1, True, True, "broker 3"),
+        (partition(emptied=(2,)), {1: TORN, 2: TORN}, 2, True, True, "broker 3"),
+        (partition(), {1: WHOLE}, 2, True, True, "broker 2 and broker 3"),
+        (partition(1), {1: TORN}, 1, True, True, ""),
+        (partition(-1, emptied=(3,)), {1: TORN, 2: TORN, 3: UNLISTED}, 2, False, True, "a directory"),
+    ],
+)
+def test_when_the_best_log_leads(state, answers, min_isr, has_waited, may_lose, waits_for):
+    assert obstacle(state, answers, min_isr, has_waited=has_waited, may_lose=may_lose) == waits_for
+
+
+@pytest.mark.parametrize(
+    ("logs", "lost"),
+    [
+        ((WHOLE, WHOLE, TORN), (10, 10, True)),
+        ((TORN, TORN, WHOLE), (10, 10, True)),
+        ((WHOLE, TORN, TORN), (10, 10, False)),
+        ((TORN, TORN, TORN), (5, 8, False)),
+    ],
+)
+def test_the_best_log_is_complete_only_if_the_whole_logs_cover_the_partition(logs, lost):
+    found = lost_end(partition(), dict(enumerate(logs, 1)), 2)
+    assert (found.end, found.reached, found.is_exact) == lost

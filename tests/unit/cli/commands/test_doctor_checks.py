@@ -348,13 +348,26 @@ def test_repairs_that_wait_for_the_same_are_one_finding(waits_for, severity, adv
 
 @pytest.mark.parametrize(
     ("end", "is_exact", "offsets"),
-    [(6, True, "5"), (9, True, "5 to 8"), (9, False, "5 to 8 and perhaps later ones"), (5, False, "any from 5 on")],
+    [(6, True, "5"), (9, True, "5 to 8"), (9, False, "5 to 8 and perhaps later ones")],
 )
 def test_a_loss_that_two_brokers_report_is_told_once(end, is_exact, offsets):
     disks = {broker: BrokerDisks([], losses=[LostRecords("t", 1, 5, end, is_exact, broker)]) for broker in (1, 2)}
     (finding,) = judge(seen(HEALTHY, disks=disks))
     assert str(finding) == f"error lost-records: topic t: has lost offsets: {offsets} (partition 1)"
     assert "`barnabas topic losses t --acknowledge`" in finding.advice
+
+
+def test_the_possible_losses_of_a_power_cut_are_one_finding():
+    disks = {1: BrokerDisks([], losses=[LostRecords(topic, 1, 5, 5, False, 1) for topic in "tu"])}
+    (finding,) = judge(seen(HEALTHY, disks=disks))
+    assert str(finding) == "error lost-records: topics t, u: may have lost the newest records"
+
+
+def test_replicas_that_wait_for_a_host_are_not_called_corrupt():
+    waiting = [ReplicaRepair("t", 0, "no replica is known to be complete", "broker 3")]
+    (finding,) = judge(seen(HEALTHY, disks={broker: BrokerDisks([], repairs=waiting) for broker in (1, 2)}))
+    assert str(finding) == "error unclean-recovery: 1 partition: no replica is known to be complete: t-0"
+    assert "`barnabas topic repair t --accept-loss`" in finding.advice
 
 
 def test_a_broker_that_runs_but_does_not_follow_another() -> None:

@@ -4,7 +4,7 @@ from functools import partial
 
 from barnabas.broker.log_dirs import lost_ends
 from barnabas.broker.log_dirs.journal import Journal
-from barnabas.broker.repair import orphans, replica_repair
+from barnabas.broker.repair import replica_repair, rules
 from barnabas.broker.repair.scrubber import Scrubber
 from barnabas.storage.log import mending
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
@@ -62,7 +62,7 @@ MUTANTS = (
     ),
     Mutant(
         "the shortest log leads when the last leader has lost its own",
-        (Patch(orphans, "best_log", lambda answers: min(answers, key=lambda each: answers[each].log_end_offset)),),
+        (Patch(rules, "best_log", lambda answers: min(answers, key=lambda each: answers[each].log_end_offset)),),
         promise="a good copy was left",
         seed=1,
         alone=together.last_leader_loses_its_folder,

@@ -1,0 +1,127 @@
+"""Finds a leader for a partition of which no running replica is known to be complete (KIP-966's unclean recovery).
+
+Each replica asks all others where their logs end, and the best one asks the controller for an unclean election. It
+takes over what the others know of the lost end, so that it skips those offsets and reports them. `rules.py` says when
+the replicas stop waiting for one that does not respond. If that one has more, it keeps them aside (`latecomers.py`).
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from math import inf
+from typing import TYPE_CHECKING, Final
+
+import trio
+
+from barnabas.broker.channels.controller_channel import ControllerUnavailable
+from barnabas.broker.repair import rules
+from barnabas.metadata.records import LeaderRecoveryState
+from barnabas.protocol.messages.alter_partition import AlterPartitionRequest
+from barnabas.runtime.logging import get_logger
+
+if TYPE_CHECKING:
+    from barnabas.broker.context import BrokerContext
+    from barnabas.broker.log_dirs.lost_ends import LostEnds
+    from barnabas.broker.repair.copies import Copies
+    from barnabas.metadata.image import MetadataImage
+    from barnabas.metadata.topics import PartitionImage
+    from barnabas.protocol.messages.read_replica import ReadReplicaResponse
+
+logger = get_logger("barnabas.broker.repair")
+
+_PAUSE: Final = 1.0
+_AT_ONCE: Final = 64
+
+
+class _Leaderless:
+    """A partition, for as long as it keeps its leader epoch."""
+
+    def __init__(self, state: PartitionImage) -> None:
+        self.state = state
+        self.since = trio.current_time()
+        self.waits_for = ""
+        self.is_forced = False
+
+
+class UncleanRecovery:
+    def __init__(self, context: BrokerContext, ends: LostEnds, copies: Copies) -> None:
+        self.waiting: dict[tuple[str, int], _Leaderless] = {}
+        self._timeout: Final = context.settings.seconds("barnabas.unclean.recovery.timeout.ms")
+        self._context: Final = context
+        self._ends: Final = ends
+        self._copies: Final = copies
+
+    def force(self, topic: str) -> None:
+        """The topic's partitions stop waiting."""
+        for partition in (each for name, each in self.waiting.items() if name[0] == topic):
+            partition.is_forced, partition.waits_for = True, ""
+
+    def _wanted(self, image: MetadataImage) -> dict[tuple[str, int], PartitionImage]:
+        me, held_back = self._context.broker_id, self._context.replicas.held_back
+        return {
+            (image.topics.by_id[state.topic_id].name, state.index): state
+            for state in (image.topics.without_leader_on(me) if image.cluster.is_active(me) else ())
+            if state.needs_comparison(is_upgraded=image.features.compares_logs)
+            if me not in state.lost_replicas and me not in state.elr and state.key not in held_back
+        }
+
+    async def run(self) -> None:
+        while True:
+            image, known, self.waiting = self._context.image(), self.waiting, {}
+            for name, state in self._wanted(image).items():
+                is_same = name in known and known[name].state.leader_epoch == state.leader_epoch
+                self.waiting[name] = known[name] if is_same else _Leaderless(state)
+                self.waiting[name].state = state
+            partitions = list(self.waiting.items())
+            for first in range(0, len(partitions), _AT_ONCE):
+                won: list[PartitionImage] = []
+                async with trio.open_nursery() as nursery:
+                    for (topic, _), partition in partitions[first : first + _AT_ONCE]:
+                        nursery.start_soon(self._compare, topic, partition, won)
+                if won:
+                    await self._ends.journal.save()
+                    await self._claim(won)
+            with trio.move_on_after(_PAUSE if partitions else inf):
+                await self._wait_for_news(image)
+
+    async def _wait_for_news(self, seen: MetadataImage) -> None:
+        await self._context.cache.wait_until(lambda it: it.topics is not seen.topics or it.cluster is not seen.cluster)
+
+    async def _compare(self, topic: str, partition: _Leaderless, won: list[PartitionImage]) -> None:
+        context, state, image = self._context, partition.state, self._context.image()
+        has_waited = trio.current_time() >= partition.since + self._timeout
+        away = [f"broker {each}" for each in state.replicas if not image.cluster.is_active(each)]
+        if image.topics.partition(*state.key) is not state or (away and not has_waited and not partition.is_forced):
+            partition.waits_for = " and ".join(away)
+            return
+        # Brokers of 0.5 break a tie by the lower id, and the replicas must agree. They also never stop waiting.
+        is_upgraded = image.features.compares_logs
+        min_isr = context.replicas.log_config(topic).min_insync_replicas if is_upgraded else 0
+        answers: dict[int, ReadReplicaResponse] = {}
+        for each in state.replicas if is_upgraded else sorted(state.replicas):
+            if each not in state.lost_replicas and (answer := await self._copies.ask(each, state.key)) is not None:
+                answers[each] = answer
+        obstacle = rules.obstacle(state, answers, min_isr, has_waited=has_waited, may_lose=self._ends.may_lose)
+        partition.waits_for = "" if partition.is_forced else obstacle
+        is_current = context.image().topics.partition(*state.key) is state
+        if is_current and answers and not partition.waits_for and rules.best_log(answers) == context.broker_id:
+            if absent := [each for each in state.replicas if each not in answers]:
+                logger.warning("a replica leads without others", topic=topic, partition=state.index, absent=absent)
+            self._ends.add(rules.lost_end(state, answers, min_isr))
+            won.append(state)
+
+    async def _claim(self, won: list[PartitionImage]) -> None:
+        """The result comes with the metadata log. A partition that still has no leader gets another round."""
+        new, context = AlterPartitionRequest, self._context
+        request = new(broker_id=context.broker_id, broker_epoch=context.broker_epoch())
+        for state in won:
+            claim = new.PartitionData(
+                partition_index=state.index,
+                leader_epoch=state.leader_epoch,
+                new_isr_with_epochs=[new.BrokerState(broker_id=request.broker_id, broker_epoch=request.broker_epoch)],
+                leader_recovery_state=LeaderRecoveryState.RECOVERING,
+                partition_epoch=state.partition_epoch,
+            )
+            request.topics.append(new.TopicData(topic_id=state.topic_id, partitions=[claim]))
+        with suppress(ControllerUnavailable):
+            await context.controller.send(request)
