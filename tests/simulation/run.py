@@ -142,8 +142,8 @@ class _Run:
         if self._scenario.plan is not None:
 
             def records_lost() -> None:
-                invariants.forget_records()
-                workload.history.forget_records()
+                invariants.power_returns()
+                workload.history.keep_survivors()
 
             def nothing_promised() -> None:
                 invariants.expect_no_records()

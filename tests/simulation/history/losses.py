@@ -26,6 +26,24 @@ class Loss(NamedTuple):
     at: float
 
 
+class Report(NamedTuple):
+    """A broker has reported these offsets as lost. Unless it is exact, it has reported all later ones as possible."""
+
+    start: int
+    end: int
+    is_exact: bool
+
+
+class Survivors(NamedTuple):
+    """What the best disk had of a partition's committed records when the power returned."""
+
+    end: int
+    transactional: set[str]
+    """The values that transactions wrote."""
+    ended: set[str]
+    """Those whose marker is there too."""
+
+
 class Losses:
     """All there were. `topics`: those whose partitions may have any, at some times at least."""
 
@@ -34,6 +52,9 @@ class Losses:
         self.of: dict[Place, list[Loss]] = defaultdict(list)
         self.asked: set[Place] = set()
         """For which somebody asked for an unclean election."""
+        self.reported: dict[Place, list[Report]] = defaultdict(list)
+        self.survivors: dict[Place, Survivors] = {}
+        """Of the last power cut of all hosts."""
         self._written: dict[Place, dict[str, list[tuple[int, int]]]] = defaultdict(lambda: defaultdict(list))
 
     @property
@@ -42,6 +63,13 @@ class Losses:
 
     def happened(self, place: Place, loss: Loss) -> None:
         self.of[place].append(loss)
+
+    def is_reported(self, place: Place, start: int, end: int, *, or_possible: bool = False) -> bool:
+        """Whether brokers have reported the loss of all these offsets."""
+        for each in sorted(self.reported.get(place, ())):
+            if each.start <= start:
+                start = max(start, end if or_possible and not each.is_exact else each.end)
+        return start >= end
 
     def wrote(self, place: Place, value: str, offset: int, epoch: int) -> None:
         """A leader of this epoch appended the record."""

@@ -80,7 +80,7 @@ class History:
     """The replicas that partitions were to have instead of their first ones."""
     failed: int = 0
     losses: int = 0
-    """How often records may have been lost, by right."""
+    """How often records may have been lost, by right. Readers begin again then."""
     expects_nothing: bool = False
     """Whether no record need be kept any more."""
     cancelled: dict[Place, tuple[float, float]] = field(default_factory=dict)
@@ -98,20 +98,25 @@ class History:
             for place, sends in self.sends.items()
         }
 
-    def forget_records(self) -> None:
-        """What was acknowledged or seen may be gone, by right. Nothing is on its way to a client."""
-        for sends in self.sends.values():
+    def keep_survivors(self) -> None:
+        """The promises end for the records that no disk has. Nothing is on its way to a client."""
+        ends = defaultdict(int, {place: each.end for place, each in self.marked.survivors.items()})
+        for place, sends in self.sends.items():
             for send in sends.values():
-                send.offset = None
-        self.seen.clear()
-        self.skips.clear()
+                if send.offset is not None and not 0 <= send.offset < ends[place]:
+                    send.offset = None
+        for place, seen in self.seen.items():
+            for offset in [offset for offset in seen if offset >= ends[place]]:
+                del seen[offset]
+        self.skips[:] = [each for each in self.skips if each.offset < ends[each.place]]
         self._positions.clear()
         self._ends.clear()
         self.losses += 1
 
     def expect_no_records(self) -> None:
         """From now on nothing is promised of records."""
-        self.forget_records()
+        self.marked.survivors.clear()
+        self.keep_survivors()
         self.expects_nothing = True
 
     # Readers

@@ -11,7 +11,7 @@
     aborted read     what is in the log was refused
     poll skip        a reader passed over a record that is in the log
     unseen           a record is in the log, and those who read to its end did not get it
-    gap              an offset is missing in the log
+    gap              an offset is missing in the log, and no broker has reported its loss
 
 Each partition is one log by itself, and is checked by itself: its whole content at the end against its history.
 What an unclean election explains (`losses.py`) is neither lost nor at another offset.
@@ -73,12 +73,12 @@ class LogCheck:
         return Anomaly(kind, self._place, text)
 
     def _gaps(self) -> Iterator[Anomaly]:
-        if self._history.losses:
-            return  # a leader skips the offsets of records that it knows to be lost
-        for index, (offset, _) in enumerate(self._log, self._start):
-            if offset != index:
-                yield self._anomaly("gap", f"{offset} instead of {index}")
+        expected = self._start
+        for offset, _ in self._log:
+            if offset < expected or not self._history.marked.is_reported(self._place, expected, offset):
+                yield self._anomaly("gap", f"{offset} instead of {expected}")
                 return
+            expected = offset + 1
 
     def _strangers(self) -> Iterator[Anomaly]:
         for value, offsets in self._offsets.items():

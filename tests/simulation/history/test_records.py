@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import pytest
 
+from tests.simulation.history.losses import Report, Survivors
 from tests.simulation.history.operations import History, Promise, Send
 from tests.simulation.history.records import LogCheck
 from tests.simulation.world.cluster import Violation
@@ -182,12 +183,29 @@ def test_gap() -> None:
     assert [anomaly.kind for anomaly in check.anomalies()] == ["gap"]
 
 
-def test_records_that_may_be_lost_by_right_are_forgotten() -> None:
+def test_a_record_that_a_disk_had_after_a_power_cut_is_still_promised() -> None:
+    known = history()
+    sent(known, "a:0", 1, 2, 0)
+    sent(known, "a:1", 3, 4, 1)
+    known.marked.survivors[PLACE] = Survivors(1, set(), set())
+    known.keep_survivors()
+    assert (kinds(known, ["a:0"]), kinds(known, [])) == ([], ["lost"])
+
+
+def test_only_a_reported_loss_explains_a_gap() -> None:
+    known = history()
+    sent(known, "a:0", 1, 2, 3)
+    for end, wanted in (2, ["gap"]), (3, []):
+        known.marked.reported[PLACE].append(Report(0, end, is_exact=False))
+        assert [each.kind for each in LogCheck(known, PLACE, [(3, "a:0")], 0).anomalies()] == wanted
+
+
+def test_records_that_no_disk_had_are_forgotten() -> None:
     known = history()
     sent(known, "a:0", 1, 2, 0)
     known.saw("c", PLACE, 0, "a:0")
     known.saw_end("c", PLACE, 1)
-    known.forget_records()
+    known.keep_survivors()
     sent(known, "a:1", 3, 4, 0)
     known.saw("c", PLACE, 0, "a:1")
     known.saw_end("c", PLACE, 0)

@@ -24,6 +24,7 @@ from enum import Enum
 
 import trio
 
+from tests.simulation.history.losses import Survivors
 from tests.simulation.history.operations import History, Place
 from tests.simulation.world.cluster import Violation
 
@@ -62,6 +63,9 @@ class Transaction:
     is_zombie: bool = False
     is_ending: bool = False
     """Whether it may be committed from now on."""
+    began_after: int = 0
+    """So many power cuts of all hosts."""
+    ending_after: int = 0
 
     @property
     def written(self) -> list[str]:
@@ -73,7 +77,7 @@ class Transaction:
 
 
 class TransactionHistory:
-    """See the module. After records were lost by right it checks nothing more."""
+    """See the module. After a power cut of all hosts, it checks only `broken`."""
 
     def __init__(self, records: History) -> None:
         self._records = records
@@ -103,7 +107,7 @@ class TransactionHistory:
         """A transaction has begun, the producer thinks."""
         now = trio.current_time()
         instance.began_at = min(instance.began_at, now)
-        transaction = Transaction(instance)
+        transaction = Transaction(instance, began_after=self._records.losses)
         transaction.is_zombie = any(
             instance.began_at < other.asked_at and other.began_at < now
             for other in self._instances[instance.transactional_id]
@@ -125,7 +129,7 @@ class TransactionHistory:
 
     def commits(self, transaction: Transaction) -> None:
         """The producer is about to ask for that."""
-        transaction.is_ending = True
+        transaction.is_ending, transaction.ending_after = True, self._records.losses
 
     def ended(self, transaction: Transaction, outcome: Outcome) -> None:
         """This became of it, the producer thinks. Where it wrote nothing, nobody was asked."""
@@ -169,6 +173,21 @@ class TransactionHistory:
             if any(place in logs for place in transaction.values):
                 yield from _wrong(transaction, offsets)
         yield from self._order(offsets)
+
+    def broken(self, logs: Mapping[Place, Log]) -> Iterator[str]:
+        """After power cuts: a transaction whose commit succeeded is whole, unless a part of it is on no disk."""
+        cuts, losses = self._records.losses, self._records.marked
+        offsets = {value: [offset] for log in logs.values() for offset, value in log}
+        for transaction in self.transactions:
+            if transaction.began_after == cuts:
+                yield from _wrong(transaction, offsets)
+            elif transaction.outcome is Outcome.COMMITTED and cuts == 1:
+                for place, values in transaction.values.items():
+                    left = losses.survivors.get(place, Survivors(0, set(), set()))
+                    owed = left.transactional if transaction.ending_after else left.ended
+                    missing = [value for value in values if value not in offsets]
+                    if owed.intersection(missing) or (missing and not losses.reported.get(place)):
+                        yield f"lost: the commit of {transaction.written} succeeded, and {missing} are not there"
 
     def _order(self, offsets: Mapping[str, Sequence[int]]) -> Iterator[str]:
         """What a producer writes to a partition in one transaction lies behind what it wrote there in those before."""

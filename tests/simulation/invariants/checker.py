@@ -5,7 +5,8 @@ the controllers have committed. Most steps set no offset of any replica: the sim
 looks at no broker in vain. What needs reading is looked at many times in a simulated second, and each time only as far
 as it is new. Each subject has its module: the quorum and the metadata (`metadata.py`), partitions and their
 replicas (`partitions.py`), their moves (`moves.py`), the balancer (`balancer.py`),
-leaders that may lack records (`unclean_elections.py`), a replica's log by itself (`logs.py`), what lies
+leaders that may lack records (`unclean_elections.py`), power cuts (`power_cuts.py`),
+a replica's log by itself (`logs.py`), what lies
 beside its batches (`indexes.py`), coordinators (`coordinators.py`), what is left behind
 (`resources.py`).
 """
@@ -103,6 +104,7 @@ class Invariants(trio.abc.Instrument):
                 told_of_offsets(self._set, self._cluster.releases),
                 self._partitions.cleaning.watching(),
                 self._unclean.watching(),
+                self._partitions.power_cuts.watching(),
             ):
                 for look in count():
                     with trio.move_on_after(seconds):
@@ -137,6 +139,8 @@ class Invariants(trio.abc.Instrument):
         if node.is_controller or self._unclean.losses.topics:
             for before, after in self._metadata.changes(node):
                 self._partitions.check_state(before, after)
+                if self._metadata.was_compared(before, after):
+                    self._partitions.check_best_leads(after)
         if node.is_broker and (self._something_set or self._unclean.pending):
             self._something_set = False
             self._changed.add(node)
@@ -205,9 +209,9 @@ class Invariants(trio.abc.Instrument):
         if seconds > late and since_jump > late + CONTACT_SECONDS:
             check_transactions(self._cluster, trio.current_time(), late, seconds)
 
-    def forget_records(self) -> None:
-        """What was acknowledged may be gone, by right. No broker runs now."""
-        self._partitions.forget()
+    def power_returns(self) -> None:
+        """All hosts have lost what they had not synced. No broker runs now."""
+        self._partitions.power_returns()
 
     def expect_no_records(self) -> None:
         """From now on nothing is promised of records, but that replicas agree in the end."""
@@ -225,6 +229,8 @@ class Invariants(trio.abc.Instrument):
         for node in self._cluster.brokers:
             self._check_files(node)
         self._partitions.check_equal()
+        if not self._partitions.expect_nothing:
+            self._partitions.power_cuts.check_reported()
         check_logs(self._cluster)
 
     def allow_any_leader(self) -> None:

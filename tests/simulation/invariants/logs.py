@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import zlib
 from bisect import bisect_right
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import Any, Final, NamedTuple
 
@@ -42,12 +42,12 @@ Producers = dict[int, tuple[int, list[tuple[int, int]]]]
 class Shadow:
     """See the module."""
 
-    def __init__(self, name: str, *, may_lose: bool = False) -> None:
-        """`may_lose`: the run's faults may destroy records. A leader then skips their offsets."""
+    def __init__(self, name: str, is_lost: Callable[[int, int], bool] = lambda start, end: False) -> None:
+        """`is_lost`: whether a broker has reported the loss of these offsets. A leader then skips them."""
         self.name = name
         self.batches: list[Seen] = []
         self.start = 0
-        self._may_lose = may_lose
+        self._is_lost = is_lost
         self._log: Any = None
         self._generation: int | None = None
         self._is_whole = True
@@ -98,7 +98,8 @@ class Shadow:
             if self.batches and batch.base_offset < self.end:
                 continue
             if batch.base_offset != self.end and (compacted or self.batches):
-                stands_in = self._may_lose and (batch.is_control or not batch.records_count)
+                has_no_data = batch.is_control or not batch.records_count
+                stands_in = has_no_data and self.end < batch.base_offset and self._is_lost(self.end, batch.next_offset)
                 if not compacted and not stands_in:
                     raise Violation(f"{self.name} has {batch.base_offset} after {self.end}")
                 self._is_whole = False
@@ -202,7 +203,11 @@ class CommittedLog:
         for offset in gone:
             if offset in kept and kept[offset].leader_epoch == self._batches[offset].leader_epoch:
                 raise Violation(f"{copy.name}: at {offset} is not what was written there in the same leader epoch")
-        self.end = min([self.end, *gone])
+        return self.end_at(min([self.end, *gone]))
+
+    def end_at(self, end: int) -> int:
+        """What was committed from here on is gone."""
+        self.end = min(self.end, end)
         for offset in [offset for offset in self._batches if offset >= self.end]:
             del self._batches[offset]
         return self.end

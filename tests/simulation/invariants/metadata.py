@@ -6,7 +6,7 @@
   have the same image of the cluster;
 - leader and partition epochs do not go back; the leader is in sync and not fenced; who is in sync is a replica, and
   not merely eligible; in each leader epoch of a partition there is one leader, who was in sync or eligible before, or
-  is known as one that may lack records: the one that led last, or any where that is allowed;
+  is known as one that may lack records: the one with the best log, the one that led last, or any where that is allowed;
 - the leader of the quorum is a voter, with the disk that it was a voter with.
 """
 
@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
+from barnabas.metadata.features import Release
 from barnabas.metadata.records import LeaderRecoveryState
 from tests.simulation.invariants.balancer import BalancerInvariants
 from tests.simulation.invariants.logs import CommittedLog, Shadow
@@ -142,12 +143,27 @@ class MetadataInvariants:
                 if was is not after:
                     self._check_state(f"{topic.name}-{index}", after)
                     allowed = self._unclean.may_be_unclean(topic.name, index, before, image)
-                    check_election(f"{topic.name}-{index}", was, after, image.cluster, anybody=allowed)
+                    if not self._is_comparison(was, after):
+                        check_election(f"{topic.name}-{index}", was, after, image.cluster, anybody=allowed)
                     self._unclean.changed(topic.name, was, after)
                     self._moves.changed((topic.name, index), was, after)
                     yield was, after
         if before is None or before.cluster is not image.cluster:
             self._check_leaders_live(image)
+
+    def was_compared(self, before: Any, after: Any) -> bool:
+        """Whether this is an election that only a comparison of the logs allows."""
+        is_free = self._newest.topics.by_id[after.topic_id].name in self._unclean.losses.topics
+        return self._is_comparison(before, after) and not is_free and not self._unclean.are_asked_for
+
+    def _is_comparison(self, before: Any, after: Any) -> bool:
+        image = self._newest
+        if before is None or before.isr or after.leader in (NO_LEADER, *before.elr):
+            return False
+        is_unclean = after.leader_recovery_state == LeaderRecoveryState.RECOVERING
+        all_respond = all(map(image.cluster.is_active, before.replicas))
+        is_allowed = all_respond and (image.features.has_release(Release.SIXTH) or not before.last_known_elr)
+        return is_unclean and is_allowed
 
     def state_of(self, key: Key) -> Any:
         """A partition's committed state as far as anybody knows; None if it does not exist."""
@@ -235,7 +251,5 @@ def check_election(name: str, before: Any, after: Any, cluster: Any, *, anybody:
         return  # the old leader let it in, which ended the move; `partitions.py` sees what it holds
     if after.leader_recovery_state != LeaderRecoveryState.RECOVERING:
         raise Violation(f"{name}: {after.leader} leads as if it lacked nothing, after {before}")
-    if before.emptied and not (before.isr or before.elr or before.last_known_elr):
-        return  # all who had every record have lost their disks, so the best remaining copy leads
     if not anybody and not is_last_known(before, after.leader, cluster):
         raise Violation(f"{name}: {after.leader} was elected, and may not be, after {before}")

@@ -8,9 +8,9 @@
 
 Where a leader was elected who may lack records, what it has is what was committed; see `unclean_elections.py`.
 
-A replica whose records were damaged is left out until it has been made anew, and one whose disk failed. When records
-may be lost by right (`forget`), what leaders commit from then on counts; what others took for committed before, and
-find in their checkpoints, does not, until they are in sync again.
+A replica whose records were damaged is left out until it has been made anew, and one whose disk failed. After a power
+cut of all hosts, what the disks have stays committed (`power_cuts.py`). The high watermarks that followers find in
+their checkpoints do not count until they are in sync again.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from __future__ import annotations
 import zlib
 from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from itertools import product
 from typing import Any, Final
 from unittest import mock
@@ -27,6 +28,7 @@ import trio
 from tests.simulation.invariants.cleaning import CleaningInvariants, CommittedKeys
 from tests.simulation.invariants.logs import CommittedLog, Shadow
 from tests.simulation.invariants.metadata import Key, MetadataInvariants
+from tests.simulation.invariants.power_cuts import PowerCuts
 from tests.simulation.invariants.unclean_elections import UncleanElections
 from tests.simulation.world.anatomy import local_start_of, replicas_of, stored_batches
 from tests.simulation.world.cluster import Cluster, Node, Violation
@@ -89,6 +91,9 @@ class PartitionInvariants:
         self.cleaning = CleaningInvariants(cluster, self._committed)
         self._led: set[Key] = set()
         """The partitions that a leader was seen of since records may have been lost."""
+        self._epochs: dict[Key, Any] = {}
+        """The leader epochs of the log that committed the most."""
+        self.power_cuts = PowerCuts(cluster, unclean.losses)
 
     @property
     def expect_nothing(self) -> bool:
@@ -123,6 +128,7 @@ class PartitionInvariants:
         before, committed = self._marks.get(replica, 0), self._committed.get(replica.key, 0)
         if replica.error:
             if replica.leader is not None and replica not in self._failed and mark > committed:
+                self._epochs[replica.key] = replica.log.epochs
                 self._committed[replica.key] = mark  # in the step in which it failed, and it may have told others
                 self._check_in_sync(replica.key)
             self._failed.add(replica)
@@ -144,7 +150,7 @@ class PartitionInvariants:
             raise Violation(f"{node}: {_name(replica)}: no leader committed up to {mark}, only to {committed}")
         self._marks[replica] = mark
         if mark > committed:
-            self._committed[replica.key] = mark
+            self._committed[replica.key], self._epochs[replica.key] = mark, replica.log.epochs
             self._check_in_sync(replica.key)
             if replica.topic in self._unclean.losses.topics and not _is_out(node, replica):
                 with node.sound_disks():
@@ -156,6 +162,18 @@ class PartitionInvariants:
         """The controllers have committed a partition's new state."""
         if not self.expect_nothing and (before is None or set(after.isr) - set(before.isr)):
             self._check_in_sync((after.topic_id, after.index))
+
+    def check_best_leads(self, state: Any) -> None:
+        """The replicas have just compared their logs, and none of them has heard of the result."""
+        ends = {
+            replica.broker_id: (log.epochs.epoch_for_offset(log.log_end_offset - 1), log.log_end_offset)
+            for replica in self._replicas((state.topic_id, state.index))
+            if not replica.error
+            and replica.leader_id < 0
+            and (log := replica.log).log_end_offset > log.log_start_offset
+        }
+        if state.leader in ends and ends[state.leader] < max(ends.values()) and not self.expect_nothing:
+            raise Violation(f"{state.leader} was elected with a worse log than another replica: {ends}, {state}")
 
     def _settle(self, node: Node) -> None:
         """See whether this broker leads as the first one since an unclean election."""
@@ -219,6 +237,7 @@ class PartitionInvariants:
         shadow.follow(replica.log, compacted=compacted, rewritten=rewritten)
         if self.expect_nothing:
             return
+        self.power_cuts.check(node, replica)
         if self._unclean.is_behind(replica.key, node.id):
             self._compared[replica] = 0
             return
@@ -234,8 +253,8 @@ class PartitionInvariants:
     def _shadow(self, node: Node, replica: Any) -> Shadow:
         shadow = self._shadows.get(replica)
         if shadow is None:
-            may_lose = self.expect_nothing or self.cleaning.forgot
-            shadow = self._shadows[replica] = Shadow(f"{node}: {_name(replica)}", may_lose=may_lose)
+            is_lost = partial(self._unclean.losses.is_reported, (replica.topic, replica.index))
+            shadow = self._shadows[replica] = Shadow(f"{node}: {_name(replica)}", is_lost)
         return shadow
 
     def _log(self, replica: Any) -> CommittedLog:
@@ -277,11 +296,15 @@ class PartitionInvariants:
             if replica is not None:
                 yield replica
 
-    def forget(self) -> None:
-        """No record need be there any more; no broker runs."""
+    def power_returns(self) -> None:
+        """After a power cut of all hosts. No broker runs yet."""
         self.cleaning.forgot = True
-        for known in (self._logs, self._keys, self._committed, self._marks, self._ends, self._compared, self._shadows):
+        kept = {} if self.expect_nothing else self.power_cuts.power_returns(self._committed, self._epochs)
+        for known in (self._keys, self._committed, self._marks, self._ends, self._compared, self._shadows):
             known.clear()
+        self._committed.update(kept)
+        for key, log in self._logs.items():
+            log.end_at(kept.get(key, 0))
         self._led.clear()
         self._unclean.forget()
 

@@ -281,9 +281,9 @@ class Cleaning:
                 raise
 
     def _came_after(self, name: str, place: Place, before: int, offset: int) -> None:
-        """The reader passed over something, which it may where that is gone. Leaders skip lost offsets."""
+        """The reader passed over something, which it may where that is gone, or was reported as lost."""
         highest = self._highest_start(place)
-        if offset > highest and not self._world.history.losses:
+        if not self._world.history.marked.is_reported(place, max(before + 1, highest), offset):
             raise Violation(f"poll skip: {name} read {place} {offset} after {before}, and the log begins at {highest}")
         self.counts["readers whose offset was gone"] += 1
         self._world.history.begins(name, place)

@@ -440,7 +440,7 @@ class Workload:
                     await workload_records.read_all(client, place),
                     _leader_epoch(self.cluster.newest_image, place),
                 )
-                read_to_end = place[0] in self._topics_read and not self.history.losses
+                read_to_end = place[0] in self._topics_read and not self.history.expects_nothing
                 wrong += map(str, check.anomalies(read_to_end=read_to_end))
             described = await workload_topics.describe_all(self, client)
             settings = await workload_topics.read_settings(self, client)

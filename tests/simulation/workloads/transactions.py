@@ -200,9 +200,9 @@ class Transacting:
             if self.history.lossy:
                 await take_over(client, self._ids)
             await until(_ongoing, client, "a transaction is not ended")
-            if not self.history.lossy:
+            if not self._world.history.expects_nothing:
                 await until(self._hanging, client, "a transaction hangs")
-                await self._check(client)
+                await (self._check_whole if self.history.lossy else self._check)(client)
 
     @property
     def _ids(self) -> list[str]:
@@ -223,6 +223,10 @@ class Transacting:
         places = [*self._load.outputs, *self._own]
         places += [(OFFSETS_TOPIC, index) for index in (() if offsets_topic is None else offsets_topic.partitions)]
         return await hanging(client, places)
+
+    async def _check_whole(self, client: ClientCluster) -> None:
+        if wrong := list(self.history.broken({place: await _committed(client, place) for place in self._own})):
+            raise Violation("\n".join(wrong[:10]))
 
     async def _check(self, client: ClientCluster) -> None:
         own = {place: await _committed(client, place) for place in self._own}

@@ -256,7 +256,7 @@ class Unclean:
 
     def _take(self, name: str, place: Place, batch: Any) -> None:
         followed = self._followed[place]
-        if not batch.records_count and self._world.history.losses:  # it stands in for lost offsets
+        if not batch.records_count and self._losses.is_reported(place, len(followed), batch.next_offset):
             followed += [Entry(batch.leader_epoch, None)] * (batch.next_offset - len(followed))
         for record in batch.records():
             if record.offset < len(followed):
@@ -285,8 +285,7 @@ class Unclean:
                         continue
                     if before is not None and record.offset <= before[0]:
                         raise Violation(f"nonmonotonic poll: {name} read {place} {record.offset} after {before[0]}")
-                    # After a loss on all replicas, leaders skip the lost offsets.
-                    if not losses and record.offset != (0 if before is None else before[0] + 1):
+                    if not self._losses.is_reported(place, 0 if before is None else before[0] + 1, record.offset):
                         raise Violation(f"poll skip: {name} read {place} {record.offset} after {before}")
                     before = (record.offset, bytes(record.value or b"").decode())
                     self._read[place][before] = None

@@ -16,20 +16,23 @@ async def audit(year):
     await until_repaired(year)
     found = {topic: await read(year, topic) for topic in TOPICS}
     losses = await year.reported("losses")
+    is_cut = year.power_returned_at is not None
     for topic in TOPICS + INTERNAL:
         own = [each for each in losses if each.topic == topic]
         if topic in TOPICS:
-            _check_records(year, topic, found[topic], own)
+            _check_records(year, topic, found[topic], own, year.power_returned_at if is_cut else inf)
         elif topic == OFFSETS:
             await _check_commits(year, own)
         log_end = year.leader(topic, 0).log.log_end_offset
         year.old_harms[topic] += [(start, min(end, log_end)) for start, end in year.harms.pop(topic, ())]
         for loss in own:
             _check_width(loss, year.old_harms[topic])
-    if PLAIN in year.forgotten:
+    year.old_reports.update((each.topic, each.start, each.time_ms) for each in losses if each.start == each.end)
+    if PLAIN in year.forgotten or is_cut:
         year.known_alarms.add("group-beyond-end")  # a commit that was under way arrives after the loss
         year.apps.commits = {group: at for group, at in year.apps.commits.items() if at <= year.apps.ends[PLAIN]}
     year.forgotten.clear()
+    year.power_returned_at = None
     found = {each.check for each in await alarms(year.cluster)} - year.known_alarms
     if found != ({"lost-records"} if losses else set()):
         raise Violation(f"the doctor finds {found}, and the losses are {losses}")
@@ -101,14 +104,15 @@ def _within(offset, ranges):
     return any(start <= offset < end for start, end in ranges)
 
 
-def _check_records(year, topic, found, losses):
+def _check_records(year, topic, found, losses, harmed_at):
     promised, harms = year.apps.promised[topic], year.harms[topic]
-    reported = [(each.start, each.end if each.is_exact else inf) for each in losses]
+    new = (each for each in losses if (topic, each.start, each.time_ms) not in year.old_reports)
+    reported = [(each.start, each.end if each.is_exact else inf) for each in new]
     known, forgotten_at = year.forgotten.get(topic, (inf, 0))
     for key, sent in list(promised.items()):
         if found.get(key, (sent.offset, None)) == (sent.offset, sent.value):
             continue
-        if not _within(sent.offset, harms):
+        if sent.at > harmed_at or not _within(sent.offset, harms):
             raise Violation(f"{topic} has lost offset {sent.offset}, of which a good copy was left; harmed: {harms}")
         # Of a log that is gone without a trace, the controller still knows that it had records.
         is_unknowable = 0 < known <= sent.offset and sent.at <= forgotten_at

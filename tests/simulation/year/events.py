@@ -5,6 +5,8 @@ It tells `year.harm` what it destroys. Without that, even a single node may lose
 
 from functools import wraps
 
+import trio
+
 from tests.simulation.scripted.controllers.new_disks import replace_controllers_disk
 from tests.simulation.scripted.hosts.wrong_clocks import clocks_a_year_ahead
 from tests.simulation.world.cluster import DIRECTORY
@@ -114,21 +116,40 @@ async def disk_replaced(year, node, _topic, state):
             year.forget(topic, 0)
 
 
-async def power_cut(year, node, _topic, _state):
-    for route in year.cluster.routes([node.host], year.cluster.hosts):
-        route.cut()
-    async with year.meanwhile(node, KILLED):
-        before = {topic: _contents(node, topic) for topic in TOPICS + INTERNAL}
-        node.lose_unsynced(year.rng, year.rng.choice(list(Loss)))
-        for topic, contents in before.items():
-            if changed := contents - _contents(node, topic):
-                year.harm(topic, min(changed)[0])
-                year.forget(topic, files.checkpoint(node, topic))
+async def power_cut(year, node, topic, state):
+    if year.may_lose:
+        await power_cut_of_all(year, node, topic, state)
+    else:
+        await _switch_off(year, node)
+        await trio.sleep(year.rng.choice([0.5, 4]))
         node.recover_host()
+        node.start()
 
 
-def _contents(node, topic):
-    return {(each.start, bytes(each.inode.data)) for each in files.segments(node, topic)}
+async def _switch_off(year, node):
+    await node.crash_host(year.rng, year.rng.choice(list(Loss)))
+
+
+async def power_cut_of_all(year, _node, _topic, _state, without_disk=None):
+    """The hosts take different times to boot."""
+    async with trio.open_nursery() as nursery:
+        for each in year.nodes:
+            nursery.start_soon(_switch_off, year, each)
+    await trio.sleep(year.rng.choice([0.5, 4]))
+    if without_disk is not None:
+        without_disk.replace_disks(DIRECTORY)
+    year.power_returns()
+    for each in year.nodes:
+        each.recover_host()
+    for each in year.rng.sample(year.nodes, len(year.nodes)):
+        each.start()
+        await trio.sleep(year.rng.choice([0, 3]))
+
+
+async def power_cut_of_all_and_a_disk(year, node, topic, state):
+    await (
+        disk_replaced(year, node, topic, state) if year.may_lose else power_cut_of_all(year, node, topic, state, node)
+    )
 
 
 async def controller_disk_replaced(year, node, topic, state):
@@ -159,6 +180,8 @@ EVENTS = {
         flipped_index,
         disk_replaced,
         power_cut,
+        power_cut_of_all,
+        power_cut_of_all_and_a_disk,
         controller_disk_replaced,
         clock_ahead,
         restart,

@@ -10,6 +10,8 @@ import trio
 
 from barnabas.broker.cleanup import housekeeping
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest, DescribeLogDirsResponse
+from tests.simulation.invariants.indexes import Transactions
+from tests.simulation.invariants.power_cuts import readable
 from tests.simulation.mirror.sites import Site
 from tests.simulation.scripted.controllers import new_disks
 from tests.simulation.scripted.hosts import wrong_clocks
@@ -22,6 +24,7 @@ from tests.simulation.world.small_portions import small_portions
 from tests.simulation.year import files
 from tests.simulation.year.applications import (
     COMPACTED,
+    INTERNAL,
     PATIENCE,
     TIERED,
     TOPICS,
@@ -73,6 +76,9 @@ class Year(Site):
         self.old_harms = defaultdict(list)
         self.forgotten = {}
         """By topic, the offset from which the only node cannot know its records, and the time when it forgot them."""
+        self.power_returned_at = None
+        """If all hosts have lost their power since the last audit."""
+        self.old_reports = set()
         self.known_alarms = set()
         """The findings of the doctor that a script has caused itself."""
         self.uploaded = 0
@@ -109,6 +115,27 @@ class Year(Site):
         if self.may_lose:
             self.forgotten[topic] = (self._widened(topic, known), trio.current_time())
             self.apps.ends[topic] = min(self.apps.ends[topic], known)
+
+    def power_returns(self):
+        """All hosts have lost their power. The best disk of each topic decides what must stay."""
+        best = {topic: self._best_log(topic) for topic in TOPICS + INTERNAL}
+        ends = {topic: batches[-1].next_offset if batches else 0 for topic, batches in best.items()}
+        for topic, end in ends.items():
+            known = max(end, *(files.checkpoint(node, topic) for node in self.nodes))
+            self.apps.ends[topic] = min(self.apps.ends[topic], known)
+        if len(self.nodes) > 1:  # a transaction may have lost its marker, and the record of its decision
+            transactions = Transactions()
+            for batch in best[TRANSACTIONAL]:
+                transactions.add(batch)
+            first, committed = transactions.stable(ends[TRANSACTIONAL], inf), self.apps.promised[TRANSACTIONAL].values()
+            self.harms[TRANSACTIONAL] += [(each.offset, each.offset + 1) for each in committed if each.offset >= first]
+        for topic, end in ends.items():
+            self.harms[topic].append((end, inf))
+        self.power_returned_at = trio.current_time()
+
+    def _best_log(self, topic):
+        logs = (readable(node, self.topic(topic), 0) for node in self.nodes)
+        return max(logs, key=lambda batches: batches[-1].next_offset if batches else 0)
 
     def _widened(self, topic, start):
         if topic == TRANSACTIONAL:
