@@ -189,7 +189,11 @@ def test_the_scrubber_goes_on_where_it_was_after_a_restart(monkeypatch):
 def test_the_services_go_on_after_a_power_cut():
     async def script(year):
         await cut_power_under_services(year.cluster, cuts=1)
-        assert not [each for each in await year.reported("losses") if "schemas" in each.topic or "config" in each.topic]
+        # The broker cannot know that each write to a checkpoint topic was synced.
+        losses = [
+            each for each in await year.reported("losses") if "witness" not in each.topic or each.start < each.end
+        ]
+        assert not [each for each in losses if "schemas" in each.topic or "config" in each.topic]
 
     play(1, 1, script)
 
