@@ -114,7 +114,7 @@ class PowerCuts:
     def check(self, node, replica):
         if self._violation is not None:
             raise self._violation
-        if replica.leader is None or replica.awaits_bucket or replica.key not in self._awaiting_leader:
+        if replica.key not in self._awaiting_leader or replica.leader is None or replica.awaits_bucket:
             return
         owed, log = self._awaiting_leader.pop(replica.key), replica.log
         last = owed.kept - 1

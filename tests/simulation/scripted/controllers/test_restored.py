@@ -20,18 +20,24 @@ def test_metadata_logs_that_begin_behind_snapshots(seed: int) -> None:
     run_restored(seed, snapshots=True)
 
 
-def test_a_log_that_two_stale_replicas_overrule_is_set_aside():
+@pytest.mark.parametrize(("wait_ms", "folders"), [("300000", ["safe-0"] * 3), ("0", ["safe-0_second"])])
+def test_a_log_is_set_aside_only_if_two_stale_replicas_do_not_wait_for_it(wait_ms, folders):
     kept = []
 
     class Overruled(LastCopy):
         replicas_by_hand = 3
+
+        async def play(self):
+            for node in self._cluster.brokers:
+                node.configure({"barnabas.unclean.recovery.timeout.ms": wait_ms})
+            await super().play()
 
         def _check(self):
             platters = (each for node in self._cluster.brokers for each in node.platters.values())
             kept.extend(name for each in platters for name, inode in each.files() if b"alone" in inode.data)
 
     run_restored(4, kind=Overruled)
-    assert [name.split(".")[0] for name in kept] == ["safe-0_second"]
+    assert [name.split("/")[0].split(".")[0] for name in kept] == folders
 
 
 def test_a_note_that_hangs_does_not_stop_acknowledgements():

@@ -27,7 +27,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "the features are upgraded while nodes have the release before",
-        (Patch(features, "_reason_not_supported", nothing), Patch(records, "_OWN_LEVEL_TYPE", 12)),
+        (Patch(features, "_reason_not_supported", nothing), Patch(records, "_OWN_LEVEL_TYPES", {1: 12, 2: 12})),
         promise="the features were upgraded, while nodes have",
         seed=2,
         alone=_upgrade,
