@@ -12,6 +12,8 @@ broker's log has the reason. All other logs are still cleaned.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
@@ -62,6 +64,13 @@ class Throttle:
         """The pause in seconds after this much work."""
         self._even_at = max(self._even_at, now) + amount / self._per_second
         return self._even_at - now
+
+
+def _copied(partition: Partition) -> float:
+    """The offset that the live followers have reached. A move to another log directory gets the whole log."""
+    if partition.log.is_moving:
+        return 0
+    return inf if partition.leader is None else partition.leader.live_followers_end
 
 
 class LogCleaner:
@@ -204,7 +213,8 @@ class LogCleaner:
         manager, replica_log = self._manager, partition.log
         started = manager.clock()
         map_bytes = self._config.map_bytes // max(self._config.tasks, 1)
-        cleaning = Cleaning(replica_log, dirt, map_bytes=map_bytes, now_ms=manager.wall_clock_ms())
+        copied = partial(_copied, partition)
+        cleaning = Cleaning(replica_log, dirt, map_bytes=map_bytes, now_ms=manager.wall_clock_ms(), copied=copied)
         await self._sync(partition)  # the round relies on markers that may lie after its end
         if partition.error or cleaning.is_stale:
             return False

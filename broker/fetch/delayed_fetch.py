@@ -354,6 +354,8 @@ class PendingFetch(msgspec.Struct, eq=False):
         data.high_watermark = partition.high_watermark
         data.last_stable_offset = partition.last_stable_offset
         data.log_start_offset = partition.log.log_start_offset
+        if self._params.from_follower and look.asked.fetch_offset < partition.log.removed_below:
+            data.removed_below = partition.log.removed_below
         data.aborted_transactions = [] if self._params.read_committed else None
 
     # Answering

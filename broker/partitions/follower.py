@@ -16,12 +16,14 @@ if TYPE_CHECKING:
 class FollowerRole:
     """See the module's text. The leader also sets the log start offset, but the log stores it."""
 
-    __slots__ = ("high_watermark", "isr", "leader_epoch", "leader_id", "partition_epoch", "replicas")
+    __slots__ = ("copied_from", "high_watermark", "isr", "leader_epoch", "leader_id", "partition_epoch", "replicas")
 
     def __init__(self, high_watermark: int) -> None:
         self.high_watermark = high_watermark
         self.leader_id = -1
         """-1 while the partition has no leader."""
+        self.copied_from = -1
+        """The leader that sent the last records, or -1 if none has since the broker started."""
         self.leader_epoch = -1
         self.partition_epoch = -1
         self.replicas: tuple[int, ...] = ()

@@ -260,6 +260,12 @@ class LeaderRole:
         current = self._brokers.isr_eligible_epoch(follower.broker_id)
         return current is not None and follower.broker_epoch in (ANY_BROKER_EPOCH, current)
 
+    @property
+    def live_followers_end(self) -> int:
+        """Each follower that is alive, and has fetched from this leader, has the log up to here."""
+        ends = (each.log_end_offset for each in self.followers.values() if self._is_eligible(each))
+        return min(ends, default=self.end_offset)
+
     # The log's start
 
     @property

@@ -63,6 +63,7 @@ class Copies:
             log_start_offset=log.certain_start if log.config.remote_storage_enable else log.log_start_offset,
             log_end_offset=log.log_end_offset,
             last_epoch=log.epochs.epoch_for_offset(log.log_end_offset - 1),
+            removed_below=log.removed_below,
         )
         if (lost := self._ends.of((request.topic_id, request.partition))) is not None:
             answer.reached, answer.is_exact, answer.waits_for = lost.reached, lost.is_exact, self._ends.obstacle(lost)

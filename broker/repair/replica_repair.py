@@ -14,12 +14,13 @@ import trio
 
 from barnabas.broker.log_dirs.lost_ends import CONSENT
 from barnabas.broker.repair.copies import NO_END, Copies, Copy
-from barnabas.broker.repair.rules import Action, others_by_rank, others_in_repair, step_for
+from barnabas.broker.repair.rules import Action, Step, others_by_rank, others_in_repair, step_for
 from barnabas.metadata.records import DIRECTORY_LOST, NO_LEADER, SOME_FAILED_DIRECTORY
 from barnabas.protocol.messages.read_replica import ReadReplicaResponse
 from barnabas.protocol.records.batch import iter_batches
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.steps import take_steps
+from barnabas.storage.compaction.missed import may_patch
 from barnabas.storage.disk.folder_names import SECOND
 from barnabas.storage.disk.repair_state import Aside
 from barnabas.storage.disk.waiting import retrying
@@ -180,6 +181,9 @@ class ReplicaRepair:
             if answer is not None and not answer.is_missing:
                 break
         step = step_for(gap, answers, may_lose=self._log_dirs.ends.may_lose, is_forced=self.is_forced)
+        source = answers[step.who] if step.action is Action.COPY and not self.is_forced else None
+        if source is not None and not may_patch(self.log, source.removed_below, gap.start):
+            step = Step(Action.WAIT, gap.end, "a leader and room to copy it whole, or a deleted key could return")
         if (self.log.config.compact or step.action in (Action.GIVE_UP, Action.WAIT)) and await self._begin_anew():
             return True
         match step.action:

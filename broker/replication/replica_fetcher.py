@@ -63,6 +63,8 @@ class Fetched(msgspec.Struct, frozen=True):
     records: memoryview | None
     high_watermark: int
     log_start_offset: int
+    removed_below: int = 0
+    """The leader may lack tombstones and markers below it. 0 if this replica's log has reached that offset."""
 
 
 class Diverged(msgspec.Struct, frozen=True):
@@ -389,7 +391,8 @@ class ReplicaFetcher:
             if answer.diverging_epoch.epoch != _UNKNOWN or answer.diverging_epoch.end_offset != _UNKNOWN:
                 return Diverged(key, answer.diverging_epoch.epoch, answer.diverging_epoch.end_offset)
             records = answer.records if isinstance(answer.records, memoryview) else None
-            return Fetched(key, records, answer.high_watermark, max(answer.log_start_offset, answer.offered_start))
+            start = max(answer.log_start_offset, answer.offered_start)
+            return Fetched(key, records, answer.high_watermark, start, answer.removed_below)
         error = ErrorCode.of(answer.error_code)
         if error == ErrorCode.OFFSET_OUT_OF_RANGE or partition.offset < answer.offered_start:
             return OutOfRange(key, partition.leader_epoch)

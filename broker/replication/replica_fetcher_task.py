@@ -49,6 +49,7 @@ from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.runtime.logging import get_logger
 from barnabas.server.listeners.node_connections import NOT_A_NODE, connect_node
+from barnabas.storage.compaction.missed import has_missed, inherited
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
@@ -102,6 +103,8 @@ class ReplicaFetchers:
         self.ask_broker: Final = ask_broker
         self.nursery: Final = nursery
         self.may_truncate: Callable[[Partition, Diverged], bool] = lambda partition, diverged: True
+        self.copy_again: Callable[[Partition], None]
+        """Gets a replica that has missed a tombstone or a marker. Set it before the first fetch."""
         self._by_leader: dict[tuple[int, bool], LeaderFetcher] = {}
         """By leader, and whether they are for replicas in sync."""
         self._fetched_by: dict[Key, LeaderFetcher] = {}
@@ -354,6 +357,11 @@ class LeaderFetcher:
                 self._chores.append(partial(self._start_anew, outcome, connection))
             elif isinstance(outcome, MovedToBucket):
                 self._skip_to_tail(partition)
+            elif outcome.removed_below and has_missed(
+                partition.log, outcome.removed_below, is_same_leader=partition.follower.copied_from == self.leader_id
+            ):
+                core.delay(outcome.key, now)
+                self._fetchers.copy_again(partition)
             else:
                 self._carry_out(partition, outcome, now_ms)
         if response.error_code:
@@ -380,9 +388,11 @@ class LeaderFetcher:
         # A replica without room still follows the leader's start, because that is how it gets room.
         fits = not records or self._manager.may_replicate(partition, len(records))
         try:
+            if outcome.removed_below or replica_log.removed_below > replica_log.log_end_offset:
+                replica_log.set_removed_below(inherited(replica_log, outcome.removed_below))
             result = partition.append_as_follower(records if fits else None, outcome.high_watermark, now_ms)
             if result is not None:
-                size = result.size
+                size, partition.follower.copied_from = result.size, self.leader_id
                 self._manager.statistics.replication_bytes_in += result.size
                 self._manager.flusher.appended(partition, now_ms)
             start = partition.start_as_follower(outcome.log_start_offset)

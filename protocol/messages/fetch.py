@@ -180,13 +180,18 @@ class FetchResponse(ResponseMessage, kw_only=True):
         high_watermark: int = 0
         last_stable_offset: int = -1
         log_start_offset: int = -1
-        diverging_epoch: FetchResponse.EpochEndOffset = msgspec.field(default_factory=lambda: FetchResponse.EpochEndOffset())
-        current_leader: FetchResponse.LeaderIdAndEpoch = msgspec.field(default_factory=lambda: FetchResponse.LeaderIdAndEpoch())
+        diverging_epoch: FetchResponse.EpochEndOffset = msgspec.field(
+            default_factory=lambda: FetchResponse.EpochEndOffset()
+        )
+        current_leader: FetchResponse.LeaderIdAndEpoch = msgspec.field(
+            default_factory=lambda: FetchResponse.LeaderIdAndEpoch()
+        )
         snapshot_id: FetchResponse.SnapshotId = msgspec.field(default_factory=lambda: FetchResponse.SnapshotId())
         aborted_transactions: list[FetchResponse.AbortedTransaction] | None = []
         preferred_read_replica: int = -1
         records: memoryview | None = None
         offered_start: int = -1
+        removed_below: int = 0
 
         if TYPE_CHECKING:  # decoded records are a memoryview, but any part can be sent
 
@@ -205,6 +210,7 @@ class FetchResponse(ResponseMessage, kw_only=True):
                 preferred_read_replica: int = ...,
                 records: Part | None = ...,
                 offered_start: int = ...,
+                removed_below: int = ...,
             ) -> None: ...
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
@@ -220,6 +226,7 @@ class FetchResponse(ResponseMessage, kw_only=True):
             ("preferred_read_replica", "int32", (11, 32767), None, None, -1, -1, False, True),
             ("records", "records", (0, 32767), (0, 32767), None, -1, None, False, True),
             ("offered_start", "int64", (12, 32767), None, (12, 32767), 10000, -1, True, True),
+            ("removed_below", "int64", (12, 32767), None, (12, 32767), 10001, 0, True, True),
         )
 
     class FetchableTopicResponse(Struct, kw_only=True):

@@ -43,6 +43,7 @@ class ReadReplicaResponse(ResponseMessage, kw_only=True):
     reached: int = -1
     is_exact: bool = False
     waits_for: str = ""
+    removed_below: int = 0
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -56,6 +57,7 @@ class ReadReplicaResponse(ResponseMessage, kw_only=True):
         ("reached", "int64", (0, 32767), None, None, -1, -1, False, True),
         ("is_exact", "bool", (0, 32767), None, None, -1, False, False, True),
         ("waits_for", "string", (0, 32767), None, None, -1, "", False, True),
+        ("removed_below", "int64", (0, 32767), None, (0, 32767), 0, 0, False, True),
     )
     NAME: ClassVar[str] = "ReadReplicaResponse"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)

@@ -12,6 +12,7 @@ from tests.simulation.scripted.hosts.wrong_clocks import clocks_a_year_ahead
 from tests.simulation.world.cluster import DIRECTORY
 from tests.simulation.world.disk import SECTOR, Loss
 from tests.simulation.year import files
+from tests.simulation.year.absence import away_for_a_week
 from tests.simulation.year.applications import INTERNAL, TOPICS
 from tests.simulation.year.stage import KILLED, RUNNING, STOPPED
 
@@ -184,6 +185,7 @@ EVENTS = {
         power_cut_of_all_and_a_disk,
         controller_disk_replaced,
         clock_ahead,
+        away_for_a_week,
         restart,
     )
 }

@@ -10,6 +10,8 @@ These rules hold:
 
 - Offsets, their order, timestamps, leader epochs, codecs and producer ids never change. Gaps appear between offsets.
 - The last record of each key stays. A tombstone stays until `delete.retention.ms` after it was first cleaned.
+- Tombstones and markers also stay until the copies that are under way have them. The log notes how far they are gone
+  (`missed.py`).
 - For each producer that the log still knows, the header of its last batch stays, and so does its last sequence number.
   The same is true for its last batch before the end of the round, because later ones may still be truncated. (Kafka
   keeps only the last one.)
@@ -19,7 +21,8 @@ These rules hold:
 
 Readers can go on with the old files while they have them open. Meanwhile the log may grow, and lose old segments that
 are not being cleaned. The round ends with `CleaningAborted` if the log loses a segment that is being cleaned, is
-truncated, deleted or abandoned, or is no longer compacted. New segments that are already in place stay.
+truncated, deleted or abandoned, or is no longer compacted. It also ends if a copy has begun that would miss a
+tombstone or a marker. New segments that are already in place stay.
 
 The caller runs the `steps` of a round. Each takes some milliseconds in a thread. The code between two steps runs on
 the caller's event loop, which owns the log.
@@ -28,9 +31,10 @@ the caller's event loop, which owns the log.
 from __future__ import annotations
 
 import errno
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from math import inf
 from typing import Final
 
 from barnabas.protocol.records.batch import RecordBatch, iter_batches
@@ -96,13 +100,18 @@ def _some(batches: CheckedBatches) -> Iterator[tuple[RecordBatch, bool]]:
 class Cleaning:
     """One round of cleaning on one log (see the module docstring). A log has at most one round at a time."""
 
-    def __init__(self, log: PartitionLog, dirt: Dirt, *, map_bytes: int, now_ms: int) -> None:
-        """`dirt` is the result of a new `survey`. The map may take `map_bytes` of memory."""
+    def __init__(
+        self, log: PartitionLog, dirt: Dirt, *, map_bytes: int, now_ms: int, copied: Callable[[], float] = lambda: inf
+    ) -> None:
+        """`dirt` is the result of a new `survey`. The map may take `map_bytes` of memory. `copied` returns the offset
+        that all copies under way have reached.
+        """
         self.statistics: Final = CleaningStatistics()
         self.end_offset = dirt.first_offset
         """The log is clean up to here once all steps are done."""
         self._log = log
         self._dirt = dirt
+        self._copied = copied
         self._map = OffsetMap(map_bytes)
         self._now_ms = now_ms
         self._generation = log.generation
@@ -121,7 +130,9 @@ class Cleaning:
         end_offset = self._map.latest_offset + 1
         segments = [segment for segment in self._segments if segment.base_offset < end_offset]
         transactions = CleanedTransactions(self._aborted)
-        kept = BatchFilter(self._map, self._now_ms, self._log.config.delete_retention_ms)
+        kept = BatchFilter(
+            self._map, self._now_ms, self._log.config.delete_retention_ms, min(end_offset, self._copied())
+        )
         for group in group_segments(segments, self._log.config, self._dirt.end_offset):
             yield from self._clean(group, transactions, kept)
         self.statistics.keyless = kept.keyless
@@ -199,6 +210,10 @@ class Cleaning:
                     self._go_on(group)
             yield partial(made.sync, made.finish(transactions.take_kept()))
             self._go_on(group)
+            if kept.removed_below > self._copied():
+                raise CleaningAborted(f"a copy of {log.directory} has begun, and needs its tombstones and markers")
+            # No fetch comes between this and the swap, so the number always describes the batches that are read.
+            log.set_removed_below(max(log.removed_below, kept.removed_below))
             durable = True
         finally:
             if not durable and log.segments:

@@ -43,14 +43,20 @@ _Runs: TypeAlias = Iterable[tuple[Buffer, int]]
 class BatchFilter:
     """See the module's text. One round of cleaning uses one."""
 
-    __slots__ = ("_horizon_ms", "_map", "_now_ms", "keyless")
+    __slots__ = ("_horizon_ms", "_keep_from", "_map", "_now_ms", "keyless", "removed_below")
 
-    def __init__(self, keys: OffsetMap, now_ms: int, delete_retention_ms: int) -> None:
+    def __init__(self, keys: OffsetMap, now_ms: int, delete_retention_ms: int, keep_from: float) -> None:
+        """No tombstone or marker expires in a batch that reaches `keep_from`."""
+        self._keep_from = keep_from
         self._map = keys
         self._now_ms = now_ms
         self._horizon_ms = min(now_ms + delete_retention_ms, _NEVER_MS)
         self.keyless = 0
         """Records without a key, which a compacted topic must not have. They were removed."""
+        self.removed_below = 0
+        """The end of the last batch that has lost records after its horizon. Until then, a tombstone goes only if a
+        later record replaces it, and nobody can miss it.
+        """
 
     def clean(self, batch: RecordBatch, *, discard: bool, keep_empty: bool) -> RecordBatch | None:
         """The remainder of `batch`, or None if nothing is left.
@@ -59,7 +65,14 @@ class BatchFilter:
         transaction has no records left. `keep_empty`: its header must stay. Raises CorruptRecords.
         """
         horizon_ms = batch.delete_horizon_ms
-        expired = horizon_ms is not None and horizon_ms <= self._now_ms
+        expired = horizon_ms is not None and horizon_ms <= self._now_ms and batch.last_offset < self._keep_from
+        left = self._remainder(batch, discard=discard, keep_empty=keep_empty, expired=expired)
+        if expired and (0 if left is None else left.records_count) < batch.records_count:
+            self.removed_below = batch.next_offset
+        return left
+
+    def _remainder(self, batch: RecordBatch, *, discard: bool, keep_empty: bool, expired: bool) -> RecordBatch | None:
+        horizon_ms = batch.delete_horizon_ms
         empty = _empty(batch) if keep_empty else None
         if not batch.records_count or (discard and (expired or not batch.is_control)):
             return empty

@@ -31,6 +31,8 @@ ORDERED_START: Final = "ordered-start-{}"
 """Retention or a user has given up a tiered log's earlier records. The bucket follows no other start."""
 DOUBTED_START: Final = "doubted-start-{}"
 """A start up to here may have no order, even if it looks as if it had one."""
+REMOVED_BELOW: Final = "removed-below-{}"
+"""The log may lack tombstones and transaction markers below this offset (`storage/compaction/missed.py`)."""
 MOVING_TO: Final = "moving-to"
 """Names another log directory, which may have a newer copy of the log."""
 
@@ -38,7 +40,7 @@ _KINDS: Final = {
     re.sub(r"\{.*\}", "", kind): kind
     for kind in (
         *(NEWEST, EMPTYING, LOST_RECORDS, SHORT_END, ACCEPTED_GAPS, REPLAY_FROM),
-        *(LOCAL_START, ORDERED_START, DOUBTED_START, MOVING_TO),
+        *(LOCAL_START, ORDERED_START, DOUBTED_START, REMOVED_BELOW, MOVING_TO),
     )
 }
 _NAME: Final = re.compile(r"([^0-9]*)([0-9]*)([^0-9]*)")
@@ -118,8 +120,9 @@ class Markers:
         if self.last(DOUBTED_START) <= offset:
             self.remove(DOUBTED_START)
 
-    def copy_start(self, other: Markers) -> None:
-        for kind in ORDERED_START, DOUBTED_START:
+    def copy_from(self, other: Markers) -> None:
+        """Take the markers that a copy of a log's batches lacks."""
+        for kind in ORDERED_START, DOUBTED_START, REMOVED_BELOW:
             self.move(kind, other.last(kind))
 
     @contextmanager

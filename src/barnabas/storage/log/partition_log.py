@@ -39,6 +39,7 @@ from barnabas.storage.disk.markers import (
     LOCAL_START,
     NEWEST,
     ORDERED_START,
+    REMOVED_BELOW,
     SHORT_END,
 )
 from barnabas.storage.disk.waiting import Steps, Work, finish
@@ -114,6 +115,7 @@ class PartitionLog:
         "producers",
         "recovery_notes",
         "recovery_point",
+        "removed_below",
         "snapshots",
         "topic",
         "topic_id",
@@ -163,6 +165,8 @@ class PartitionLog:
         """The offset of the next record."""
         self.recovery_point = recovery_point
         """Everything before it is durable."""
+        self.removed_below = folder.markers.last(REMOVED_BELOW)
+        """It may lack tombstones and transaction markers below this offset (`storage/compaction/missed.py`)."""
         self.last_flush_ms = now_ms
         self.generation = 0
         """The number of truncations."""
@@ -600,6 +604,13 @@ class PartitionLog:
         """A leader of `leader_epoch` writes from here on. It may not have written anything yet."""
         self.epochs.assign(leader_epoch, self.log_end_offset)
         self.producers.in_doubt.clear()
+        self.removed_below = min(self.removed_below, self.log_end_offset)  # an unclean election may end a copy
+
+    def set_removed_below(self, offset: int) -> None:
+        """It is durable with the next flush, and before any later rename in the folder. Raises StorageError."""
+        if offset != self.removed_below:
+            self.markers.move(REMOVED_BELOW, offset)
+            self.removed_below, self._new_files = offset, True
 
     # Reading
 

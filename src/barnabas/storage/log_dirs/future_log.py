@@ -152,7 +152,7 @@ class FutureLog:
             copy.sync_with_next_flush(copy.snapshots.path(log.producers.end_offset))
         copy.epochs = LeaderEpochs.from_file(log.epochs.to_file())
         copy.epochs.dirty = True
-        copy.markers.copy_start(log.markers)
+        copy.markers.copy_from(log.markers)
         copied = copy.prepare_flush()
         checkpoint = self._logs.announce_move(log, self.target, copy.log_end_offset)
         log.markers.write(MOVING_TO, format_note(self.target.directory_id), sync=False)
@@ -177,7 +177,7 @@ class FutureLog:
         if not self._logs.is_announced(log, self.target):
             return None
         folder = log.directory
-        self.copy.markers.copy_start(log.markers)
+        self.copy.markers.copy_from(log.markers)
         self.target.disk.rename(self.folder, folder)
         self._logs.moved(log, self.target)
         log.is_moving = False
