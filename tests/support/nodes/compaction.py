@@ -86,6 +86,7 @@ class ModelBatch:
     """A data batch as the twin knows it."""
 
     base_offset: int
+    last_offset: int
     records: list[ModelRecord]
     header: tuple[object, ...]
     """What never changes."""
@@ -103,7 +104,7 @@ def model_of(batches: Iterable[RecordBatch]) -> list[ModelBatch]:
             for each in undecided.pop(batch.producer_id, ()):
                 each.aborted = aborted
             continue
-        found.append(ModelBatch(batch.base_offset, records_of(batch), header_of(batch)))
+        found.append(ModelBatch(batch.base_offset, batch.last_offset, records_of(batch), header_of(batch)))
         if batch.is_transactional:
             undecided.setdefault(batch.producer_id, []).append(found[-1])
     return found
@@ -148,7 +149,7 @@ def naive_round(
     for batch in batches:
         if batch.base_offset >= segment_end:
             continue
-        expired = batch.horizon_ms is not None and now_ms >= batch.horizon_ms
+        expired = batch.horizon_ms is not None and now_ms >= batch.horizon_ms and batch.last_offset < end
         batch.records = [r for r in batch.records if not batch.aborted and _stays(r, latest, end, expired)]
         if batch.horizon_ms is None and any(record.value is None for record in batch.records):
             batch.horizon_ms = now_ms + retention_ms

@@ -130,6 +130,7 @@ class Cleaning:
         end_offset = self._map.latest_offset + 1
         segments = [segment for segment in self._segments if segment.base_offset < end_offset]
         transactions = CleanedTransactions(self._aborted)
+        # Nothing expires beyond the map, so `removed_below` never passes a tombstone whose key still has a value.
         kept = BatchFilter(
             self._map, self._now_ms, self._log.config.delete_retention_ms, min(end_offset, self._copied())
         )

@@ -141,3 +141,11 @@ def test_a_log_that_moved_is_whole(moving, contents):
     assert [offset for offset, _ in contents(moved.log)] == list(range(3, moved.written))
     moved.disks = [each.reboot() for each in moved.disks]
     moved.check(contents, moved.written)
+
+
+def test_the_moved_log_knows_how_far_it_may_lack_tombstones(moving):
+    move = moving()
+    move.log.set_removed_below(7)
+    move.go()
+    move.disks = [disk.crash() for disk in move.disks]
+    assert move.open().get("t", 0).removed_below == 7
