@@ -111,7 +111,6 @@ class _Run:
             if scenario.load.balancer is not None:
                 balancer = BalancerInvariants(scenario.load.balancer, workload.history)
             invariants = Invariants(cluster, workload.history.marked, workload.history.plans, balancer)
-            invariants.cleaning.on_missed = workload.marker_missed
             invariants.cleaning.deletions = workload.deletions
             try:
                 await self._play(cluster, invariants, workload)

@@ -10,9 +10,8 @@
     resurrected        a tombstone is gone before its time, or a record is there that a later one had taken the place of
 
 Older records may be gone at any time, and a tombstone some time after it came. That time runs on brokers' wall clocks,
-and a replica that was away for longer than it may never have heard of the tombstone: then the key's older record is
-there again, by right. So a read is held against tombstones that are too young for that; what a broker does with its own
-log is checked where it does it (`invariants/cleaning.py`).
+and a reader that is slow, or changes replicas, may get the key's older record and miss the tombstone. So a read is held
+against tombstones that are too young for that; each replica's log is checked by itself (`invariants/cleaning.py`).
 """
 
 from __future__ import annotations

@@ -168,7 +168,7 @@ def without(log: PartitionLog, *numbers: int, forget: bool = False) -> Partition
 
 def test_a_log_that_is_as_it_was_gives_the_same() -> None:
     log = log_of(A, B, ABORT, COMMIT)
-    assert check_rewritten("log", log, of(log), HIGH, NOW_MS) == []
+    check_rewritten("log", log, of(log), HIGH, NOW_MS)
     check_compacted("log", log)
 
 

@@ -12,8 +12,8 @@ Each is looked at where it happens, on one replica, against a naive idea of what
 - *Both*: by the `cleanup.policy` that is in force on that broker then, which is the one that it knows of the topic.
 
 All copies of a compacted log are held against what was committed (`CommittedKeys`): a record at an offset is the one
-that was written there, and of each key the last one is there. Each replica compacts by itself, so which older records
-two of them still have says nothing.
+that was written there, and of each key the last one is there, or else it is a tombstone and none is there. Each
+replica compacts by itself, so which older records two of them still have says nothing.
 """
 
 from __future__ import annotations
@@ -134,6 +134,10 @@ class CommittedKeys:
                 self._last[key] = max(offset, self._last.get(key, -1))
 
     def _check_last(self, name: str, log: PartitionLog, start: int, end: int, present: set[int]) -> None:
+        for offset in present:
+            last = self._last.get(self._records[offset].key or b"", -1)
+            if offset < last < end and last not in present and self._records[last].is_tombstone:
+                raise Violation(f"{name}: has the record at {offset}, and not its tombstone at {last}")
         gone = {
             key: offset
             for key, offset in self._last.items()
@@ -164,17 +168,11 @@ class CleaningInvariants:
         """Whether no record need be kept."""
         self.forgot = False
         """Whether records may have been lost by right."""
-        self.missed: set[Key] = set()
-        """Partitions of which a replica may lack a marker by right: it was away while that went from the others."""
-        self.on_missed: Callable[[], None] = lambda: None
-        """Called when there is another one."""
         self.deletions = Deletions()
         self._chosen: defaultdict[PartitionLog, set[int]] = defaultdict(set)
         """The starts that retention has chosen for logs, by right."""
         self.retained_from: defaultdict[tuple[str, int], int] = defaultdict(int)
         """The highest of them, by topic and partition."""
-        self._dropped: dict[Key, int] = {}
-        """The last marker that went from anybody's log."""
         self._nodes = {node.host: node for node in cluster.brokers}
         self._committed = committed
         self._furthest: dict[Node, int] = {}
@@ -218,20 +216,6 @@ class CleaningInvariants:
         if log.topic == KEYED or (log.topic, log.partition) in self._cleaned:
             return True
         return log.config.compact and log.config.segment_ms < _RARE_MS
-
-    def note_end(self, key: Key, end: int) -> None:
-        """A replica's log ends here: if it has a transaction's batches, it will not get a marker that is gone."""
-        if 0 < end <= self._dropped.get(key, -1) and key not in self.missed:
-            self.missed.add(key)
-            self.on_missed()
-
-    def _note_gone(self, key: Key, offset: int) -> None:
-        self._dropped[key] = max(offset, self._dropped.get(key, -1))
-        for node in self._nodes.values():
-            if node.handle is not None:
-                replica = replicas_of(node).by_id.get(key[0], {}).get(key[1])
-                if replica is not None:
-                    self.note_end(key, replica.log.log_end_offset)
 
     def _check_policy(self, name: str, node: Node, log: PartitionLog) -> None:
         """What a log does is by what its broker knows."""
@@ -334,8 +318,7 @@ class CleaningInvariants:
             self._check_region(name, node, replica, before, end, Outcomes(log_before))
             self._check_policy(name, node, log)
             self._check_records(name, node, before, list(new.batches()), log_before, end)
-            for marker in check_rewritten(name, log, log_before, high_watermark, self._latest_ms(node)):
-                self._note_gone(replica.key, marker.batch.base_offset)
+            check_rewritten(name, log, log_before, high_watermark, self._latest_ms(node))
 
         return check
 

@@ -66,13 +66,13 @@ class Fold:
 
 def check_rewritten(
     name: str, log: PartitionLog, before: Sequence[RecordBatch], high_watermark: int, latest_ms: int
-) -> list[Marker]:
+) -> None:
     """`before`: all batches of the log as it was, up to the high watermark; it is now as compaction has left it. The
-    clock may have shown `latest_ms`. The markers that are gone.
+    clock may have shown `latest_ms`.
     """
     after = list(stored_batches(log, log.segments[0].base_offset, high_watermark))
     was, fold = Fold(before), Fold(after)
-    gone = _gone(name, was.markers, fold.markers, latest_ms)
+    _check_gone(name, was.markers, fold.markers, latest_ms)
     stable = min(was.open.values(), default=high_watermark)
     if fold.open != was.open:
         raise Violation(f"{name}: open are {fold.open} since it was compacted, and were {was.open}")
@@ -80,10 +80,9 @@ def check_rewritten(
     _compare(f"{name}, by its markers", wanted, _table(after, list(fold.aborted()), stable), latest_ms)
     _compare(f"{name}, by its index", wanted, _table(after, _index(log), stable), latest_ms)
     _check_producers(name, log, before, after)
-    return gone
 
 
-def _gone(name: str, before: Sequence[Marker], after: Sequence[Marker], latest_ms: int) -> list[Marker]:
+def _check_gone(name: str, before: Sequence[Marker], after: Sequence[Marker], latest_ms: int) -> None:
     kept = {marker.batch.base_offset for marker in after if marker.kind is not None}
     gone = [marker for marker in before if marker.kind is not None and marker.batch.base_offset not in kept]
     for batch, _, first in gone:
@@ -100,7 +99,6 @@ def _gone(name: str, before: Sequence[Marker], after: Sequence[Marker], latest_m
     for batch, _, _ in after:
         if batch.delete_horizon_ms is not None and batch.base_offset in needed:
             raise Violation(f"{name}: the marker at {batch.base_offset} is to go, and its transaction is there")
-    return gone
 
 
 class _Row(NamedTuple):

@@ -122,7 +122,6 @@ class PartitionInvariants:
                 if mark != marks.get(replica) or end < ends.get(replica, 0):
                     self._check_mark(node, replica, mark, end)
                 ends[replica] = end
-                self.cleaning.note_end(replica.key, end)
 
     def _check_mark(self, node: Node, replica: Any, mark: int, end: int) -> None:
         before, committed = self._marks.get(replica, 0), self._committed.get(replica.key, 0)
@@ -267,7 +266,7 @@ class PartitionInvariants:
         if end > start:
             committed = self._keys.setdefault(replica.key, CommittedKeys())
             # A replica that was cut behind what it had cleaned may lack the last record of a key.
-            whole = not start and replica.key not in self.cleaning.missed and not self.cleaning.forgot
+            whole = not start and not self.cleaning.forgot
             committed.check(f"{node}: {_name(replica)}", replica.log, start, end, whole=whole)
 
     def _check_start(self, node: Node, replica: Any) -> None:
@@ -337,10 +336,8 @@ class PartitionInvariants:
                 _check_same(copies)
 
     def _check_compacted(self, key: Key, copies: list[tuple[Node, Any]]) -> None:
-        """Against all that was committed. Where nobody kept that, copies only must not contradict each other: one that
-        was away for long still has what a tombstone deleted that all others have removed by now.
-        """
-        is_whole = not (self.expect_nothing or self.cleaning.forgot or key in self.cleaning.missed)
+        """Against all that was committed. Where nobody kept that, copies only must not contradict each other."""
+        is_whole = not (self.expect_nothing or self.cleaning.forgot)
         known = self._keys.get(key) if is_whole else None
         committed = known or CommittedKeys()
         for node, replica in copies:

@@ -382,12 +382,6 @@ class Workload:
 
         self.cluster.nursery.start_soon(run)
 
-    def marker_missed(self) -> None:
-        """A replica may lack a transaction's marker, by right."""
-        for part in self._parts:
-            if isinstance(part, Ledger):
-                part.marker_missed()
-
     def producer_ended(self) -> None:
         """One of the producers has nothing under way any more."""
         self._producing -= 1

@@ -3,10 +3,6 @@ producers at a time in one partition, who change their minds, stand still, crash
 
 Two readers read all of it again and again: one of committed records, and one of everything (`history/ledger.py`). What
 the cleaner takes away is held against what readers of committed records get, where it goes (`invariants/markers.py`).
-
-A replica that is away for longer than `delete.retention.ms` may miss a marker, as it may miss a tombstone: it takes
-the transaction for open, and what follows of its producer for a part of it, as with Kafka. From then on nothing is
-expected of what is read.
 """
 
 from __future__ import annotations
@@ -120,7 +116,6 @@ class Ledger:
     """All of it. `start` it, `stop` it when the cluster is well and nobody else writes any more."""
 
     def __init__(self, world: Workload, load: LedgerLoad) -> None:
-        self._missed_a_marker = False
         self._world = world
         self._load = load
         self._scope = trio.CancelScope()
@@ -144,11 +139,6 @@ class Ledger:
     def transactions(self) -> TransactionHistory:
         """What became of them."""
         return self._transactions
-
-    def marker_missed(self) -> None:
-        """A replica may lack a marker, by right."""
-        self._missed_a_marker = True
-        self._transactions.count("replicas that may lack a marker")
 
     def start(self) -> None:
         """Begin."""
@@ -216,7 +206,7 @@ class Ledger:
 
     @property
     def _expects_nothing(self) -> bool:
-        return self._missed_a_marker or self._transactions.lossy
+        return self._transactions.lossy
 
     # In the end
 
