@@ -45,6 +45,7 @@ class FakeLog:
     """Records as (leader epoch, value) from `log_start_offset` on; all of it is durable up to `recovery_point`."""
 
     is_changing = False
+    removed_below = 0
 
     def __init__(self, config: LogConfig | None = None) -> None:
         self.config = config or LogConfig()
