@@ -180,12 +180,8 @@ class FetchResponse(ResponseMessage, kw_only=True):
         high_watermark: int = 0
         last_stable_offset: int = -1
         log_start_offset: int = -1
-        diverging_epoch: FetchResponse.EpochEndOffset = msgspec.field(
-            default_factory=lambda: FetchResponse.EpochEndOffset()
-        )
-        current_leader: FetchResponse.LeaderIdAndEpoch = msgspec.field(
-            default_factory=lambda: FetchResponse.LeaderIdAndEpoch()
-        )
+        diverging_epoch: FetchResponse.EpochEndOffset = msgspec.field(default_factory=lambda: FetchResponse.EpochEndOffset())
+        current_leader: FetchResponse.LeaderIdAndEpoch = msgspec.field(default_factory=lambda: FetchResponse.LeaderIdAndEpoch())
         snapshot_id: FetchResponse.SnapshotId = msgspec.field(default_factory=lambda: FetchResponse.SnapshotId())
         aborted_transactions: list[FetchResponse.AbortedTransaction] | None = []
         preferred_read_replica: int = -1
