@@ -10,6 +10,7 @@ from barnabas.broker.cleanup import compaction
 from barnabas.broker.expiry_clock import ExpiryClock
 from barnabas.broker.partitions.leader import LeaderRole
 from barnabas.broker.partitions.partition import Partition
+from barnabas.broker.repair import replica_repair
 from barnabas.protocol.records.batch import RecordBatch
 from barnabas.protocol.records.key_table import KeyTable
 from barnabas.storage.compaction import cleaner, offset_map
@@ -18,7 +19,7 @@ from barnabas.storage.compaction.transactions import CleanedTransactions
 from barnabas.storage.log import retention
 from barnabas.storage.log.segment_swap import SWAP_SUFFIX, CleanedSegment
 from barnabas.storage.segments.segment import Segment
-from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
+from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
 from tests.simulation.scripted.hosts import wrong_clocks
 from tests.simulation.workloads.cleaning import CleaningLoad
 from tests.simulation.workloads.ledger import LedgerLoad
@@ -165,7 +166,7 @@ MUTANTS: Final = (
         "compaction does not wait for the high watermark",
         wrapped(compaction, "survey", _survey_everything),
         promise="was cleaned up to",
-        seed=3,
+        seed=6,
         settings=_BEHIND,
     ),
     _cleaning(
@@ -175,6 +176,7 @@ MUTANTS: Final = (
         seed=5,
         kinds=("crash within compaction",),
         synced=True,
+        circumstances=(Patch(replica_repair, "may_patch", always),),  # or the repair waits, and no check sees the log
     ),
     _cleaning(
         "compaction leaves gaps between segments",
