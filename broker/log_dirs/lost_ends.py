@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
     from barnabas.broker.log_dirs.assignment_sender import AssignmentSender
     from barnabas.broker.log_dirs.journal import Journal
+    from barnabas.broker.partitions.leader import LeaderRole
     from barnabas.broker.partitions.partition import Partition
     from barnabas.metadata.topics import PartitionImage, PartitionKey
     from barnabas.storage.disk.log_directory import LogDirectory
@@ -161,53 +162,53 @@ class LostEnds:
         topics, me = self._context.image().topics, self._context.broker_id
         for key in [key for each in self._logs.online for key in each.repairs.lost_ends]:
             state = topics.partition(*key)
-            if state is None or me not in state.replicas or (me in state.isr and me != state.leader):
+            follows = state is not None and me in state.isr and me != state.leader
+            if state is None or me not in state.replicas or (follows and not self._in_doubt(state)):
                 self._forget(key)
+
+    def _in_doubt(self, state: PartitionImage) -> list[ProducerState]:
+        """The transactions that are open since before the last election. Its winner may not live to end them."""
+        if (log := self._log_of(state.key)) is None or not self._context.image().features.compares_logs:
+            return []
+        open_ones = (each for each in log.producers if each.txn_first_offset >= 0) if state.cuts else ()
+        return [each for each in open_ones if log.epochs.epoch_for_offset(each.txn_first_offset) < state.cut_epoch]
 
     def _go_on(self, partition: Partition) -> None:
         """A tiered log has first gone on to the bucket's end. A mirror gets its records from its source again."""
-        lost, role, log, replicas = self.of(partition.key), partition.leader, partition.log, self._context.replicas
-        if lost is None or role is None or partition.error or partition.awaits_bucket:
+        lost, role, log, image = self.of(partition.key), partition.leader, partition.log, self._context.image()
+        state = image.topics.partition(*partition.key)
+        if lost is None or role is None or state is None or partition.error or partition.awaits_bucket:
             return
         start = log.log_end_offset if log.config.remote_storage_enable or role.followers else lost.end
-        if partition.mirror is not None or self._was_in_sync(partition) or (start >= lost.reached and lost.is_exact):
-            self._forget_once_synced(partition)
-            return
-        self.journal.lose(
-            log, lost.key, max(start, log.log_start_offset), max(lost.reached, start), is_exact=lost.is_exact
-        )
+        open_ones: list[ProducerState] | None = None
+        if partition.mirror is not None:
+            pass
+        elif role.followers and image.features.elr_enabled and not state.leader_recovery_state:  # it was in sync again
+            lost, open_ones = replace(lost, is_exact=False), self._in_doubt(state) or None
+        elif start < lost.reached or not lost.is_exact:
+            self._skip(partition, role, lost, start)
+            has_synced_them = not role.followers and self._context.replicas.config.syncs_only_replica
+            if lost.was_durable or (image.features.compares_logs and not has_synced_them):
+                open_ones = [each for each in log.producers if 0 <= each.txn_first_offset < start]
+        if open_ones is None:
+            self._finish(partition, lost, ())
+        else:
+            self.coordinators.end_transactions(partition, open_ones, partial(self._finish, partition, lost))
+
+    def _skip(self, partition: Partition, role: LeaderRole, lost: LostEnd, start: int) -> None:
+        log, replicas, end = partition.log, self._context.replicas, max(lost.reached, start)
+        self.journal.lose(log, lost.key, max(start, log.log_start_offset), end, is_exact=lost.is_exact)
         try:
             now_ms = replicas.wall_clock_ms()
-            for batch in stand_ins(lost.reached, (), log.epochs, now_ms) if lost.reached > log.log_end_offset else ():
+            for batch in stand_ins(end, (), log.epochs, now_ms) if end > log.log_end_offset else ():
                 partition.append_mirrored(role, batch.view, [batch], replicas.clock(), now_ms)
         except StorageError as error:
             replicas.storage_failed(error)
-        has_synced_them = not role.followers and replicas.config.syncs_only_replica  # `coordinators/synced_writes.py`
-        if lost.was_durable or (self._context.image().features.compares_logs and not has_synced_them):
-            open_ones = [each for each in log.producers if 0 <= each.txn_first_offset < start]
-            self.coordinators.end_transactions(partition, open_ones, partial(self._aborted, partition, lost))
-        else:
-            self._forget_once_synced(partition)
 
-    def _was_in_sync(self, partition: Partition) -> bool:
-        """It may have joined the ISR in the same delta that made it the leader."""
-        image = self._context.image()
-        state = image.topics.partition(*partition.key)
-        return (
-            state is not None
-            and len(state.replicas) > 1
-            and image.features.elr_enabled
-            and not state.leader_recovery_state
-        )
-
-    def _aborted(self, partition: Partition, lost: LostEnd, aborted: list[ProducerState]) -> None:
-        """Nobody may know any more that one of these was committed."""
+    def _finish(self, partition: Partition, lost: LostEnd, aborted: Sequence[ProducerState]) -> None:
+        """Nobody may know any more that an aborted transaction had been committed, so its records are in the report."""
         if aborted:
             first = max(min(each.txn_first_offset for each in aborted), partition.log.log_start_offset)
             end = max(first, lost.end) if lost.is_exact else first
             self.journal.lose(partition.log, lost.key, first, end, is_exact=lost.is_exact)
-        self._forget_once_synced(partition)
-
-    def _forget_once_synced(self, partition: Partition) -> None:
-        flusher = self._context.replicas.flusher
-        flusher.sync_then(partition, lambda: None if partition.error else self._forget(partition.key))
+        self._context.replicas.flusher.sync_then(partition, lambda: None if partition.error else self._forget(lost.key))

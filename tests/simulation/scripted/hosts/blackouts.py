@@ -3,9 +3,11 @@
 import random
 from contextlib import asynccontextmanager
 from functools import partial, wraps
+from unittest import mock
 
 import trio
 
+from barnabas.broker.transactions.lost_records import LostRecords
 from barnabas.client.errors import ClientError
 from barnabas.client.producer import Producer
 from barnabas.operations.repairs import acknowledge_losses, list_losses, retry_repairs
@@ -279,8 +281,8 @@ async def an_open_transaction_loses_records(hosts, keep=1, is_corrupt=False, **p
             await hosts.go_down([1 + keep] * len(hosts.nodes))
         await hosts.boot(*hosts.nodes)
         with trio.move_on_after(PATIENCE):
-            while not await hosts.losses():
-                await hosts.read(TOPIC, 0) if hosts.leader(TOPIC, 0) and not is_corrupt else await trio.sleep(1)
+            while not await hosts.losses():  # noqa: ASYNC110 - nodes have no event for this
+                await trio.sleep(1)
         await trio.sleep(1)
         expect("whether the commit succeeds after a known loss", await _commits(producer), False)
     await hosts.heal()
@@ -306,3 +308,20 @@ async def a_marker_is_lost(hosts, commits=True):
     leader = hosts.leader(TOPIC, 0)
     expect("the last stable offset", leader.last_stable_offset, leader.high_watermark)
     expect("the transaction without its marker", await hosts.offsets(), [0] if commits else [])
+
+
+@story
+async def the_winner_stops_before_the_coordinators_respond(hosts):
+    """The next leader must end the transaction. It was committed, and all disks have lost its marker."""
+    async with hosts.producer() as producer:
+        await producer.begin_transaction()
+        await _send(producer, TOPIC)
+        await producer.commit_transaction()
+    await trio.sleep(_CHECKPOINT)
+    await hosts.go_down([1] * 3)
+    with mock.patch.object(LostRecords, "_send", mock.AsyncMock()):
+        await hosts.boot(*hosts.nodes)
+        await hosts.heal()
+        await hosts.nodes[hosts.topic(TOPIC).partitions[0].leader - 1].stop()
+    await trio.sleep(2)
+    expect("the transaction without its marker", await hosts.offsets(), [0])

@@ -64,3 +64,7 @@ def test_a_corrupt_batch_of_an_only_replica_fails_the_commit(keep):
 @pytest.mark.parametrize("commits", [True, False])
 def test_a_transaction_that_has_lost_its_marker_gets_the_outcome_that_its_coordinator_decided(commits):
     blackouts.a_marker_is_lost(1, commits=commits)
+
+
+def test_the_next_leader_ends_what_the_winner_of_the_comparison_has_left_open():
+    blackouts.the_winner_stops_before_the_coordinators_respond(1)
