@@ -280,6 +280,7 @@ class BrokerContext:
             lambda: self.cache.image.offset,
             request_timeout=settings.seconds("broker.session.timeout.ms") / 2,
             cordoned=lambda: [each.directory_id for each in logs.online if each.cordoned],
+            full=self.replicas.full_directories,
             load=LoadReports(self.replicas, lambda: logs.online, trio.current_time).part,
             peers=self.witness.peers,
         )

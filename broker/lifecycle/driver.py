@@ -93,12 +93,13 @@ class LifecycleDriver:
         *,
         request_timeout: float,
         cordoned: Callable[[], Sequence[bytes]] = tuple,
+        full: Callable[[], Sequence[bytes]] = tuple,
         load: Callable[[int], BrokerHeartbeatRequest.LoadPart | None] = lambda _: None,
         peers: Peers | None = None,
     ) -> None:
         """`metadata_offset` returns the offset up to which the metadata log was applied, `cordoned` the ids of the log
-        directories that take no new replicas. `load` returns the part of the load report that begins with this
-        partition. `request_timeout` is in seconds.
+        directories that take no new replicas, and `full` of those that take no records. `load` returns the part of the
+        load report that begins with this partition. `request_timeout` is in seconds.
         """
         self.core: Final = core
         self._identity = identity
@@ -106,6 +107,7 @@ class LifecycleDriver:
         self._locate = locate
         self._metadata_offset = metadata_offset
         self._cordoned = cordoned
+        self._full = full
         self._load = load
         self._peers = peers or Peers()
         self._rooms: Callable[[], dict[bytes, int]] = dict
@@ -328,6 +330,7 @@ class LifecycleDriver:
                 BrokerHeartbeatRequest.Room(directory_id=directory, size=size)
                 for directory, size in self._rooms().items()
             ],
+            full_log_dirs=list(self._full()),
             heard_peers=self._peers.heard,
             silent_peers=sorted(self._peers.silent),
         )

@@ -10,6 +10,9 @@ free:
 A replica that is moved to the disk stops sooner, at one and a half times the limit, so that it leaves room for the
 records of the partitions that are already there.
 
+A directory that falls below the limit counts as full until it is back at one and a half times the limit. The broker
+reports this to the controller, which lets other replicas take over (`metadata/full_replicas.py`).
+
 Reads, deletions and retention always continue. Clients get NOT_ENOUGH_REPLICAS, with the directory in the message.
 Among the errors that mean nothing was written, it is the one that every client retries. (Sarama gives up after
 KAFKA_STORAGE_ERROR.)
@@ -190,6 +193,12 @@ class DiskSpace:
         room.seen(total, free, 0.0)
         return not room.fits(0, by_client=True)
 
+    def stays_full(self, disk: Disk) -> bool:
+        """Whether the disk fell below the limit, and has not had room since. Asks it if the last answer is old."""
+        self.has_room(disk, 0, by_client=True)
+        self._tell(disk.directory, self._room(disk), 0)  # `copy_room` may have taken the last measurement
+        return disk.directory in self._full
+
     def _tell(self, directory: str, room: Room, size: int) -> None:
         """`size` is the size of a client's records. Smaller ones may still fit when these do not."""
         if not room.fits(size, by_client=True) and directory not in self._full:
@@ -199,8 +208,9 @@ class DiskSpace:
                 directory=directory,
                 free_bytes=room.free,
                 min_free_bytes=room.kept_free,
-                advice="records are refused until there is room: delete topics, trim them, or shorten their retention",
+                advice="delete topics, trim them, or shorten their retention. Until there is room, other replicas lead "
+                "if enough of them are in sync, and otherwise records are refused",
             )
-        elif room.fits(max(size, room.kept_free // 10), by_client=True) and directory in self._full:
+        elif room.fits(max(size, room.kept_free // 2), by_client=True) and directory in self._full:
             self._full.discard(directory)
             log.info("log directory has room again", directory=directory, free_bytes=room.free)

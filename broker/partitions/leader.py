@@ -23,6 +23,7 @@ from collections.abc import Iterable
 from typing import Final, Protocol
 
 from barnabas.broker.partitions.isr import FollowerProgress, Isr, IsrChange
+from barnabas.metadata.full_replicas import can_spare
 from barnabas.protocol.errors import ErrorCode
 
 ANY_BROKER_EPOCH: Final = -1
@@ -60,6 +61,10 @@ class BrokerStates(Protocol):
         """The broker epoch of a registered broker that is neither fenced nor shutting down. None for any other
         broker.
         """
+        ...
+
+    def full_replicas(self, key: tuple[bytes, int]) -> frozenset[int]:
+        """The brokers whose replica of this partition is in a full log directory."""
         ...
 
     def is_noted(self, key: tuple[bytes, int], partition_epoch: int) -> bool:
@@ -252,10 +257,13 @@ class LeaderRole:
         return follower.is_caught_up(self.end_offset, now, self._lag_max) and self._is_eligible(follower)
 
     def _is_eligible(self, follower: FollowerProgress) -> bool:
-        """Whether the controller would add it to the ISR. The broker may be alive although the disk with its log has
-        failed.
+        """Whether the controller would add it to the ISR, and keep it there. The broker may be alive although the disk
+        with its log has failed, or is full.
         """
         if follower.broker_epoch is None or follower.broker_id in self.lost_replicas:
+            return False
+        full = self._brokers.full_replicas((self.topic_id, self.index))
+        if follower.broker_id in full and can_spare(full, self.isr.committed, self.effective_min_isr):
             return False
         current = self._brokers.isr_eligible_epoch(follower.broker_id)
         return current is not None and follower.broker_epoch in (ANY_BROKER_EPOCH, current)

@@ -39,7 +39,6 @@ from barnabas.storage.disk.waiting import Steps, Work, WouldBlock, without_waiti
 if TYPE_CHECKING:
     from barnabas.broker.replicas.backlog import Name
     from barnabas.broker.replicas.replica_manager import ReplicaManager
-    from barnabas.metadata.cluster import BrokerRegistration
     from barnabas.metadata.image import MetadataImage
     from barnabas.metadata.topics import PartitionImage, PartitionKey
     from barnabas.storage.disk.log_directory import LogDirectory
@@ -82,7 +81,7 @@ class ReplicaChanges:
             keys += self._configure()
         self._catch_up(keys)
         if self._delta.cluster:
-            self._recheck_isr_for_returned_brokers()
+            self._recheck_isrs()
         self._manager.log_starts.recheck()
 
     def take_again(self, state: PartitionImage) -> None:
@@ -487,18 +486,10 @@ class ReplicaChanges:
 
     # Brokers and configurations
 
-    def _recheck_isr_for_returned_brokers(self) -> None:
-        """A broker may have returned so quickly that this one did not notice its absence, but with a new epoch."""
-        before = self._delta.cluster.image
-        returned = {
-            broker_id
-            for broker_id, broker in self._delta.cluster.brokers.items()
-            if broker is not None and broker.active and not _was_active(before.broker(broker_id), broker.epoch)
-        }
-        if not returned:
-            return
-        for partition, role in self._manager.led():
-            if any(broker_id in role.followers and broker_id not in role.isr.committed for broker_id in returned):
+    def _recheck_isrs(self) -> None:
+        """A follower may have become eligible: its broker is back or has room again, or the ISR needs it now."""
+        if any(broker is not None and broker.active for broker in self._delta.cluster.brokers.values()):
+            for partition, _ in self._manager.led():
                 self._manager.recheck_expansion(partition)
 
     def _configure(self) -> list[PartitionKey]:
@@ -529,7 +520,3 @@ class ReplicaChanges:
         partition.commit_more(self._manager.clock())
         if partition.syncs:
             self._manager.flusher.sync_then(partition, lambda: None)
-
-
-def _was_active(before: BrokerRegistration | None, epoch: int) -> bool:
-    return before is not None and before.active and before.epoch == epoch

@@ -39,6 +39,7 @@ from barnabas.broker.partitions.used_buckets import UsedBuckets
 from barnabas.broker.replicas.backlog import Backlog
 from barnabas.broker.replicas.rewinds import Rewinds
 from barnabas.broker.restore.agreed_offsets import CertainEnds
+from barnabas.metadata.full_replicas import full_replicas
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.runtime.logging import get_logger
 from barnabas.server.timers import Timer, TimerSource
@@ -222,6 +223,10 @@ class ReplicaManager:
         """The room for more replicas in each log directory that works, by its id."""
         return {each.directory_id: room for each, room in self.disk_space.offered(self.logs.online).items()}
 
+    def full_directories(self) -> list[bytes]:
+        """The ids of the log directories that have refused records, or would, and have no room again yet."""
+        return [each.directory_id for each in self.logs.online if self.disk_space.stays_full(each.disk)]
+
     # Finding replicas
 
     def find(self, topic: TopicKey, index: int) -> Partition:
@@ -288,6 +293,12 @@ class ReplicaManager:
         """See `BrokerStates`."""
         broker = self.metadata.image.cluster.brokers.get(broker_id)
         return broker.epoch if broker is not None and broker.active else None
+
+    def full_replicas(self, key: PartitionKey) -> frozenset[int]:
+        """See `BrokerStates`."""
+        image = self.metadata.image
+        state = image.topics.partition(*key)
+        return frozenset() if state is None else full_replicas(image.cluster, state)
 
     def is_noted(self, key: PartitionKey, partition_epoch: int) -> bool:
         """See `BrokerStates`. If not, the leader looks again after the next note."""

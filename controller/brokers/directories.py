@@ -1,4 +1,4 @@
-"""The log directory of each replica, as brokers report it, and new leaders when a directory fails (KIP-858).
+"""The log directory of each replica, as brokers report it, and new leaders when one fails (KIP-858) or is full.
 
 A broker reports the directory of a replica (AssignReplicasToDirs) if the metadata names another one. This file and
 `controller/partitions/alter_partition.py` keep these rules:
@@ -26,6 +26,8 @@ from barnabas.controller.partitions.partition_change import change_partition
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.cluster import BrokerRegistration, is_known
+from barnabas.metadata.features import Release
+from barnabas.metadata.full_replicas import can_spare, full_replicas
 from barnabas.metadata.records import (
     DIRECTORY_LOST,
     NO_LEADER,
@@ -136,6 +138,31 @@ def directories_failed(
             broker_epoch=broker.epoch,
             log_dirs=tuple(directory for directory in broker.directories if directory not in lost),
         )
+
+
+def directories_full(
+    state: ControllerState, broker: BrokerRegistration, full: Collection[bytes]
+) -> Iterator[BrokerRegistrationChangeRecord]:
+    """Exactly these log directories of the broker are full. Leaders of earlier releases would not heed the record."""
+    if set(full) != set(broker.full_directories) and state.image.features.has_release(Release.SIXTH):
+        yield BrokerRegistrationChangeRecord(broker_id=broker.id, broker_epoch=broker.epoch, full_log_dirs=tuple(full))
+
+
+def changes_without_full_replicas(
+    state: ControllerState, broker: BrokerRegistration
+) -> Iterator[PartitionChangeRecord]:
+    """The broker's full replicas leave each ISR that can spare them, and other replicas lead.
+
+    Only the controller can decide this, because equal disks fill at the same moment. It looks at each heartbeat, since
+    any change of a partition or its settings may have made a replica spare.
+    """
+    for partition in state.image.topics.hosted_by(broker.id) if broker.full_directories else ():
+        if broker.id in partition.isr and broker.id in (full := full_replicas(state.image.cluster, partition)):
+            rules = rules_for(state, partition)
+            if can_spare(full, partition.isr, rules.min_isr):
+                change = change_partition(partition, rules, isr=(each for each in partition.isr if each not in full))
+                if change is not None:
+                    yield change
 
 
 def changes_without_directories(

@@ -13,7 +13,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from barnabas.controller.brokers.directories import directories_failed, first_records_written
+from barnabas.controller.brokers.directories import (
+    changes_without_full_replicas,
+    directories_failed,
+    directories_full,
+    first_records_written,
+)
 from barnabas.controller.brokers.registration import begin_shutdown, fence, unfence
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
@@ -46,6 +51,7 @@ def handle_broker_heartbeat(
         records = [*change(state, broker.id)]
     else:
         records = [*directories_failed(state, broker, request.offline_log_dirs)]
+        records += directories_full(state, broker, request.full_log_dirs)
         cordoned = request.cordoned_log_dirs
         if cordoned is not None and set(cordoned) != set(broker.cordoned):
             records.append(
@@ -63,6 +69,8 @@ def handle_broker_heartbeat(
         load_from=NOTHING_WANTED if broker.fenced else state.loads.heard(broker.id, request.load, context.now),
     )
     waits = bool(records) or not is_committed
+    if not records:  # this goes by the image, which lacks those records
+        records += changes_without_full_replicas(state, broker)
     records += first_records_written(state, broker.id, _written(state, request))
     records += _used_buckets(state, request)
     return Result(records, response, atomic=False, is_committed=is_committed, waits=waits)

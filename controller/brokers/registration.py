@@ -122,6 +122,7 @@ def handle_broker_registration(
             in_controlled_shutdown=existing.in_controlled_shutdown if existing is not None and same else False,
             log_dirs=tuple(request.log_dirs),
             cordoned_log_dirs=existing.cordoned if existing is not None and same else (),
+            full_log_dirs=existing.full_directories if existing is not None and same else (),
         )
     )
     return Result(records, BrokerRegistrationResponse(broker_epoch=epoch), atomic=False)

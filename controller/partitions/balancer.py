@@ -7,7 +7,7 @@ decides when to plan, and which moves begin. The moves are ordinary reassignment
   log directories are cordoned.
 - A few moves begin together, small ones first. The next ones begin when no partition is moving, so nothing begins while
   an operator moves partitions.
-- Nothing begins while a replica is out of sync, unless its broker is gone.
+- Nothing begins while a replica is out of sync, unless its broker is gone or its disk is full.
 - A partition without a leader stays where it is, because there is no leader to copy from.
 - A topic that is being restored stays where it is too, and the balancer does not wait for its replicas.
 - If an operator cancels a move, the partition is left alone for `cancelled_pause`.
@@ -28,6 +28,7 @@ import msgspec
 
 from barnabas.controller.partitions.reassignment import begun, undone
 from barnabas.controller.partitions.reassignment_steps import arriving_replicas, original_replicas
+from barnabas.metadata.full_replicas import full_replicas
 from barnabas.metadata.placement.balancing import BrokerLoad, Move, PartitionLoad, balance
 from barnabas.metadata.records import NO_LEADER, PartitionChangeRecord
 from barnabas.metadata.restored_topics import is_being_restored
@@ -302,7 +303,7 @@ def _reason_to_wait(state: ControllerState, brokers: _Brokers) -> str:
         for partition in _serving(state)
         if len(partition.isr) < len(partition.replicas)
         for broker_id in original_replicas(partition)
-        if broker_id not in partition.isr
+        if broker_id not in partition.isr and broker_id not in full_replicas(state.image.cluster, partition)
     }
     if behind - brokers.gone:
         return f"replicas on {_names(sorted(behind - brokers.gone))} are not in sync"

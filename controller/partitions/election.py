@@ -12,6 +12,7 @@ from barnabas.controller.partitions.partition_change import Election, Rules, cha
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.configs import ConfigsImage
+from barnabas.metadata.full_replicas import full_replicas
 from barnabas.metadata.records import NO_LEADER, MetadataRecord, PartitionChangeRecord
 from barnabas.metadata.topics import PartitionImage
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -47,6 +48,8 @@ def rules_for(
     def may_lead(broker_id: int) -> bool:
         if broker_id == without:
             return False
+        if election is Election.PREFERRED and broker_id in full_replicas(state.image.cluster, partition):
+            return broker_id == partition.leader  # it would refuse the records that the present leader takes
         if broker_id == joining:
             broker = state.image.cluster.broker(broker_id)
             return broker is not None and state.has_replica(broker, partition)

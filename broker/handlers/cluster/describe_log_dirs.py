@@ -101,7 +101,11 @@ class DescribeLogDirsHandler:
                 for path, (_, found) in looks.items()
                 for each in found
             ],
-            almost_full=[path for path, (space, _) in looks.items() if self._replicas.disk_space.is_full(*space)],
+            almost_full=[
+                each.path
+                for each in self._replicas.logs.directories
+                if each.path in looks and self._is_full(each, looks[each.path][0])
+            ],
             rooms=[
                 self._replicas.disk_space.copy_room_of(*looks[each.path][0]) if each.path in looks else 0
                 for each in self._replicas.logs.directories
@@ -129,6 +133,17 @@ class DescribeLogDirsHandler:
                 for topic, it in self._losses()
             ],
         )
+
+    def _is_full(self, directory: LogDirectory, space: tuple[int, int]) -> bool:
+        """Whether the directory is below the limit, or still too close to it for a replica to return to its ISR."""
+        if self._replicas.disk_space.is_full(*space):
+            return True
+        image, me = self._replicas.metadata.image, self._replicas.config.broker_id
+        broker = image.cluster.broker(me)
+        if broker is None or directory.directory_id not in broker.full_directories:
+            return False
+        hosted = image.topics.hosted_by(me)
+        return any(me not in each.isr and each.directory(me) == directory.directory_id for each in hosted)
 
     def _tiered(self, wanted: Callable[[str, int], bool]) -> Iterator[DescribeLogDirsResponse.TieredReplica]:
         if self._tiers is not None:

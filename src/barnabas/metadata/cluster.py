@@ -53,6 +53,8 @@ class BrokerRegistration(msgspec.Struct, frozen=True, kw_only=True):
     cordoned: tuple[bytes, ...] = ()
     """The ids of the log directories that take no new replicas (KIP-1066)."""
     host_id: str | None = None
+    full_directories: tuple[bytes, ...] = ()
+    """The ids of the log directories that are too full for records (`full_replicas.py`)."""
 
     @classmethod
     def from_record(cls, record: RegisterBrokerRecord) -> BrokerRegistration:
@@ -69,6 +71,7 @@ class BrokerRegistration(msgspec.Struct, frozen=True, kw_only=True):
             directories=record.log_dirs,
             cordoned=record.cordoned_log_dirs,
             host_id=record.host_id,
+            full_directories=record.full_log_dirs,
         )
 
     def to_record(self) -> RegisterBrokerRecord:
@@ -85,6 +88,7 @@ class BrokerRegistration(msgspec.Struct, frozen=True, kw_only=True):
             log_dirs=self.directories,
             cordoned_log_dirs=self.cordoned,
             host_id=self.host_id,
+            full_log_dirs=self.full_directories,
         )
 
     def merge(self, change: BrokerRegistrationChangeRecord) -> BrokerRegistration:
@@ -99,6 +103,7 @@ class BrokerRegistration(msgspec.Struct, frozen=True, kw_only=True):
             ),
             directories=self.directories if change.log_dirs is None else change.log_dirs,
             cordoned=self.cordoned if change.cordoned_log_dirs is None else change.cordoned_log_dirs,
+            full_directories=self.full_directories if change.full_log_dirs is None else change.full_log_dirs,
         )
 
     @property

@@ -119,6 +119,7 @@ class RegisterBrokerRecord(msgspec.Struct, frozen=True, kw_only=True):
     log_dirs: tuple[bytes, ...] = ()
     cordoned_log_dirs: tuple[bytes, ...] = ()
     host_id: str | None = None
+    full_log_dirs: tuple[bytes, ...] = ()
 
 
 class UnregisterBrokerRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -316,6 +317,7 @@ class BrokerRegistrationChangeRecord(msgspec.Struct, frozen=True, kw_only=True):
     in_controlled_shutdown: int = ControlledShutdownChange.NONE
     log_dirs: tuple[bytes, ...] | None = None
     cordoned_log_dirs: tuple[bytes, ...] | None = None
+    full_log_dirs: tuple[bytes, ...] | None = None
 
 
 class AccessControlEntryRecord(msgspec.Struct, frozen=True, kw_only=True):

@@ -4,10 +4,12 @@ themselves once there is room."""
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 import threading
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -15,8 +17,8 @@ from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartit
 
 from barnabas.testing import cluster
 from barnabas.testing.processes import Cluster
-from tests.support.waiting import eventually
-from tests.support.workloads.producer import create_topic, end_of
+from tests.support.waiting import SECONDS, eventually
+from tests.support.workloads.producer import create_topic, end_of, leader_of, wait_for_isr
 
 pytestmark = pytest.mark.cluster
 
@@ -104,3 +106,28 @@ def test_a_disk_that_fills_up_under_load(small_disk: Path) -> None:
         assert end_of(consumer, TopicPartition("t", 0)) == load.acknowledged
         consumer.close()
         assert "log directory failed" not in running.node(1).log.read_text()
+
+
+@pytest.mark.costly
+def test_other_brokers_take_over_from_a_disk_that_another_program_fills(small_disk: Path) -> None:
+    with cluster(brokers=3) as running:
+        create_topic(running.bootstrap, "t", replication=3, config={"min.insync.replicas": "2"})
+        node = running.node(leader_of(running.bootstrap, "t"))
+        node.stop()
+        node.directory.symlink_to(shutil.move(node.directory, small_disk))
+        node.start()
+        eventually(lambda: leader_of(running.bootstrap, "t") == node.id)
+
+        filler = small_disk / "filler"
+        with suppress(OSError):
+            filler.write_bytes(bytes(DISK_BYTES))
+        producer = Producer({"bootstrap.servers": running.bootstrap, "enable.idempotence": True})
+        errors: list[KafkaError | None] = []
+        wait_for_isr(running.bootstrap, "t", 2)
+        producer.produce("t", b"while it is full", on_delivery=lambda error, _: errors.append(error))
+        assert (producer.flush(SECONDS), errors) == (0, [None])
+        assert leader_of(running.bootstrap, "t") != node.id
+
+        filler.unlink()
+        wait_for_isr(running.bootstrap, "t", 3)
+        assert "log directory failed" not in node.log.read_text()

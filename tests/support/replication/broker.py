@@ -146,6 +146,9 @@ class Broker:
         epoch, fenced = self.image.brokers.get(broker_id, (0, True))
         return None if fenced else epoch
 
+    def full_replicas(self, key):
+        return frozenset()
+
     def is_noted(self, key, partition_epoch):
         return True
 

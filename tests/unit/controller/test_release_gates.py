@@ -8,6 +8,7 @@ from barnabas.metadata.mirrors import KNOWS_LINKS
 from barnabas.metadata.tiered_topics import HAS_BUCKET
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.messages.alter_mirror_link import AlterMirrorLinkRequest
+from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
 from barnabas.protocol.messages.broker_registration import BrokerRegistrationRequest
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest
 from tests.support.nodes.controller_harness import ControllerHarness
@@ -47,6 +48,20 @@ def test_tiers_restores_and_links_wait_for_the_upgrade(cluster, name):
     assert alter(cluster, TIERED) is None
     link(cluster, "first")
     assert cluster.image.features.has_release(features.Release.FOURTH) == (name == "barnabas.version")
+
+
+def test_full_directories_count_only_after_the_upgrade(cluster):
+    def reported():
+        broker = cluster.image.cluster.broker(1)
+        beat = BrokerHeartbeatRequest(broker_id=1, broker_epoch=broker.epoch, full_log_dirs=list(broker.directories))
+        cluster.request(beat)
+        return bool(cluster.image.cluster.broker(1).full_directories)
+
+    for level in (1, 2):
+        assert not reported()
+        update = UpdateFeaturesRequest.FeatureUpdateKey(feature="barnabas.version", max_version_level=level)
+        cluster.request(UpdateFeaturesRequest(feature_updates=[update]))
+    assert reported()
 
 
 def test_a_cluster_that_already_has_them_keeps_working(cluster, monkeypatch):

@@ -56,6 +56,7 @@ def _not_following(seen: Examination) -> Iterator[Finding]:
     """Find running brokers that are out of sync in every partition that some other broker leads."""
     brokers = seen.snapshot.cluster.brokers
     well = {broker.node.id for broker in brokers if not broker.fenced} - {each.broker for each in seen.unreachable}
+    well -= {broker for broker, disks in seen.disks.items() if disks.almost_full}  # `full-log-directory` explains them
     follows: Counter[tuple[int, int]] = Counter()
     lacks: Counter[tuple[int, int]] = Counter()
     for _, partition in seen.snapshot.partitions():
@@ -130,20 +131,25 @@ def _disks(seen: Examination) -> Iterator[Finding]:
                 "depending on who leads, readers miss records or get deleted ones",
                 "keep the copy with the earlier start until you know which is right",
             )
-        yield from _almost_full(broker, disks)
+        yield from _almost_full(seen, broker, disks)
     yield from _set_aside(seen)
 
 
-def _almost_full(broker: int, disks: BrokerDisks) -> Iterator[Finding]:
-    free = {each.path: each.usable_bytes for each in disks.log_directories}
-    for directory in disks.almost_full:
+def _almost_full(seen: Examination, broker: int, disks: BrokerDisks) -> Iterator[Finding]:
+    for directory in (each for each in disks.log_directories if each.path in disks.almost_full):
+        held = [each for place, each in seen.snapshot.partitions() if place in directory.replicas]
+        has_left = any(broker in each.out_of_sync for each in held)
         yield Finding(
             Severity.ERROR,
             "full-log-directory",
             f"broker {broker}",
-            f"has only {bytes_text(free.get(directory, 0))} free in {directory}",
-            "it refuses records for the partitions in it, and producers try again",
-            make_room(disks, directory),
+            f"has only {bytes_text(directory.usable_bytes)} free in {directory.path}",
+            "other brokers lead its partitions, with one copy less, until it has one and a half times "
+            "barnabas.log.min.free.bytes free"
+            if has_left and all(each.leader != broker for each in held)
+            else "it refuses records for the partitions in it, and producers try again",
+            make_room(disks, directory.path),
+            ails=frozenset({broker} if has_left else ()),
         )
 
 

@@ -35,6 +35,9 @@ class Brokers:
         self.fenced: set[int] = set()
         self.noted_epoch = float("inf")
 
+    def full_replicas(self, key):
+        return frozenset()
+
     def is_noted(self, key, partition_epoch):
         return partition_epoch <= self.noted_epoch
 
