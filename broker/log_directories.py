@@ -39,11 +39,13 @@ class LogDirectories:
         self._loaded = False
 
     @property
+    def metadata_directory(self) -> LogDirectory:
+        """The directory that holds the metadata log."""
+        return self._apart or next(each for each in self.logs.directories if each.disk is self.metadata_disk)
+
+    @property
     def metadata_directory_id(self) -> bytes:
-        """The id of the directory that holds the metadata log."""
-        if self._apart is not None:
-            return self._apart.directory_id
-        return next(each.directory_id for each in self.logs.directories if each.disk is self.metadata_disk)
+        return self.metadata_directory.directory_id
 
     def open(self) -> None:
         """Lock all directories for this process. Blocks on the disk. NodeFailure if one belongs to another node."""
@@ -57,7 +59,7 @@ class LogDirectories:
         except (DirectoryLocked, WrongDirectory, StorageError) as error:
             self.release()
             raise NodeFailure(str(error)) from None
-        metadata = self._apart or next(each for each in self.logs.directories if each.disk is self.metadata_disk)
+        metadata = self.metadata_directory
         if metadata.offline is not None:
             self.release()
             raise NodeFailure(f"the directory of the metadata log cannot be used: {metadata.offline}")

@@ -19,9 +19,9 @@ from barnabas.runtime.failure import NodeFailure, cause_of
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.runtime.process import StopRequest
 from barnabas.runtime.settings.settings import Settings
-from barnabas.server.quorum.config import metadata_log_config
 from barnabas.server.quorum.driver import Quorum
 from barnabas.server.quorum.metadata_log import MetadataLog
+from barnabas.server.startup.corrupt_metadata import open_metadata_log
 from barnabas.storage.disk.disk import StorageError
 
 __all__ = ["BrokerHandle", "OwnController", "run_broker"]
@@ -70,6 +70,4 @@ async def _own_copy(
     settings: Settings, environment: Environment, directories: LogDirectories
 ) -> AsyncIterator[MetadataLog]:
     """This broker's copy of the metadata log. Its quorum closes it."""
-    yield await environment.threads(
-        partial(MetadataLog.open, directories.metadata_disk, metadata_log_config(settings), environment.clock_ms())
-    )
+    yield await open_metadata_log(settings, environment, directories.metadata_directory, directories.cluster_id)

@@ -48,19 +48,20 @@ from barnabas.server.listeners.listener import Server
 from barnabas.server.listeners.metrics import add_server_metrics
 from barnabas.server.listeners.node_connections import network_to
 from barnabas.server.quorum.committed_batch import CommittedBatch
-from barnabas.server.quorum.config import bootstrap_servers, metadata_log_config, raft_config, snapshot_limits
+from barnabas.server.quorum.config import bootstrap_servers, raft_config, snapshot_limits
 from barnabas.server.quorum.driver import LeaderInfo, Quorum
 from barnabas.server.quorum.handlers import QuorumHandlers
 from barnabas.server.quorum.image_snapshots import ImageSnapshots
 from barnabas.server.quorum.metadata_directory import note_home
 from barnabas.server.quorum.metadata_log import MetadataLog
 from barnabas.server.requests.dispatch import ApiTable, Features, register_handlers
+from barnabas.server.startup.corrupt_metadata import open_metadata_log
 from barnabas.server.startup.format import controller_listener, disks_of
 from barnabas.server.startup.security_checks import check_controllers_login
 from barnabas.server.startup.voter_checks import VOTERS, is_listed_newcomer, refuse_to_wait_for_ever, watch_voters
 from barnabas.server.timers import Timers
 from barnabas.storage.disk.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties
-from barnabas.storage.disk.disk import DirectoryLocked, Disk, StorageError
+from barnabas.storage.disk.disk import DirectoryLocked, StorageError
 from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory
 
 if TYPE_CHECKING:
@@ -93,10 +94,10 @@ class ControllerHandle(msgspec.Struct, frozen=True):
 
 
 class MetadataHome(msgspec.Struct, frozen=True):
-    """The directory of the metadata log, and its owner. This process has locked it."""
+    """The directory of the metadata log, and its cluster. This process has locked it."""
 
-    disk: Disk
-    owner: MetaProperties
+    directory: LogDirectory
+    cluster_id: str
 
 
 async def run_controller(
@@ -115,7 +116,7 @@ async def run_controller(
     environment, directory = environment or Environment(), None
     if home is None:
         directory, owner = await environment.threads(partial(_open_directory, settings, environment))
-        home = MetadataHome(directory.disk, owner)
+        home = MetadataHome(directory, owner.cluster_id)
     try:
         controller = _ControllerNode(settings, environment, home, metrics or Metrics())
         await controller.run(stop or StopRequest(), task_status)
@@ -153,15 +154,14 @@ class _ControllerNode:
     ) -> None:
         self._settings = settings
         self._environment = environment
-        self._disk = home.disk
-        self._owner = home.owner
+        self._home = home
         self._metrics = metrics
         self._to_controllers = network_to(controller_listener(settings), settings, environment.network)
         self._timers = Timers()
         opa = configured_opa(settings, environment.network)
         self._gate = None if opa is None else PolicyGate(opa)
         self._audit = audit_log(settings, environment, "controller", lambda: self._driver.controller.image)
-        self._table = ApiTable(self._features, (home.owner.cluster_id, home.owner.node_id))
+        self._table = ApiTable(self._features, (home.cluster_id, settings.int("node.id")))
         self._server = Server(
             environment.network,
             settings,
@@ -177,6 +177,11 @@ class _ControllerNode:
         self._driver: ControllerDriver
         self._status: ControllerStatus
 
+    @property
+    def _owner(self) -> MetaProperties:
+        """The directory's id may change while the metadata log is opened."""
+        return MetaProperties(self._home.cluster_id, self._settings.int("node.id"), self._home.directory.directory_id)
+
     async def run(self, stop: StopRequest, task_status: trio.TaskStatus[ControllerHandle]) -> None:
         """Run from binding the listeners until the orderly shutdown."""
         await self._server.bind()
@@ -187,14 +192,10 @@ class _ControllerNode:
             lambda: self._status.missing(),
             lambda: self._status.status(),
         )
+        home, addresses = self._home, [(each.host, each.port) for each in self._server.advertised]
         try:
-            metadata_log = await self._environment.threads(
-                partial(
-                    MetadataLog.open,
-                    self._disk,
-                    metadata_log_config(self._settings),
-                    self._environment.clock_ms(),
-                )
+            metadata_log = await open_metadata_log(
+                self._settings, self._environment, home.directory, home.cluster_id, addresses
             )
         except StorageError as error:
             raise NodeFailure(f"cannot open the metadata log: {error}") from None
@@ -202,7 +203,7 @@ class _ControllerNode:
             log.warning("metadata log repaired", note=note)
         self._assemble(metadata_log)
         try:
-            refuse_to_wait_for_ever(self._quorum.identity, self._quorum.voters, self._disk)
+            refuse_to_wait_for_ever(self._quorum.identity, self._quorum.voters, home.directory.disk)
         except StorageError as error:
             raise NodeFailure(f"cannot open the metadata log: {error}") from None
         async with trio.open_nursery() as nursery:

@@ -26,7 +26,6 @@ from barnabas.runtime.process import StopRequest
 from barnabas.runtime.settings.settings import Settings
 from barnabas.server.quorum.driver import Quorum
 from barnabas.server.settings.roles import parts_of
-from barnabas.storage.disk.checkpoint import MetaProperties
 
 
 async def run_both_roles(
@@ -74,11 +73,10 @@ class _Controller:
     @asynccontextmanager
     async def running(self, directories: LogDirectories) -> AsyncIterator[Quorum]:
         """Run the controller on the broker's directories for the duration of the `with` block."""
-        owner = MetaProperties(directories.cluster_id, self._settings.int("node.id"), directories.metadata_directory_id)
         run = partial(run_controller, self._settings, environment=self._environment, metrics=self._metrics)
         stop = StopRequest()
         async with trio.open_nursery() as nursery:
-            home = MetadataHome(directories.metadata_disk, owner)
+            home = MetadataHome(directories.metadata_directory, directories.cluster_id)
             self.handle = await nursery.start(partial(run, stop=stop, home=home))
             yield self.handle.quorum
             stop.request("the broker has stopped")

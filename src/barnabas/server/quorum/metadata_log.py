@@ -49,7 +49,7 @@ from barnabas.storage.disk.checkpoint import (
     verified,
     with_checksum,
 )
-from barnabas.storage.disk.disk import Disk, LogSlice
+from barnabas.storage.disk.disk import Disk, LogSlice, Unreadable
 from barnabas.storage.disk.waiting import Steps, retrying
 from barnabas.storage.log.blocking_work import Flush
 from barnabas.storage.log.partition_log import PartitionLog
@@ -71,6 +71,14 @@ MAX_BATCH_BYTES: Final = 8 * 1024 * 1024
 
 _REMEDY: Final = "Replace a controller, or restore it from a backup. On any other node, remove this folder"
 _BEGINNING: Final = EpochOffset(0, 0)
+
+
+class CorruptMetadata(NodeFailure):
+    """The folder has damage that no crash explains. `problem` says what, without the remedy."""
+
+    def __init__(self, problem: str) -> None:
+        super().__init__(f"{problem}. {_REMEDY}")
+        self.problem: Final = problem
 
 
 def first_checkpoint(voters: VoterSet, records: Sequence[bytes] = (), timestamp_ms: int = 0) -> tuple[str, bytes]:
@@ -141,10 +149,11 @@ class MetadataLog:
         self._trimmed_epochs: dict[int, int] = {}
 
     @classmethod
-    def open(cls, disk: Disk, config: LogConfig, now_ms: int) -> MetadataLog:
+    def open(cls, disk: Disk, config: LogConfig, now_ms: int, *, is_controller: bool = False) -> MetadataLog:
         """Open the folder in the log directory `disk`, or create it. Repairs the damage of a crash, and syncs the log.
 
-        `now_ms`: the wall clock. Raises StorageError, and NodeFailure if the log cannot be repaired.
+        `now_ms`: the wall clock. A controller's log is never cut at damage, because it may have acknowledged the
+        records. Raises StorageError and NodeFailure, which is CorruptMetadata if the log cannot be repaired.
         """
         if disk.exists(RESTORED_FOLDER) and not disk.exists(METADATA_FOLDER):
             text = (
@@ -164,17 +173,17 @@ class MetadataLog:
             newest = snapshots.open()
             if newest is None and checkpoint is not None and len(checkpoint.voters or ()) == 1:
                 check_not_emptied(disk, METADATA_FOLDER)
-            log, start = _open_log(disk, snapshots, config, now_ms, is_voter=checkpoint is not None)
+            note = parse_note(disk.read_file(_path(COMMITTED)))
+            log, start = _open_log(disk, snapshots, config, now_ms, is_voter=is_controller or checkpoint is not None)
         except WrongChecksum as error:
-            raise NodeFailure(f"{disk.directory}/{_path(QUORUM_STATE)} is corrupt: {error}. {_REMEDY}") from None
-        except (CorruptCheckpoint, CorruptElectionState) as error:
-            raise NodeFailure(f"{disk.directory}/{METADATA_FOLDER} is corrupt: {error}. {_REMEDY}") from None
+            raise CorruptMetadata(f"{disk.directory}/{_path(QUORUM_STATE)} is corrupt: {error}") from None
+        except (CorruptCheckpoint, CorruptElectionState, Unreadable) as error:
+            raise CorruptMetadata(f"{disk.directory}/{METADATA_FOLDER} is corrupt: {error}") from None
         if not disk.exists(_path(PARTITION_METADATA)):
             disk.write_file(_path(PARTITION_METADATA), format_partition_metadata(METADATA_TOPIC_UUID))
         log.flush(now_ms)
         voters = _read_voters(log, snapshots, newest or checkpoint)
         records = () if checkpoint is None else checkpoint.records
-        note = parse_note(disk.read_file(_path(COMMITTED)))
         return cls(disk, log, start, snapshots, voters, persisted, records, note)
 
     def view(self) -> LogView:

@@ -1,4 +1,4 @@
-"""Looks for a running quorum before a controller's directory is formatted or restored.
+"""Looks for a running quorum before a controller's directory is formatted or restored, or a corrupt log is given up.
 
 Suppose that controller 2 of three has lost its disk. If it came back with a vote and an empty log, it could elect
 controller 3, which may lack records that 1 and 2 have committed (KAFKA-14077). So the leader is asked whether it relies
@@ -8,7 +8,8 @@ one. In a new cluster they would, because their own logs are empty too.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from contextlib import closing, suppress
 from enum import Enum, auto
 from typing import Final, NamedTuple
 
@@ -127,6 +128,51 @@ async def beginning_of(network: Network, settings: Settings, *, is_first: bool) 
     return Beginning.OBSERVER if verdicts & _OF_A_LEADER else Beginning.FOUNDER
 
 
+async def lives_without_this_node(
+    network: Network, settings: Settings, cluster_id: str, servers: Iterable[VoterEndpoint]
+) -> bool:
+    """Whether a majority of this cluster's voters works now, without this node. They get half a minute to show it."""
+    network, lives = network_to(controller_listener(settings), settings, network), trio.Event()
+
+    async def watch(server: VoterEndpoint) -> None:
+        while True:
+            with suppress(CannotConnect, AuthenticationFailed, ConnectionLost, WireError, RemoteProtocolError):
+                leader = await _find_leader(await _connect(network, server, nursery), cluster_id)
+                if leader is not None and await _is_followed(await _connect(network, leader, nursery), node_id):
+                    lives.set()
+            await trio.sleep(_PAUSE_SECONDS)
+
+    node_id = settings.int("node.id")
+    async with trio.open_nursery() as nursery:
+        for server in servers:
+            nursery.start_soon(watch, server)
+        with trio.move_on_after(_ANSWER_SECONDS):
+            await lives.wait()
+        nursery.cancel_scope.cancel()
+    return lives.is_set()
+
+
+async def _find_leader(connection: ClientConnection, cluster_id: str) -> VoterEndpoint | None:
+    with closing(connection):
+        cluster = await _describe_cluster(connection)
+    leaders = (each for each in cluster.brokers if each.broker_id == cluster.controller_id)
+    return next((VoterEndpoint("", each.host, each.port) for each in leaders if cluster.cluster_id == cluster_id), None)
+
+
+async def _is_followed(connection: ClientConnection, node_id: int) -> bool:
+    """A leader outlives its majority by some seconds, so only fetches after the first response count."""
+    since = None
+    with closing(connection):
+        while (partition := await _describe_quorum(connection)) is not None:
+            fetched = {each.replica_id: each.last_fetch_timestamp for each in partition.current_voters}
+            since = max(fetched.values()) if since is None else since
+            alive = [voter for voter, at in fetched.items() if at > since and voter != node_id]
+            if partition.high_watermark >= 0 and len(alive) > len(fetched) // 2:
+                return True
+            await trio.sleep(_PAUSE_SECONDS)
+    return False
+
+
 async def _ask_all(
     network: Network, settings: Settings, log_end: EpochOffset, on_wait: Callable[[str], object]
 ) -> dict[_Verdict, _Answer]:
@@ -164,15 +210,7 @@ async def _ask(
 ) -> None:
     async with trio.open_nursery() as nursery:
         try:
-            connection = await connect(
-                network,
-                server.host,
-                server.port,
-                "format",
-                nursery=nursery,
-                connect_timeout=_PROBE_SECONDS,
-                request_timeout=_ANSWER_SECONDS,
-            )
+            connection = await _connect(network, server, nursery)
             answer = await _ask_leader(connection, node_id) or await _ask_voter(connection, log_end)
         except CannotConnect:
             answer = _Answer(_Verdict.DOWN)
@@ -184,7 +222,19 @@ async def _ask(
         nursery.cancel_scope.cancel()
 
 
-async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | None:
+async def _connect(network: Network, server: VoterEndpoint, nursery: trio.Nursery) -> ClientConnection:
+    return await connect(
+        network,
+        server.host,
+        server.port,
+        "format",
+        nursery=nursery,
+        connect_timeout=_PROBE_SECONDS,
+        request_timeout=_ANSWER_SECONDS,
+    )
+
+
+async def _describe_quorum(connection: ClientConnection) -> DescribeQuorumResponse.PartitionData | None:
     """Returns None if the server is not the leader."""
     topic = DescribeQuorumRequest.TopicData(
         topic_name=METADATA_TOPIC, partitions=[DescribeQuorumRequest.PartitionData(partition_index=0)]
@@ -192,7 +242,12 @@ async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | N
     response = await connection.request(DescribeQuorumRequest(topics=[topic]))
     assert isinstance(response, DescribeQuorumResponse)
     partition = next((partition for topic in response.topics for partition in topic.partitions), None)
-    if partition is None or partition.error_code or partition.leader_id < 0:
+    return None if partition is None or partition.error_code or partition.leader_id < 0 else partition
+
+
+async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | None:
+    """Returns None if the server is not the leader."""
+    if (partition := await _describe_quorum(connection)) is None:
         return None
     own = next((voter for voter in partition.current_voters if voter.replica_id == node_id), None)
     if own is None:
@@ -217,11 +272,15 @@ async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | N
 
 async def _registered_controllers(connection: ClientConnection) -> set[int]:
     """The controllers that have ever joined the quorum."""
+    return {controller.broker_id for controller in (await _describe_cluster(connection)).brokers}
+
+
+async def _describe_cluster(connection: ClientConnection) -> DescribeClusterResponse:
     response = await connection.request(DescribeClusterRequest(endpoint_type=_CONTROLLERS))
     assert isinstance(response, DescribeClusterResponse)
     if response.error_code:
         raise WireError(ErrorCode.of(response.error_code))
-    return {controller.broker_id for controller in response.brokers}
+    return response
 
 
 async def _ask_voter(connection: ClientConnection, log_end: EpochOffset) -> _Answer:
