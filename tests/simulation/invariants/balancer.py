@@ -2,7 +2,7 @@
 
 - none begins to a broker that is drained;
 - no more begin together than the setting allows, and none while another partition moves, whoever moves it;
-- none begins while a replica is out of sync on a broker that is there;
+- none begins while a replica is out of sync on a broker that is there, unless its log directory is full;
 - a partition of which a move was cancelled is left alone for a while;
 - while the same brokers are there, partitions do not move again and again.
 
@@ -69,7 +69,7 @@ class BalancerInvariants:
                     raise Violation(f"{what}, while {topic.name}-{index} moved: {state}")
                 if now != state and now not in begun:
                     continue  # nobody knows what came first
-                behind = _behind(state) & _behind(now)
+                behind = (_behind(state) & _behind(now)) - _full(before, state) - _full(after, now)
                 if any(self._is_not_gone(each, before, after) for each in behind):
                     raise Violation(f"{what}, while {topic.name}-{index} was not in sync: {state}")
 
@@ -97,6 +97,12 @@ class BalancerInvariants:
 def _behind(state: Any) -> set[int]:
     """The replicas that are not in sync, without those that are on their way."""
     return set(state.replicas).difference(state.isr, state.adding_replicas)
+
+
+def _full(image: Any, state: Any) -> set[int]:
+    """The replicas in directories that were reported as full. Earlier releases have no such reports."""
+    reported = {each for broker in image.cluster.brokers.values() for each in getattr(broker, "full_directories", ())}
+    return {each for each in state.replicas if state.directory(each) in reported}
 
 
 def _is_same_move(image: Any, state: Any) -> bool:
