@@ -189,6 +189,7 @@ def test_field_numbers_never_change() -> None:
             "log_dirs",
             "cordoned_log_dirs",
             "host_id",
+            "full_log_dirs",
         ],
         "PartitionRecord": [
             "partition_id",

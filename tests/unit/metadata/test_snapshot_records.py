@@ -55,6 +55,7 @@ BROKERS = [
         features=(FeatureRange(name="metadata.version", min_supported=1, max_supported=2),),
         log_dirs=(uuid(7),),
         cordoned_log_dirs=(uuid(7),),
+        full_log_dirs=(uuid(7),),
     )
     for broker_id in (1, 2)
 ]
