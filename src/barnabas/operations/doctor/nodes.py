@@ -56,12 +56,22 @@ def _not_following(seen: Examination) -> Iterator[Finding]:
     """Find running brokers that are out of sync in every partition that some other broker leads."""
     brokers = seen.snapshot.cluster.brokers
     well = {broker.node.id for broker in brokers if not broker.fenced} - {each.broker for each in seen.unreachable}
-    well -= {broker for broker, disks in seen.disks.items() if disks.almost_full}  # `full-log-directory` explains them
+    full = {  # `full-log-directory` explains these
+        (broker, place)
+        for broker, disks in seen.disks.items()
+        for directory in disks.log_directories
+        if directory.path in disks.almost_full
+        for place in directory.replicas
+    }
     follows: Counter[tuple[int, int]] = Counter()
     lacks: Counter[tuple[int, int]] = Counter()
-    for _, partition in seen.snapshot.partitions():
+    for place, partition in seen.snapshot.partitions():
         for broker in well.intersection(partition.replicas) - {partition.leader, *partition.adding}:
-            if partition.leader != NO_LEADER and broker not in partition.offline_replicas:
+            if (
+                partition.leader != NO_LEADER
+                and broker not in partition.offline_replicas
+                and (broker, place) not in full
+            ):
                 follows[broker, partition.leader] += 1
                 lacks[broker, partition.leader] += broker not in partition.isr
     for broker in sorted(well):
