@@ -346,12 +346,12 @@ class Nemesis:
         return self.plan.unlimited
 
     def may_crash(self, node: Node) -> bool:
-        """A broker's crash is an unclean shutdown, which the controllers take for a loss of records. As with Kafka,
-        records are lost when that happens to all replicas before one that really lost them has got them back.
+        """A broker's crash is an unclean shutdown, which the controllers take for a loss of records. Until replicas
+        compare their logs, records are lost when all of them crash before one that really lost some has got them back.
         """
         if not node.is_broker or node.id in self.rotten:
             return True
-        if not self.rotten and self.all_in_sync():
+        if self.cluster.newest_image.features.compares_logs or (not self.rotten and self.all_in_sync()):
             self.weak = None
         return (not self.rotten and self.weak in (None, node)) or self._overstep()
 
