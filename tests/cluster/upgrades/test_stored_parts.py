@@ -8,7 +8,8 @@ from dataclasses import replace
 import pytest
 import trio
 
-from barnabas.client import BrokerError, ShareConsumer
+from barnabas.client import Admin, BrokerError, ShareConsumer
+from barnabas.operations.repairs import acknowledge_losses, list_losses
 from tests.support.releases.stored_nodes import copy_of, formats, running
 from tests.support.releases.stored_parts import SOURCE
 from tests.support.sql.engines import until
@@ -44,6 +45,24 @@ async def test_a_tiered_log_stays_trimmed(site):
     assert len(list(site.home.glob("broker-*/data/trimmed-0/ordered-start-1"))) == 2
     async with running(site):
         assert await site.texts("trimmed") == ["kept 1"]
+
+
+@pytest.mark.parametrize("site", formats(since=5), indirect=True)
+async def test_a_loss_is_reported_and_its_segment_kept_until_it_is_acknowledged(site):
+    async def has_quarantined_segment():
+        return any(site.home.glob("broker-1/data/holed-0/*.damaged"))
+
+    async with running(site) as cluster, Admin(cluster) as admin:
+        await site.send("holed", "new 3")
+        served = [(record.offset, record.value) for record in await site.records("holed")]
+        assert served == [(0, b"kept 0"), (2, b"kept 2"), (3, b"new 3")]
+        losses = await list_losses(admin)
+        assert list(losses) == [1]
+        assert [(each.topic, each.start, each.end, each.is_exact) for each in losses[1]] == [("holed", 1, 2, True)]
+        assert await has_quarantined_segment()
+        await acknowledge_losses(admin, losses)
+        await until(has_quarantined_segment, False)
+        assert await list_losses(admin) == {}
 
 
 async def test_the_queue_delivers_only_unfinished_jobs(site):

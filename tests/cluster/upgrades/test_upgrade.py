@@ -86,9 +86,9 @@ def test_a_cluster_is_upgraded_node_by_node(
             assert (code, "only supports versions 30-30" in said) == (1, True), said
         else:
             assert code == 0, said
-        if commit in (SECOND_COMMIT, THIRD_COMMIT):  # no level is newer than 0.4
             code, said = barnabas("features", "upgrade")
-            assert (code, "does not support this feature" in said) == (1, True), said
+            reason = "does not support this feature" if commit in (SECOND_COMMIT, THIRD_COMMIT) else "versions 0-1"
+            assert (code, reason in said) == (1, True), said
 
         restart(cluster, first, "previous", load)
         for node in (first, second, old):

@@ -7,11 +7,18 @@ from dataclasses import dataclass, replace
 
 from tests.simulation.faults import files, restarts
 from tests.simulation.faults.schedule import first_kinds, more_kinds
-from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, SECOND_COMMIT, THIRD_COMMIT
+from tests.support.releases.previous_release import (
+    FIRST_COMMIT,
+    FOURTH_COMMIT,
+    PREVIOUS_COMMIT,
+    SECOND_COMMIT,
+    THIRD_COMMIT,
+)
 
 _FEATURES = {"tiers": 0.7, "queue": 0.6, "transactions": 0.6, "compaction": 0.4, "trims": 0.3, "synced": 0.3}
 _SHAPES = {(1, 1, 1): 5, (1, 2, 1): 3, (1, 2, 2): 4, (1, 3, 2): 1, (3, 3, 3): 1}
-_RELEASES = (PREVIOUS_COMMIT,) * 2 + (THIRD_COMMIT,) + (SECOND_COMMIT,) * 2 + (FIRST_COMMIT,)
+_RELEASES = (PREVIOUS_COMMIT, PREVIOUS_COMMIT, THIRD_COMMIT, FOURTH_COMMIT, SECOND_COMMIT, FIRST_COMMIT)
+"""Tests name seeds. With another length, each seed would draw another plan."""
 _OF_ANY_SHAPE = (
     "process crash",
     "crash within a change",

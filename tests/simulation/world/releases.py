@@ -26,7 +26,14 @@ from barnabas.runtime.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
 from barnabas.storage.bucket.errors import BucketError
 from tests.simulation.world.disk import Platter, SimulatedDisk
-from tests.support.releases.previous_release import FIRST_COMMIT, PREVIOUS_COMMIT, SECOND_COMMIT, THIRD_COMMIT, before
+from tests.support.releases.previous_release import (
+    FIRST_COMMIT,
+    FOURTH_COMMIT,
+    PREVIOUS_COMMIT,
+    SECOND_COMMIT,
+    THIRD_COMMIT,
+    before,
+)
 
 
 class Release:
@@ -155,7 +162,13 @@ class PreviousRelease(Release):
         return self.module("raft.voters").VoterEndpoint
 
 
-class ThirdRelease(PreviousRelease):
+class FourthRelease(PreviousRelease):
+    """The fourth release, whose brokers repaired no replica."""
+
+    commit = FOURTH_COMMIT
+
+
+class ThirdRelease(FourthRelease):
     """The third release, which had no package `runtime`."""
 
     commit = THIRD_COMMIT
@@ -224,7 +237,8 @@ class _EarlierBucket:
 
 def earlier_release(commit: str) -> Release:
     """The release of this commit."""
-    return {each.commit: each for each in (PreviousRelease, ThirdRelease, SecondRelease, FirstRelease)}[commit]()
+    releases = (PreviousRelease, FourthRelease, ThirdRelease, SecondRelease, FirstRelease)
+    return {each.commit: each for each in releases}[commit]()
 
 
 def _read(image: Any, values: Iterable[bytes]) -> MetadataImage:

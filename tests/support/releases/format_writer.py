@@ -124,7 +124,7 @@ def node(barnabas: str, home: Path, name: str) -> Any:
     file.parent.mkdir()
     local = f"log.dirs={file.parent / 'data'}\nhttp.listener=none\n"
     if role == "broker":
-        local += f"barnabas.remote.storage.url={(home / 'bucket').as_uri()}\n"
+        local += f"barnabas.remote.storage.url={(home / 'bucket').as_uri()}\nbarnabas.log.scrub.interval.ms=2000\n"
     file.write_text(f"node.id={number}\n{NODES[name]}{local}")
     cluster_id = "c291cmNlLW9mLWEtbGluaw" if role == "source" else "Zm9ybWF0cy1vZi1ub2Rlcw"
     quorum = [] if role == "broker" else ["--standalone"]

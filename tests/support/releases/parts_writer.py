@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from barnabas.client import Admin, NewTopic, ShareConsumer
+from barnabas.operations.repairs import list_losses
 from tests.support.releases.stored_parts import Site
 from tests.support.sql.engines import until
 
@@ -24,6 +25,7 @@ async def write_parts(site: Site) -> None:
         await _bucket(site, admin)
         await _trim(site, admin)
         await _queue(site, admin)
+        await _loss(site, admin)
     for write in (_connect, _sql, _streams):
         await write(site)
 
@@ -62,6 +64,22 @@ async def _queue(site: Site, admin: Admin) -> None:
         for job, end in zip(jobs, (queue.acknowledge, queue.release, queue.reject, queue.acknowledge), strict=True):
             end(job)
     await site.send("jobs", "waiting")
+
+
+async def _loss(site: Site, admin: Admin) -> None:
+    """The scrubber finds that the only copy of a record is corrupt. Nobody acknowledges the loss."""
+
+    async def is_reported() -> bool:
+        return bool(await list_losses(admin))
+
+    await admin.create_topics([NewTopic("holed", assignments=[[1]], configs={"segment.ms": "1"})])
+    for value in ("kept 0", "lost 1", "kept 2"):
+        await site.send("holed", value)
+    segment = site.home / "broker-1" / "data" / "holed-0" / f"{1:020d}.log"
+    with segment.open("r+b") as file:
+        file.seek(segment.read_bytes().index(b"lost 1"))
+        file.write(b"LOST")
+    await until(is_reported)
 
 
 async def _connect(site: Site) -> None:

@@ -18,6 +18,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
+FIFTH_COMMIT: Final = "301fa451"
+"""If no replica is known to be complete, it elects the last known leader."""
 FOURTH_COMMIT: Final = "6f267224"
 """Its replicas may dispute a start that they have from an earlier release."""
 THIRD_COMMIT: Final = "83a94840"
@@ -26,8 +28,8 @@ SECOND_COMMIT: Final = "6defb92"
 """It has neither share groups nor streams groups."""
 FIRST_COMMIT: Final = "58406ff"
 """Its metadata version is lower, so its clusters need `barnabas features upgrade`."""
-PREVIOUS_COMMIT: Final = FOURTH_COMMIT
-OLDER_COMMITS: Final = (THIRD_COMMIT, SECOND_COMMIT, FIRST_COMMIT)
+PREVIOUS_COMMIT: Final = FIFTH_COMMIT
+OLDER_COMMITS: Final = (FOURTH_COMMIT, THIRD_COMMIT, SECOND_COMMIT, FIRST_COMMIT)
 REPOSITORY: Final = Path(__file__).parents[3]
 
 _NAME: Final = re.compile(
