@@ -16,14 +16,14 @@ unexport PYTHONDONTWRITEBYTECODE
 export PATH := $(CURDIR)/.barnabas/helm/bin:$(PATH)
 
 # docs/internals/tests.md explains TESTS, WORKERS, HUNG and the other variables of tests.
-PYTEST = $(BIN)/python -m pytest -q -ra --continue-on-collection-errors --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(filter 1,$(NO_SKIPS)),--no-skips) $(OPTIONS)
+PYTEST = $(BIN)/python -m pytest -q -ra --continue-on-collection-errors --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(filter 1,$(NO_SKIPS)),--no-skips) $(PLAN:%=--plan=%) $(OPTIONS)
 SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-worker-restart 0 --hung-after $(or $(HUNG),1200)
 
 KINDS := hosts restored upgrades permissions clients streams connect sql power replays shapes standard journeys mirror lineages year
 LINTERS := $(addprefix lint-,format ruff mypy security-events database-to-lake pyright imports)
 PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts image lowest newest)
 
-.PHONY: run demo lake help test test-long test-proofs interop hosts lint format check simulate mutants fuzz copies migrations proofs
+.PHONY: run demo lake help test plan costs test-long test-proofs interop hosts lint format check simulate mutants fuzz copies migrations proofs
 .PHONY: bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(LINTERS) $(PROOFS) $(KINDS:%=simulate-%)
 
 run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port 19092"
@@ -42,11 +42,17 @@ help: ## list the targets
 test: $(VENV)/installed-dev ## run the unit tests, and each part end to end; TESTS=tests/unit/raft
 	$(SIDE_BY_SIDE) --dist loadfile --tier quick $(or $(TESTS),tests)
 
+plan: $(VENV)/installed-dev ## choose the costly tests that the change adds to .ci/run; SINCE=commit
+	$(BIN)/python -m pytest -qq --write-plan=.barnabas/plan tests
+
+costs: $(VENV)/installed-dev ## record in .ci/costs what the costly tests took in the last runs
+	$(BIN)/python -m pytest -qq --record-costs=.barnabas/costs tests
+
 test-long: $(VENV)/installed-dev ## run the other tests of real clusters, and a sample of each simulation
 	$(SIDE_BY_SIDE) --dist loadfile --tier long $(or $(TESTS),tests)
 
 test-proofs: HUNG = 0
-test-proofs: $(VENV)/installed-dev ## run the tests that .ci/run leaves out, except for deliberate bugs
+test-proofs: $(VENV)/installed-dev ## run the tests that .ci/run may leave out, except for deliberate bugs
 	$(SIDE_BY_SIDE) --dist loadfile -m 'not mutant' --tier proof $(or $(TESTS),tests)
 
 interop: $(VENV)/installed-dev ## test beside Apache Kafka, other clients, databases, a browser and Kubernetes

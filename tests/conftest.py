@@ -16,6 +16,7 @@ pytest_plugins = [
     "tests.support.costs",
     "tests.support.failures",
     "tests.support.isolation",
+    "tests.support.plan",
     "tests.support.skips",
     "tests.support.watchdog",
     "tests.support.connect.postgres_server",

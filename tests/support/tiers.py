@@ -84,8 +84,12 @@ def resting(items: list[pytest.Item]) -> Iterator[pytest.Item]:
             test = item.nodeid.partition("[")[0]
             if not item.parent.get_closest_marker("costly"):  # a costly file runs whole
                 counts[test] += 1
-            if (turn() + zlib.crc32(test.partition("::")[0].encode()) + counts[test]) % COSTLY_TURNS:
+            if (turn() + zlib.crc32(file_of(item).encode()) + counts[test]) % COSTLY_TURNS:
                 yield item
+
+
+def file_of(item: pytest.Item) -> str:
+    return item.nodeid.partition("::")[0]
 
 
 def _place(known: list[object], value: object) -> int:
@@ -104,17 +108,18 @@ def tier_of(item: pytest.Item) -> str:
     if item.get_closest_marker("proof"):
         return "proof"
     tier = tier_of_file(item.path)
-    return "long" if tier == "quick" and item.get_closest_marker("long") else tier
+    return "long" if tier == "quick" and any(map(item.get_closest_marker, ("long", "costly"))) else tier
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=TIERS, help="run only the tests of this tier")
+    parser.addoption("--plan", type=Path, metavar="FILE", help="also run the costly tests that `make plan` has chosen")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: takes too much CPU for `make test`; `.ci/run` and `make proofs` run it")
     config.addinivalue_line("markers", "proof: takes too long for `.ci/run`; only `make proofs` runs it")
-    config.addinivalue_line("markers", f"costly: each case runs in one turn of {COSTLY_TURNS}, and in `make proofs`")
+    config.addinivalue_line("markers", f"costly: runs if its part has changed, and in one turn of {COSTLY_TURNS}")
     config.addinivalue_line("markers", "turns(*names): each turn runs one value of these parameters")
 
 
@@ -131,7 +136,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if wanted := config.getoption("tier"):
         for item in out_of_turn(items):
             item.add_marker("proof")
+        planned = set(plan.read_text().splitlines()) if (plan := config.getoption("plan")) else set()
         for item in resting(items):
-            item.add_marker("proof")
+            if file_of(item) not in planned:
+                item.add_marker("proof")
         config.hook.pytest_deselected(items=[item for item in items if tier_of(item) != wanted])
         items[:] = [item for item in items if tier_of(item) == wanted]

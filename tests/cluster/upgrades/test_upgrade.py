@@ -1,7 +1,7 @@
 """A cluster of an earlier release becomes one of this release, node by node and under load.
 
 Either release leads meanwhile, both as controller and as broker, and there is a way back until the features are
-upgraded.
+upgraded. Any change can break an upgrade, so the one from the previous release is not marked as costly.
 """
 
 from __future__ import annotations
@@ -52,7 +52,6 @@ def restart(cluster: MixedCluster, node: Node, release: Release, load: Load) -> 
     create_topic(cluster.bootstrap, f"by-{cluster.active_controller().id}-{load.history.count}", replication=2)
 
 
-@pytest.mark.costly
 @pytest.mark.parametrize(
     "commit", [PREVIOUS_COMMIT, *(pytest.param(each, marks=pytest.mark.proof) for each in OLDER_COMMITS)]
 )

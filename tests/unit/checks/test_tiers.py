@@ -96,6 +96,15 @@ def test_each_case_of_a_costly_test_has_one_turn(monkeypatch, is_whole_file):
     assert sorted(filter(None, runs)) == ([names] if is_whole_file else [[name] for name in names])
 
 
+@pytest.mark.long
+def test_a_plan_brings_the_costly_tests_of_its_files_into_their_tier(tmp_path):
+    collected = collector(tmp_path, "import pytest\n@pytest.mark.costly\ndef test_it(): ...\n", "unit", "cluster")
+    (tmp_path / "plan").write_text("tests/unit/test_unit.py\nLeft out: 1 of 2 cases.\n")
+    options = ("--rootdir=.", "--plan=plan", "--tier")
+    assert collected(*options, "long", TURN="0") == [("unit", "it")]
+    assert collected(*options, "proof", TURN="0") == [("cluster", "it")]
+
+
 def test_each_part_has_its_end_to_end_test():
     assert [part for part, file in tiers.END_TO_END.items() if not (ROOT / "tests" / file).is_file()] == []
 
@@ -110,7 +119,11 @@ def ci(folder, *stages, failing="nothing"):
     (folder / ".ci").mkdir(parents=True)
     shutil.copy(ROOT / ".ci" / "run", folder / ".ci")
     (folder / ".ci" / "turn").write_text("7\n")
-    make = f'echo "$*" >> calls; echo "  again: just $1"; [ "$NO_SKIPS $CI" = "1 true" ] && [ "$*" != "{failing}" ]'
+    make = f"""
+        echo "$*" >> calls; echo "  again: just $1"
+        [ "$1" != plan ] || echo "Left out: 5 cases." > .barnabas/plan
+        [ "$NO_SKIPS $CI" = "1 true" ] && [ "$*" != "{failing}" ]
+    """
     for name, text in {"make": make, ".ci/programs": "make programs"}.items():
         (folder / name).write_text(f"#!/bin/sh\n{text}\n")
         (folder / name).chmod(0o755)
@@ -128,6 +141,13 @@ def test_ci_runs_all_but_the_proofs_and_the_hosts(tmp_path):
     assert code == 0
     assert whole >= {"lint", "docs", "simulate"}
     assert tiers_run_by(*whole) == {"quick", "long", "interop"}
+
+
+def test_ci_follows_its_plan_and_ends_with_what_it_left_out(tmp_path):
+    _, calls = ci(tmp_path / "all")
+    assert [call.split()[0] for call in calls if "PLAN=.barnabas/plan" in call] == ["test-long", "interop"]
+    assert (tmp_path / "all" / "output").read_text().splitlines()[-2] == "Left out: 5 cases."
+    assert ci(tmp_path / "one", "long")[1][-2:] == ["plan", "test-long PLAN=.barnabas/plan"]
 
 
 def test_ci_goes_on_after_any_failure_and_ends_with_the_commands_that_repeat_it(tmp_path):

@@ -1,0 +1,122 @@
+"""What the change is, and how near each test is to it. docs/internals/tests.md has the rules."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from tests.support.releases.previous_release import PREVIOUS_COMMIT
+
+TESTS_OF: Final = {
+    "broker": "cluster/failures unit/broker simulation/scripted cluster/nodes simulation interop/comparison",
+    "broker/cleanup": "unit/storage/compaction",
+    "broker/client_metrics": "cluster/other_clients",
+    "broker/groups": "cluster/other_clients interop/clients",
+    "broker/log_dirs": "cluster/failures simulation/scripted/disks",
+    "broker/mirroring": "cluster/mirror simulation/mirror simulation/journeys interop/mirror",
+    "broker/repair": "cluster/failures simulation/scripted/disks",
+    "broker/restore": "cluster/operations simulation/journeys",
+    "broker/share_state": "cluster/shares interop/clients",
+    "broker/shares": "cluster/shares interop/clients",
+    "broker/tiering": "cluster/tiering simulation/scripted/tiers simulation/journeys interop/tiering",
+    "client": "cluster/client unit/client simulation/client interop/test_client_suite*",
+    "controller": "unit/controller cluster/failures simulation/scripted cluster/operations simulation",
+    "controller/mirroring": "cluster/mirror simulation/mirror",
+    "controller/policy": "simulation/scripted/security",
+    "controller/security": "cluster/security simulation/scripted/security",
+    "deploy": "cluster/deploy unit/test_chart.py unit/test_alerts.py interop/test_alerts*",
+    "examples": "cluster/examples",
+    "protocol": "unit/protocol cluster/nodes cluster/other_clients interop/test_files* interop/test_older_releases.py",
+    "setup.py": "interop/test_installation.py",
+    "bridge": "cluster/bridge interop/bridge cluster/services",
+    "cli": "cluster/cli unit/cli interop/test_command_line.py interop/test_kafka_programs.py",
+    "cli/dev": "cluster/dev",
+    "cli/secure": "cluster/security cluster/deploy",
+    "connect": "cluster/connect unit/connect simulation/connect interop/connect cluster/services",
+    "connect/connectors/clickhouse": "interop/connect/clickhouse",
+    "connect/connectors/iceberg": "unit/connect/iceberg",
+    "connect/connectors/mongodb": "interop/connect/mongodb",
+    "connect/connectors/mysql": "interop/connect/mysql",
+    "connect/connectors/postgres": "cluster/connect/postgres",
+    "connect/connectors/s3": "interop/connect/test_object_store_sinks.py",
+    "connect/connectors/search": "interop/connect/test_search_sink.py",
+    "connect/connectors/sql": "interop/connect/test_sql*",
+    "console": "cluster/console interop/console cluster/services",
+    "frames": "cluster/frames",
+    "installation.py": "interop/test_installation.py",
+    "java": "interop/connect/test_data_beside_java.py",
+    "kube": "cluster/kube unit/kube simulation/kube interop/kube",
+    "local": "cluster/dev cluster/testing cluster/deploy cluster/nodes",
+    "metadata": "unit/metadata unit/controller simulation/journeys simulation/scripted/controllers",
+    "net": "cluster/nodes cluster/services cluster/client",
+    "operations": "cluster/operations cluster/cli cluster/console",
+    "raft": "unit/raft simulation/scripted/controllers cluster/failures simulation",
+    "registry": "cluster/registry simulation/scripted/registry cluster/services",
+    "replicated": "unit/replicated cluster/failures cluster/other_clients interop/clients simulation",
+    "runtime": "cluster/nodes cluster/security cluster/services",
+    "schemas": "unit/client/schemas cluster/registry cluster/frames",
+    "server": "cluster/nodes cluster/security simulation/scripted/controllers cluster/failures interop/comparison",
+    "server/dashboards": "interop/test_jmx_names.py",
+    "service": "cluster/services simulation/scripted/test_witness.py",
+    "sql": "cluster/sql unit/sql simulation/sql interop/sql cluster/services",
+    "storage": "unit/storage cluster/failures simulation/scripted/disks interop/test_files* simulation",
+    "storage/bucket": "cluster/tiering interop/tiering",
+    "storage/log_dirs": "unit/storage/log_dirs interop/test_directory_assignments.py",
+    "storage/remote": "cluster/tiering simulation/scripted/tiers",
+    "streams": "unit/streams cluster/streams simulation/streams interop/streams",
+    "system.py": "cluster/systems",
+    "testing": "unit/testing cluster/testing",
+}
+"""The tests of each source folder, nearest first. A subfolder's row comes before its parent's.
+
+The keys leave out `src/barnabas/`, and the values `tests/`.
+"""
+ROOT: Final = Path(__file__).parents[2]
+
+
+def _git(*words: str) -> list[str]:
+    return subprocess.run(["git", *words], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
+
+
+def bases() -> list[str]:
+    """The commits before this turn and before the last one, but none before the previous release.
+
+    The last turn counts too, because `.ci/turn` may have been raised in the middle of the change, or at its end.
+    """
+    if since := os.environ.get("SINCE"):
+        return [since]
+    raises = _git("log", "-2", "--format=%p", f"{PREVIOUS_COMMIT}..HEAD", "--", ".ci/turn")
+    return [*(parents.split()[0] for parents in raises), PREVIOUS_COMMIT][:2]
+
+
+def changed_files() -> dict[str, int]:
+    """Committed or not. Each has its age: 0 if it has changed in this turn, and 1 if only in the last."""
+    ages = dict.fromkeys(_git("ls-files", "--others", "--exclude-standard"), 0)
+    for age, base in enumerate(bases()):
+        ages = dict.fromkeys(_git("diff", "--name-only", "--no-renames", base, "--"), age) | ages
+    return ages
+
+
+def nearest_to(file: str) -> list[str]:
+    """The entries of all rows that apply to a file, nearest first. A file of tests is nearest to itself."""
+    if file.startswith("tests/"):
+        return [file.removeprefix("tests/")]
+    path = PurePosixPath(file.removeprefix("src/barnabas/"))
+    return [*dict.fromkeys(entry for each in (path, *path.parents) for entry in TESTS_OF.get(str(each), "").split())]
+
+
+def covers(entry: str, test_file: str) -> bool:
+    """An entry is a file, a folder, or the beginning of some names and a star."""
+    return f"{test_file}/".startswith(f"tests/{entry[:-1]}" if entry.endswith("*") else f"tests/{entry}/")
+
+
+def distances(test_file: str, ages: Mapping[str, int]) -> list[int]:
+    """From each changed file that leads to these tests: their place in its rows, plus its age."""
+    found = []
+    for file, age in ages.items():
+        places = [place for place, entry in enumerate(nearest_to(file)) if covers(entry, test_file)]
+        found += [place + age for place in places[:1]]
+    return found
