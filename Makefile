@@ -42,26 +42,26 @@ help: ## list the targets
 test: $(VENV)/installed-dev ## run the unit tests, and each part end to end; TESTS=tests/unit/raft
 	$(SIDE_BY_SIDE) --dist loadfile --tier quick $(or $(TESTS),tests)
 
-plan: $(VENV)/installed-dev ## choose the costly tests that the change adds to .ci/run; SINCE=commit
+plan: $(VENV)/installed-check ## choose the costly tests that the change adds to .ci/run; SINCE=commit
 	$(BIN)/python -m pytest -qq --write-plan=.barnabas/plan tests
 
-costs: $(VENV)/installed-dev ## record in .ci/costs what the costly tests took in the last runs
+costs: $(VENV)/installed-check ## record in .ci/costs what the costly tests took in the last runs
 	$(BIN)/python -m pytest -qq --record-costs=.barnabas/costs tests
 
-test-long: $(VENV)/installed-dev ## run the other tests of real clusters, and a sample of each simulation
+test-long: $(VENV)/installed-check ## run the other tests of real clusters, and a sample of each simulation
 	$(SIDE_BY_SIDE) --dist loadfile --tier long $(or $(TESTS),tests)
 
 test-proofs: HUNG = 0
-test-proofs: $(VENV)/installed-dev ## run the tests that .ci/run may leave out, except for deliberate bugs
+test-proofs: $(VENV)/installed-check ## run the tests that .ci/run may leave out, except for deliberate bugs
 	$(SIDE_BY_SIDE) --dist loadfile -m 'not mutant' --tier proof $(or $(TESTS),tests)
 
-interop: $(VENV)/installed-dev ## test beside Apache Kafka, other clients, databases, a browser and Kubernetes
+interop: $(VENV)/installed-check ## test beside Apache Kafka, other clients, databases, a browser and Kubernetes
 	$(SIDE_BY_SIDE) --dist loadgroup --tier interop $(or $(TESTS),tests/interop)
 
-hosts: $(VENV)/installed-dev ## let hosts in network namespaces fail; needs root, ip and nft
+hosts: $(VENV)/installed-check ## let hosts in network namespaces fail; needs root, ip and nft
 	$(PYTEST) -s --tier hosts $(or $(TESTS),tests/hosts)
 
-lint: $(VENV)/installed-dev ## run ruff, mypy, pyright and import-linter
+lint: $(VENV)/installed-check ## run ruff, mypy, pyright and import-linter
 	@$(MAKE) --no-print-directory --keep-going $(LINTERS)
 
 lint-format: LINT = $(BIN)/ruff format --check $(SOURCES)
@@ -70,10 +70,10 @@ lint-mypy: LINT = $(BIN)/mypy
 lint-security-events lint-database-to-lake: LINT = MYPYPATH=examples/$* $(BIN)/mypy examples/$*
 lint-pyright: LINT = $(BIN)/pyright
 lint-imports: LINT = $(BIN)/lint-imports
-$(LINTERS): lint-%: $(VENV)/installed-dev
+$(LINTERS): lint-%: $(VENV)/installed-check
 	@echo '$(LINT)'; $(LINT) || { echo '  again: make $@'; exit 1; }
 
-format: $(VENV)/installed-dev ## format the code, and mend what ruff can
+format: $(VENV)/installed-check ## format the code, and mend what ruff can
 	$(BIN)/ruff format $(SOURCES)
 	$(BIN)/ruff check --fix $(SOURCES)
 
@@ -85,10 +85,10 @@ simulate: $(VENV)/installed-dev ## simulate faults; KIND=streams, SEEDS=10 FIRST
 $(KINDS:%=simulate-%): simulate-%:
 	$(MAKE) simulate KIND=$*
 
-mutants: $(VENV)/installed-dev ## check that each deliberate bug breaks the promise that it names
+mutants: $(VENV)/installed-check ## check that each deliberate bug breaks the promise that it names
 	$(SIDE_BY_SIDE) -m mutant $(or $(TESTS),tests)
 
-fuzz: $(VENV)/installed-dev ## give damaged batches and messages to the compiled module; SEEDS=n FIRST=n; needs libasan
+fuzz: $(VENV)/installed-check ## give damaged batches and messages to the compiled module; SEEDS=n FIRST=n; needs libasan
 	$(BIN)/python -m tests.support.protocol.record_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
 	$(BIN)/python -m tests.support.protocol.codec_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
 	$(BIN)/python -m tests.support.protocol.key_table_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),100000)
@@ -96,10 +96,10 @@ fuzz: $(VENV)/installed-dev ## give damaged batches and messages to the compiled
 mysql-server: ## install MySQL from conda-forge, for the proofs of change capture
 	test -e .barnabas/mysql/bin/mysqld || micromamba create -y -q -p .barnabas/mysql -c conda-forge mysql-server=9.6
 
-migrations: $(VENV)/installed-dev mysql-server ## migrate drawn tables under capture, and compare; SEEDS=n FIRST=n
+migrations: $(VENV)/installed-check mysql-server ## migrate drawn tables under capture, and compare; SEEDS=n FIRST=n
 	$(BIN)/python -m tests.support.connect.migrations --first $(or $(FIRST),$$(date +%s)) --seeds $(or $(SEEDS),30) $(OPTIONS)
 
-copies: $(VENV)/installed-dev ## copy drawn tables through Connect, and compare; SEEDS=n FIRST=n; OPTIONS=--help
+copies: $(VENV)/installed-check ## copy drawn tables through Connect, and compare; SEEDS=n FIRST=n; OPTIONS=--help
 	$(BIN)/python -m tests.support.connect.copies --first $(or $(FIRST),$$(date +%s)) --seeds $(or $(SEEDS),200) $(OPTIONS)
 
 $(PROOFS): export NO_SKIPS = 1
@@ -130,7 +130,7 @@ proof-interop: ## interop, with Apache Kafka itself in place of its recordings
 
 proof-hosts: hosts ## hosts that fail
 
-proof-image: $(VENV)/installed-dev ## build the image, and run the manual's docker commands; needs root on Debian
+proof-image: $(VENV)/installed-check ## build the image, and run the manual's docker commands; needs root on Debian
 	tests/image/run install
 	tests/image/run build
 	tests/image/run with-engine $(PYTEST) --tier image $(or $(TESTS),tests/image)
@@ -139,14 +139,14 @@ proof-lowest: RESOLUTION = lowest-direct
 proof-newest: RESOLUTION = highest
 proof-lowest: ## test, with the lowest versions that pyproject.toml allows
 proof-newest: ## test, with the newest version of every package
-proof-lowest proof-newest: $(VENV)/installed-dev
+proof-lowest proof-newest: $(VENV)/installed-check
 	rm -rf .barnabas/$@ && mkdir -p .barnabas/$@
 	$(RESOLVE) --python $(PYTHON) --resolution $(RESOLUTION) --output-file .barnabas/$@/lock.txt
 	$(MAKE) test VENV=.barnabas/$@/venv LOCK=.barnabas/$@/lock.txt
 
 # docs/reference/performance.md explains the variables.
 bench: BENCH_JSON = $(or $(JSON),.barnabas/bench.json)
-bench: $(VENV)/installed-dev ## compare the speed with that of a warm Apache Kafka, in 20 minutes
+bench: $(VENV)/installed-check ## compare the speed with that of a warm Apache Kafka, in 20 minutes
 	$(COMPILE) bench $(VENV)/lib
 	$(BIN)/python -m bench $(if $(ONLY),--only $(ONLY)) $(if $(AGAINST),--against $(AGAINST)) --json $(BENCH_JSON) \
 		$(if $(SECONDS),--seconds $(SECONDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SMALL),--small) \
@@ -166,7 +166,7 @@ docs: $(VENV)/installed-docs ## write the manual's generated pages, and build it
 messages: $(VENV)/installed-dev ## generate protocol/messages
 	$(BIN)/python -m barnabas.protocol.generate
 
-recordings: $(VENV)/installed-dev ## record Apache Kafka's answers to the comparisons; OPTIONS="-k fetch"
+recordings: $(VENV)/installed-check ## record Apache Kafka's answers to the comparisons; OPTIONS="-k fetch"
 	$(SIDE_BY_SIDE) --dist loadgroup --rewrite tests/interop/comparison tests/interop/tiering/test_beside_kafka.py
 
 lock: | $(VENV)/bin/python ## bring constraints.txt in line with pyproject.toml; OPTIONS=--upgrade
@@ -202,16 +202,16 @@ $(VENV)/installed-all: $(BUILT_FROM) | $(VENV)/bin/python
 
 # Tests import only a small part of these packages, and Python compiles that part when they do.
 # The compiled module is optional, so an old one would hide an error in its source.
-$(VENV)/installed-dev: $(BUILT_FROM) | $(VENV)/bin/python
+$(VENV)/installed-dev $(VENV)/installed-check: $(VENV)/installed-%: $(BUILT_FROM) | $(VENV)/bin/python
 	rm -f protocol/*.so protocol/records/*.so
-	$(INSTALL) --no-compile --editable '.[dev]'
+	$(INSTALL) --no-compile --editable '.[$*]'
 	$(COMPILE)
-	touch $@ $(VENV)/installed $(VENV)/installed-all
+	touch $@ $(VENV)/installed-dev $(VENV)/installed $(VENV)/installed-all
 
-$(VENV)/installed-docs: $(VENV)/installed-dev
+$(VENV)/installed-docs: $(VENV)/installed-check
 	$(INSTALL) --no-compile --editable '.[docs]'
 	touch $@
 
-$(VENV)/installed-gssapi: $(VENV)/installed-dev
+$(VENV)/installed-gssapi: $(VENV)/installed-check
 	$(INSTALL) gssapi
 	touch $@

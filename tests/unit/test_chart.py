@@ -6,7 +6,6 @@ import re
 from pathlib import Path
 from typing import Any
 
-import kubernetes_validate
 import pytest
 import yaml
 
@@ -32,6 +31,8 @@ def objects(request: pytest.FixtureRequest) -> list[dict[str, Any]]:
 @pytest.mark.costly
 @pytest.mark.long
 def test_kubernetes_knows_every_field(objects: list[dict[str, Any]]) -> None:
+    import kubernetes_validate  # `make test` lacks it
+
     for each in objects:
         kubernetes_validate.validate(each, "1.35", strict=True)
 
