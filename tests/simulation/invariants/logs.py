@@ -47,7 +47,7 @@ class Shadow:
         self.name = name
         self.batches: list[Seen] = []
         self.start = 0
-        self._is_lost = is_lost
+        self.is_lost = is_lost
         self._log: Any = None
         self._generation: int | None = None
         self._is_whole = True
@@ -99,7 +99,7 @@ class Shadow:
                 continue
             if batch.base_offset != self.end and (compacted or self.batches):
                 has_no_data = batch.is_control or not batch.records_count
-                stands_in = has_no_data and self.end < batch.base_offset and self._is_lost(self.end, batch.next_offset)
+                stands_in = has_no_data and self.end < batch.base_offset and self.is_lost(self.end, batch.next_offset)
                 if not compacted and not stands_in:
                     raise Violation(f"{self.name} has {batch.base_offset} after {self.end}")
                 self._is_whole = False
@@ -188,7 +188,7 @@ class CommittedLog:
             if self._batches.setdefault(batch.base_offset, batch) != batch:
                 raise Violation(f"{copy.name}: at {batch.base_offset} is not what was committed there")
             position = batch.next_offset
-        if position < end:
+        if position < end and not (copy.end > end and copy.is_lost(position, end)):
             raise Violation(f"{copy.name} ends at {position}, though it is committed up to {end}")
         self.end = max(self.end, end)
 
