@@ -11,7 +11,7 @@ from typing import Final
 from tests.support.releases.previous_release import PREVIOUS_COMMIT
 
 TESTS_OF: Final = {
-    "broker": "cluster/failures unit/broker simulation/scripted cluster/nodes simulation interop/comparison",
+    "broker": "cluster/failures simulation/scripted simulation unit/broker cluster/nodes interop/comparison",
     "broker/cleanup": "unit/storage/compaction",
     "broker/client_metrics": "cluster/other_clients",
     "broker/groups": "cluster/other_clients interop/clients",
@@ -23,7 +23,7 @@ TESTS_OF: Final = {
     "broker/shares": "cluster/shares interop/clients",
     "broker/tiering": "cluster/tiering simulation/scripted/tiers simulation/journeys interop/tiering",
     "client": "cluster/client unit/client simulation/client interop/test_client_suite*",
-    "controller": "unit/controller cluster/failures simulation/scripted cluster/operations simulation",
+    "controller": "unit/controller cluster/failures simulation cluster/operations",
     "controller/mirroring": "cluster/mirror simulation/mirror",
     "controller/policy": "simulation/scripted/security",
     "controller/security": "cluster/security simulation/scripted/security",
@@ -62,7 +62,7 @@ TESTS_OF: Final = {
     "server/dashboards": "interop/test_jmx_names.py",
     "service": "cluster/services simulation/scripted/test_witness.py",
     "sql": "cluster/sql unit/sql simulation/sql interop/sql cluster/services",
-    "storage": "unit/storage cluster/failures simulation/scripted/disks interop/test_files* simulation",
+    "storage": "unit/storage cluster/failures simulation/scripted/disks simulation interop/test_files*",
     "storage/bucket": "cluster/tiering interop/tiering",
     "storage/log_dirs": "unit/storage/log_dirs interop/test_directory_assignments.py",
     "storage/remote": "cluster/tiering simulation/scripted/tiers",
