@@ -79,6 +79,8 @@ class Coordinators(Generic[M]):
             waiting=TimedPurgatory(replicas.timers, replicas.clock),
             write_timeout=kind.write_timeout,
         )
+        self.paused: Final[set[int]] = set()
+        """The partitions whose shards serve no key for now, as if they were still loading."""
         self._topic_id: bytes | None = None
         self._num_partitions = kind.num_partitions
         self._hosted: dict[int, LedPartition[M]] = {}
@@ -99,7 +101,11 @@ class Coordinators(Generic[M]):
 
         Otherwise WireError: NOT_COORDINATOR, or COORDINATOR_LOAD_IN_PROGRESS while it is loading.
         """
-        return self.shard_at(self.partition_for(key))
+        partition = self.partition_for(key)
+        shard = self.shard_at(partition)
+        if partition in self.paused:
+            raise WireError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+        return shard
 
     def shard_at(self, partition: int) -> Shard[M]:
         """The shard of a partition of the topic. Raises like `shard`."""

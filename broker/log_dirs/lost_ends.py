@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec.structs import replace
 
+from barnabas import system
+from barnabas.broker.topics.internal_topics import TRANSACTIONS_TOPIC
 from barnabas.metadata.cluster import is_known
 from barnabas.metadata.records import DIRECTORY_LOST, SOME_FAILED_DIRECTORY
 from barnabas.runtime.logging import get_logger
@@ -61,6 +63,8 @@ class LostEnds:
         self._assignments: Final = assignments
         context.replicas.on_leading.append(self._go_on)
         context.on_delta(lambda *_: self._forget_followers())
+        if system.IS_LINUX and not context.environment.boot_id:
+            logger.warning("the host's boot id is hidden, so a power cut may go unreported", advice="show /proc/sys")
 
     def of(self, key: PartitionKey) -> LostEnd | None:
         return next(filter(None, (each.repairs.lost_ends.get(key) for each in self._logs.online)), None)
@@ -109,7 +113,7 @@ class LostEnds:
                 is_outdated = log.latest_epoch < state.emptied_epoch and name not in logs.failed_in
                 if is_outdated and is_unlisted and me not in state.emptied:
                     unlisted.add(state.key)
-                is_torn = log.disk in unpowered and log.config.flush_messages != 1
+                is_torn = log.disk in unpowered and not self._is_synced(log, state)
                 found[state.key] = replace(log.findings, is_foreign=state.key in unlisted, may_be_torn=is_torn)
             elif name in missing:
                 found[state.key] = missing[name]
@@ -128,6 +132,12 @@ class LostEnds:
         before, now = directory.repairs.boot_id, self._context.environment.boot_id
         directory.repairs.boot_id = now
         return not directory.clean and before not in ("", now) and self._context.image().features.compares_logs
+
+    def _is_synced(self, log: PartitionLog, state: PartitionImage) -> bool:
+        """An open transaction also depends on its coordinator's log, which an only replica syncs anyway."""
+        has_open = len(state.replicas) > 1 and log.producers.unstable.first_open is not None
+        configs = [log.config, *([self._context.replicas.log_config(TRANSACTIONS_TOPIC)] if has_open else ())]
+        return all(each.flush_messages == 1 for each in configs)
 
     async def note(self, found: Mapping[PartitionKey, Findings], unlisted: Collection[PartitionKey] = ()) -> None:
         """Act on these verdicts. Afterwards replicas may take the logs, or create them."""

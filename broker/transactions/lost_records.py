@@ -6,6 +6,8 @@ with those of the partition's open transactions that it has committed. The other
 
 Until then, the partition refuses those producers' records and markers. They may belong to a later transaction, whose
 outcome would then hold for this one too.
+
+A coordinator whose own partition has lost its end serves nobody until it has fenced all its producers.
 """
 
 from __future__ import annotations
@@ -27,7 +29,6 @@ if TYPE_CHECKING:
     from barnabas.storage.producers.state import ProducerState
 
 _PAUSE: Final = 0.1
-_MAX_EPOCH: Final = (1 << 15) - 1
 
 
 class _Report:
@@ -40,7 +41,8 @@ class _Report:
 
 
 class LostRecords:
-    def __init__(self, context: BrokerContext, sender: MarkerSender) -> None:
+    def __init__(self, context: BrokerContext, sender: MarkerSender, paused: set[int]) -> None:
+        self._paused: Final = paused
         self._context: Final = context
         self._sender: Final = sender
         self._peers: Final = context.channels_to_brokers("losses")
@@ -74,17 +76,9 @@ class LostRecords:
         self._is_sending = False
 
     async def _send(self, shard: int) -> None:
-        coordinators = self._context.image().topics.by_name(TRANSACTIONS_TOPIC)
         reports = [each for each in self._reports if shard in each.shards]
         request = ReportLostRecordsRequest(coordinator=shard, partitions=[each.lost for each in reports])
-        response = ReportLostRecordsResponse()
-        if coordinators is not None:
-            try:
-                leader = coordinators.partitions[shard].leader
-                response = cast(ReportLostRecordsResponse, await self._peers.request(leader, request))
-            except PeerUnavailable:
-                return
-        if not response.error_code:
+        if (response := await self._ask(request)) is not None:
             for committed in response.committed:
                 reports[committed.index].committed.add(committed.producer_id)
             for report in reports:
@@ -92,12 +86,37 @@ class LostRecords:
                 if not report.shards:
                     report.done.set()
 
+    async def _ask(self, request: ReportLostRecordsRequest) -> ReportLostRecordsResponse | None:
+        """None if the request must be repeated."""
+        if (coordinators := self._context.image().topics.by_name(TRANSACTIONS_TOPIC)) is None:
+            return ReportLostRecordsResponse()
+        try:
+            leader = coordinators.partitions[request.coordinator].leader
+            response = cast(ReportLostRecordsResponse, await self._peers.request(leader, request))
+        except PeerUnavailable:
+            return None
+        return None if response.error_code else response
+
     def end_transactions(
         self, partition: Partition, open_ones: Sequence[ProducerState], then: Callable[[list[ProducerState]], None]
     ) -> None:
         """For a leader. `then` gets the aborted ones once all have their markers, unless it stops leading first."""
-        partition.log.producers.in_doubt.update(each.producer_id for each in open_ones)
-        self._context.spawn(self._end, partition, partition.leader_epoch, open_ones, then)
+        if partition.topic == TRANSACTIONS_TOPIC and self._context.image().features.compares_logs:
+            if partition.index not in self._paused:
+                self._paused.add(partition.index)
+                self._context.spawn(self._fence_producers, partition.index, then)
+        else:
+            partition.log.producers.in_doubt.update(each.producer_id for each in open_ones)
+            self._context.spawn(self._end, partition, partition.leader_epoch, open_ones, then)
+
+    async def _fence_producers(self, shard: int, then: Callable[[list[ProducerState]], None]) -> None:
+        """The request follows the coordinator if it moves."""
+        own = ReportLostRecordsRequest.Partition(topic=TRANSACTIONS_TOPIC, partition=shard)
+        request = ReportLostRecordsRequest(coordinator=shard, partitions=[own])
+        while await self._ask(request) is None:  # noqa: ASYNC110 - another broker may have the coordinator
+            await trio.sleep(_PAUSE)
+        self._paused.remove(shard)
+        then([])
 
     async def _end(
         self,
@@ -119,13 +138,10 @@ class LostRecords:
             await trio.sleep(_PAUSE)
 
     def _write_marker(self, partition: Partition, producer: ProducerState, *, commits: bool) -> None:
-        """An abort takes the next epoch. Otherwise a coordinator that has lost this one could give it out again, and
-        the new producer's first batch would pass for a repeat.
-        """
         new = WriteTxnMarkersRequest
         marker = new.WritableTxnMarker(
             producer_id=producer.producer_id,
-            producer_epoch=producer.epoch if commits else min(producer.epoch + 1, _MAX_EPOCH),
+            producer_epoch=producer.epoch,
             transaction_result=commits,
             coordinator_epoch=max(producer.coordinator_epoch, 0),
             topics=[new.WritableTxnMarkerTopic(name=partition.topic, partition_indexes=[partition.index])],

@@ -61,7 +61,6 @@ class Transactions:
             spawn=spawn,
         )
         self.sender.complete = self._complete
-        self.losses: Final = LostRecords(context, self.sender)
         self.coordinators: Final[Coordinators[TransactionCoordinator]] = Coordinators(
             transaction_kind(
                 settings,
@@ -74,6 +73,7 @@ class Transactions:
             spawn=spawn,
             threads=context.threads,
         )
+        self.losses: Final = LostRecords(context, self.sender, self.coordinators.paused)
         self.questions: Final = TransactionQuestions(
             broker_id, self._coordinator_of, peers, background=replicas.background, spawn=spawn
         )

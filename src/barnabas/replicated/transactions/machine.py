@@ -11,7 +11,7 @@ These rules hold:
 - No marker is sent before its Prepare* is committed.
 - A new coordinator that finds Prepare* in the log sends all markers again, in its own epoch.
 - While an id is in Prepare*, nothing else happens to it.
-- No transaction is committed after one of its partitions has reported lost records.
+- No transaction is committed after one of its partitions has reported lost records, or after this log has.
 
 The durable state is `_transactions`, which only replay changes. The rest is lost with the coordinator:
 
@@ -43,6 +43,7 @@ from barnabas.replicated.transactions.config import TransactionConfig
 from barnabas.replicated.transactions.init_producer_id import ProducerIdentity
 from barnabas.replicated.transactions.marker_order import MarkerOrder, MarkerOutbox
 from barnabas.replicated.transactions.metadata import (
+    MAX_EPOCH,
     NO_EPOCH,
     NO_PRODUCER_ID,
     TopicPartition,
@@ -82,8 +83,8 @@ class TransactionCoordinator:
         self._transactions: dict[str, TransactionMetadata] = {}
         self._ongoing: dict[str, float] = {}
         """By id, when a check for timeouts first saw its open transaction; `inf` until then."""
-        self._commits: dict[str, int] = {}
-        """By id, a bit for each epoch of its producer id whose transaction (KIP-890) the log shows as committed."""
+        self._commits: dict[str, dict[int, int]] = {}
+        """By id and its last two producer ids, a bit for each epoch whose transaction (KIP-890) was committed."""
         self._last_epochs: dict[str, tuple[int, int, int]] = {}
         """By id, for a record that is being written: its producer id and epoch, and the epoch before."""
         self._unsent: deque[tuple[int, MarkerOrder]] = deque()
@@ -203,20 +204,37 @@ class TransactionCoordinator:
                 if not (abort := self._abort(metadata, now_ms)):
                     raise WireError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
                 records += abort
-        owners = {each.producer_id: each for each in self if each.producer_id in producer_ids}
+        owners = {it: each for each in self for it in (each.producer_id, *self._commits.get(each.transactional_id, ()))}
         committed = [
-            (index, producer_id)
+            (index, producer.producer_id)
             for index, (partition, open_ones) in enumerate(lost)
-            for producer_id, epoch in open_ones
-            if producer_id in owners and self._has_committed(owners[producer_id], partition, epoch)
+            for producer in open_ones
+            if producer.producer_id in owners and self._has_committed(owners[producer.producer_id], partition, producer)
         ]
         return Result(records, [(waiter, committed)], atomic=False)
 
-    def _has_committed(self, metadata: TransactionMetadata, partition: TopicPartition, epoch: int) -> bool:
+    def _has_committed(
+        self, metadata: TransactionMetadata, partition: TopicPartition, producer: ProducerIdentity
+    ) -> bool:
         """In the first version of the protocol, the epoch does not say which of the ended transactions is meant."""
-        if metadata.state is TransactionState.PREPARE_COMMIT and metadata.producer_epoch == epoch:
+        if metadata.state is TransactionState.PREPARE_COMMIT and producer == (
+            metadata.producer_id,
+            metadata.producer_epoch,
+        ):
             return not metadata.bumps_epoch and partition in metadata.partitions
-        return epoch >= 0 and bool(self._commits.get(metadata.transactional_id, 0) >> epoch & 1)
+        epochs = self._commits.get(metadata.transactional_id, {}).get(producer.producer_id, 0)
+        return producer.epoch >= 0 and bool(epochs >> producer.epoch & 1)
+
+    def handle_lost_state(self, waiter: Waiter, now_ms: int) -> Decision:
+        """This coordinator's own log may have lost its end, so any producer may be in a forgotten transaction.
+
+        Retires all producer ids. Raises CONCURRENT_TRANSACTIONS while markers are on their way.
+        """
+        working = [each for each in self if each.producer_epoch < MAX_EPOCH]
+        if any(each.state.is_prepared for each in working):
+            raise WireError(ErrorCode.CONCURRENT_TRANSACTIONS)
+        records = [record for each in working for record in self._decide(each.retired(now_ms)).records]
+        return Result(records, [(waiter, [])], atomic=False)
 
     def _decide(
         self, changed: TransactionMetadata | None, waiter: Waiter | None = None, answer: object = None
@@ -326,11 +344,11 @@ class TransactionCoordinator:
             self._unsent.append((last_offset, MarkerOrder.of(metadata, self.partition, self._coordinator_epoch)))
 
     def _note_commit(self, metadata: TransactionMetadata) -> None:
-        key, before = metadata.transactional_id, self.get(metadata.transactional_id)
-        if before is not None and before.producer_id != metadata.producer_id:
-            self._commits.pop(key, None)
-        elif metadata.bumps_epoch and metadata.state in _COMMITTED and metadata.producer_epoch > 0:
-            self._commits[key] = self._commits.get(key, 0) | 1 << metadata.producer_epoch - 1
+        if metadata.bumps_epoch and metadata.state in _COMMITTED and metadata.producer_epoch > 0:
+            commits = self._commits.setdefault(metadata.transactional_id, {})
+            commits[metadata.producer_id] = commits.get(metadata.producer_id, 0) | 1 << metadata.producer_epoch - 1
+            if len(commits) > 2:
+                del commits[next(iter(commits))]
 
     def _with_last_epoch(self, metadata: TransactionMetadata) -> TransactionMetadata:
         producer_id, epoch, last_epoch = self._last_epochs.pop(metadata.transactional_id, _UNKNOWN)

@@ -169,6 +169,12 @@ class TransactionMetadata(msgspec.Struct, frozen=True, kw_only=True):
         fenced = replace(self, producer_epoch=min(self.producer_epoch + 1, MAX_EPOCH), last_producer_epoch=NO_EPOCH)
         return fenced.prepared(commit=False, version=version, now_ms=now_ms)
 
+    def retired(self, now_ms: int) -> TransactionMetadata:
+        """With its epochs used up. This fences every producer, and the next one gets a new producer id."""
+        if self.state is TransactionState.ONGOING:
+            return replace(self, producer_epoch=MAX_EPOCH).aborted_and_fenced(0, None, now_ms)
+        return self._emptied(self.producer_id, MAX_EPOCH, NO_EPOCH, self.timeout_ms, now_ms)
+
     def prepared(
         self, *, commit: bool, version: int, next_producer_id: int = NO_PRODUCER_ID, now_ms: int
     ) -> TransactionMetadata:

@@ -1,13 +1,14 @@
 """All three hosts go down at once. Each script says exactly what each disk keeps, and who comes back when."""
 
 import random
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from functools import partial, wraps
 from unittest import mock
 
 import trio
 
 from barnabas.broker.transactions.lost_records import LostRecords
+from barnabas.client import config_kinds
 from barnabas.client.errors import ClientError
 from barnabas.client.producer import Producer
 from barnabas.operations.repairs import acknowledge_losses, list_losses, retry_repairs
@@ -22,6 +23,7 @@ from tests.simulation.year import files
 TOPIC, OTHER = TOPICS = ("orders", "payments")
 WAIT = 60.0
 CONTINUE = "barnabas.log.continue.after.loss"
+SCRUBS = {"barnabas.log.scrub.interval.ms": 2000}
 _CHECKPOINT = 6.0
 _SETTINGS = {
     "metadata.log.dir": "/metadata",
@@ -325,3 +327,36 @@ async def the_winner_stops_before_the_coordinators_respond(hosts):
         await hosts.nodes[hosts.topic(TOPIC).partitions[0].leader - 1].stop()
     await trio.sleep(2)
     expect("the transaction without its marker", await hosts.offsets(), [0])
+
+
+@story
+async def the_coordinator_forgets_a_transaction(hosts, keep=3, is_synced=False, **protocol):
+    """Its log lacks the second transaction, which is open. With `keep=2`, the partition has no trace of it either."""
+
+    def coordinators_logs():
+        found = (each for node in hosts.nodes for each in node.platters[DIRECTORY].files())
+        return [inode.data for path, inode in found if path.startswith("__transaction_state") and path.endswith(".log")]
+
+    if is_synced:
+        await hosts.admin(lambda admin: admin.alter_configs(config_kinds.TOPIC, {TOPIC: {"flush.messages": "1"}}))
+    async with hosts.producer(**protocol) as producer:
+        await producer.begin_transaction()
+        await _send(producer, *TOPICS)
+        await producer.commit_transaction()
+        await trio.sleep(_CHECKPOINT)
+        sizes = list(map(len, coordinators_logs()))
+        await producer.begin_transaction()
+        await _send(producer, TOPIC)
+        await hosts.go_down([keep] * 3)
+        for data, size in zip(coordinators_logs(), sizes, strict=True):
+            del data[size:]
+        await hosts.boot(*hosts.nodes)
+        with suppress(ClientError):
+            await _send(producer, OTHER)
+        expect("whether the commit of a forgotten transaction succeeds", await _commits(producer), False)
+    async with hosts.producer(**protocol) as producer:
+        await producer.begin_transaction()
+        await _send(producer, *TOPICS)
+        expect("whether the restarted application commits", await _commits(producer), True)
+    await trio.sleep(1)
+    expect("the first and the last transaction", [len(await hosts.offsets(each)) for each in TOPICS], [2, 2])

@@ -5,7 +5,6 @@ import pytest
 from tests.simulation.scripted.hosts import blackouts
 
 PROTOCOLS = pytest.mark.parametrize("is_first_protocol", [True, False], ids=["first protocol", "second protocol"])
-SCRUBS = {"barnabas.log.scrub.interval.ms": 2000}
 
 
 @pytest.mark.parametrize("keep", [(20, 20, 10), (5, 20, 10), (10, 15, 5)], ids=str)
@@ -58,7 +57,7 @@ def test_a_power_cut_that_takes_a_part_of_a_transaction_fails_its_commit(is_firs
 
 @pytest.mark.parametrize("keep", [0, 1])
 def test_a_corrupt_batch_of_an_only_replica_fails_the_commit(keep):
-    blackouts.an_open_transaction_loses_records(1, keep=keep, is_corrupt=True, brokers=1, settings=SCRUBS)
+    blackouts.an_open_transaction_loses_records(1, keep=keep, is_corrupt=True, brokers=1, settings=blackouts.SCRUBS)
 
 
 @pytest.mark.parametrize("commits", [True, False])
@@ -68,3 +67,11 @@ def test_a_transaction_that_has_lost_its_marker_gets_the_outcome_that_its_coordi
 
 def test_the_next_leader_ends_what_the_winner_of_the_comparison_has_left_open():
     blackouts.the_winner_stops_before_the_coordinators_respond(1)
+
+
+@PROTOCOLS
+@pytest.mark.parametrize(("keep", "is_synced"), [(2, False), (3, False), (3, True)])
+def test_a_coordinator_that_may_have_lost_records_fences_its_producers(is_first_protocol, keep, is_synced):
+    blackouts.the_coordinator_forgets_a_transaction(
+        1, keep=keep, is_synced=is_synced, is_first_protocol=is_first_protocol
+    )

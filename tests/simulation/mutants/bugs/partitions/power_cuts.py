@@ -10,6 +10,7 @@ from barnabas.broker.repair.latecomers import Latecomers
 from barnabas.broker.transactions.lost_records import LostRecords
 from barnabas.controller.partitions import partition_change
 from barnabas.replicated.transactions.machine import TransactionCoordinator
+from barnabas.replicated.transactions.metadata import TransactionMetadata
 from tests.simulation.mutants.mutant import Mutant, Patch, wrapped
 from tests.simulation.scripted.hosts import blackouts
 
@@ -62,12 +63,21 @@ MUTANTS = (
         _ABORTS_ALONE,
         "the commit succeeds after a known loss",
         blackouts.an_open_transaction_loses_records,
-        keep=0,
+        is_corrupt=True,
+        brokers=1,
+        settings=blackouts.SCRUBS,
     ),
     _bug(
         "a coordinator forgets which transactions it has committed",
         Patch(TransactionCoordinator, "_has_committed", lambda *_: False),
         "the transaction without its marker",
         blackouts.a_marker_is_lost,
+    ),
+    _bug(
+        "a coordinator trusts its log after a power cut",
+        Patch(TransactionMetadata, "retired", lambda metadata, _: metadata),
+        "the commit of a forgotten transaction",
+        blackouts.the_coordinator_forgets_a_transaction,
+        keep=2,
     ),
 )
