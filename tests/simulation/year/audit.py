@@ -5,6 +5,7 @@ from math import inf
 import trio
 
 from barnabas.client.admin import Admin
+from tests.simulation.world.anatomy import parts_of
 from tests.simulation.world.cluster import DIRECTORY, Violation
 from tests.simulation.world.doctor import alarms
 from tests.simulation.year import files
@@ -67,7 +68,8 @@ def flaws(year):
         if any(each != first for each in others):
             yield f"the replicas of {topic} differ"
     for node in () if year.may_lose else year.nodes:
-        paths = (path for path, _ in node.platters[DIRECTORY].files())
+        reported = tuple(f"{topic}-0" for topic, _ in parts_of(node).log_dirs.journal.losses())
+        paths = (path for path, _ in node.platters[DIRECTORY].files() if not path.startswith(reported))
         yield from (f"{path} is left on {node}" for path in paths if ".aside" in path or ".damaged" in path)
 
 
