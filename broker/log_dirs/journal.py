@@ -41,15 +41,14 @@ class Journal:
         return ((topics[loss.topic_id].name, loss) for loss in found if loss.topic_id in topics)
 
     def lose(
-        self, log: PartitionLog, key: PartitionKey, start: int, end: int, *, is_exact: bool = True, kept_in: str = ""
+        self, log: PartitionLog, key: PartitionKey, start: int, end: int, *, is_exact: bool = True, why: str = ""
     ) -> None:
         losses, now_ms = self._logs.directory_of(log).repairs.losses, self._context.environment.clock_ms()
         if (known := losses.get((key, start))) is not None:
             end, is_exact = max(end, known.end), is_exact and known.is_exact
         losses[key, start] = Loss(*key, start, end, is_exact, now_ms)
-        event = "records are lost, and no other copy has them" if start < end else "records may be lost"
         logger.error(
-            f"records are lost to an election without this replica, and kept in {kept_in}" if kept_in else event,
+            f"records are lost, and {why or 'no other copy has them'}" if start < end else "records may be lost",
             topic=log.topic,
             partition=log.partition,
             start=start,

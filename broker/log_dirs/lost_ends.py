@@ -25,6 +25,7 @@ from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.repair_state import LostEnd
 from barnabas.storage.log.mending import stand_ins
 from barnabas.storage.log.verdict import Findings, Verdict, judge
+from barnabas.storage.remote.cut_transactions import open_before
 
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
@@ -185,35 +186,46 @@ class LostEnds:
 
     def _go_on(self, partition: Partition) -> None:
         """A tiered log has first gone on to the bucket's end. A mirror gets its records from its source again."""
-        lost, role, log, image = self.of(partition.key), partition.leader, partition.log, self._context.image()
-        state = image.topics.partition(*partition.key)
-        if lost is None or role is None or state is None or partition.error or partition.awaits_bucket:
+        role, log, image = partition.leader, partition.log, self._context.image()
+        state, lost = image.topics.partition(*partition.key), self.of(partition.key)
+        if role is None or state is None or partition.error or partition.awaits_bucket:
+            return
+        unknown = LostEnd(*state.key, log.log_end_offset, log.log_end_offset, False, False)
+        if lost is None:  # so no comparison has elected it, and it may lack anything if the election was unclean
+            is_unclean = role.followers and state.cuts and state.cut_epoch == state.leader_epoch
+            if is_unclean and partition.mirror is None and state.leader_recovery_state and image.features.compares_logs:
+                self._tell_coordinators(partition, unknown, self._in_doubt(state))
             return
         start = log.log_end_offset if log.config.remote_storage_enable or role.followers else lost.end
-        open_ones: list[ProducerState] | None = None
-        if partition.mirror is not None:
-            pass
-        elif role.followers and image.features.elr_enabled and not state.leader_recovery_state:  # it was in sync again
-            lost, open_ones = replace(lost, is_exact=False), self._in_doubt(state) or None
-        elif start < lost.reached or not lost.is_exact:
+        was_in_sync = role.followers and image.features.elr_enabled and not state.leader_recovery_state
+        if partition.mirror is None and was_in_sync and (open_ones := self._in_doubt(state)):
+            self._tell_coordinators(partition, unknown, open_ones)
+        elif partition.mirror is not None or was_in_sync or (start >= lost.reached and lost.is_exact):
+            self._finish(partition, lost, ())
+        else:
             self._skip(partition, role, lost, start)
             has_synced_them = not role.followers and self._context.replicas.config.syncs_only_replica
             if lost.was_durable or (image.features.compares_logs and not has_synced_them):
-                open_ones = [each for each in log.producers if 0 <= each.txn_first_offset < start]
-        if open_ones is None:
-            self._finish(partition, lost, ())
-        else:
-            self.coordinators.end_transactions(partition, open_ones, partial(self._finish, partition, lost))
+                self._tell_coordinators(partition, lost, open_before(log.producers, start))
+            else:
+                self._finish(partition, lost, ())
 
     def _skip(self, partition: Partition, role: LeaderRole, lost: LostEnd, start: int) -> None:
+        """Followers learn where an epoch begins from its first batch. So the first lost offset gets one too."""
         log, replicas, end = partition.log, self._context.replicas, max(lost.reached, start)
-        self.journal.lose(log, lost.key, max(start, log.log_start_offset), end, is_exact=lost.is_exact)
+        is_incomplete = not all(map(self._context.image().cluster.is_active, role.followers))
+        why = "no replica that runs has them" if is_incomplete else ""
+        self.journal.lose(log, lost.key, max(start, log.log_start_offset), end, is_exact=lost.is_exact, why=why)
         try:
             now_ms = replicas.wall_clock_ms()
-            for batch in stand_ins(end, (), log.epochs, now_ms) if end > log.log_end_offset else ():
-                partition.append_mirrored(role, batch.view, [batch], replicas.clock(), now_ms)
+            for until in min(log.log_end_offset + 1, end), end:
+                for batch in stand_ins(until, (), log.epochs, now_ms) if until > log.log_end_offset else ():
+                    partition.append_mirrored(role, batch.view, [batch], replicas.clock(), now_ms)
         except StorageError as error:
             replicas.storage_failed(error)
+
+    def _tell_coordinators(self, partition: Partition, lost: LostEnd, open_ones: Sequence[ProducerState]) -> None:
+        self.coordinators.end_transactions(partition, open_ones, partial(self._finish, partition, lost))
 
     def _finish(self, partition: Partition, lost: LostEnd, aborted: Sequence[ProducerState]) -> None:
         """Nobody may know any more that an aborted transaction had been committed, so its records are in the report."""

@@ -61,7 +61,7 @@ class Latecomers:
             try:
                 path = await self._context.threads(partial(quarantine_tail, log, start, position.offset))
                 if is_done := partition.leader_epoch == epoch and not partition.error:
-                    self._journal.lose(log, partition.key, start, position.offset, kept_in=path)
+                    self._journal.lose(log, partition.key, start, position.offset, why=f"quarantined in {path}")
                     await self._journal.keep(replicas.logs.directory_of(log), Aside(*partition.key, path))
             except StorageError as error:
                 replicas.storage_failed(error)

@@ -177,7 +177,7 @@ async def one_returns_in_time(hosts):
 
 
 @story
-async def one_returns_too_late(hosts, its_end=20, needs_consent=False):
+async def one_returns_too_late(hosts, its_end=20, needs_consent=False, lead_moves=False):
     await _without_the_third(hosts, (10, 15, its_end))
     if needs_consent:
         await trio.sleep(2 * WAIT)
@@ -187,6 +187,11 @@ async def one_returns_too_late(hosts, its_end=20, needs_consent=False):
     await hosts.write(1)
     expect("the reported losses", await hosts.losses(), [(15, 20)])
     await hosts.admin(partial(acknowledge_losses, losses=await hosts.admin(list_losses)))
+
+    if lead_moves:  # the next leader knows only from the batches where the winner's epoch began
+        await hosts.nodes[1].stop()
+        await hosts.boot(hosts.nodes[1])
+        await until(lambda: hosts.topic(TOPIC).partitions[0].leader == 1, PATIENCE, "the lead does not move")
 
     def quarantined():
         found = (each.data for name, each in files.folder(late, TOPIC).items() if name.endswith(".quarantined"))
@@ -360,3 +365,23 @@ async def the_coordinator_forgets_a_transaction(hosts, keep=3, is_synced=False, 
         expect("whether the restarted application commits", await _commits(producer), True)
     await trio.sleep(1)
     expect("the first and the last transaction", [len(await hosts.offsets(each)) for each in TOPICS], [2, 2])
+
+
+@story
+async def an_operator_elects_a_replica_without_the_marker(hosts):
+    """The transaction was committed while that replica was down."""
+    places = {(OTHER, 0): [1, 2]}
+    await hosts.admin(lambda admin: admin.alter_configs(config_kinds.TOPIC, {OTHER: {"min.insync.replicas": "1"}}))
+    await hosts.admin(lambda admin: admin.alter_partition_reassignments(places))
+    await until(lambda: hosts.topic(OTHER).partitions[0].replicas == (1, 2), PATIENCE, "the third replica stays")
+    async with hosts.producer() as producer:
+        await producer.begin_transaction()
+        await _send(producer, OTHER)
+        await hosts.nodes[1].stop()
+        await producer.commit_transaction()
+    await trio.sleep(1)
+    await hosts.nodes[0].stop()
+    await hosts.boot(hosts.nodes[1])
+    await hosts.admin(lambda admin: admin.elect_leaders(list(places), unclean=True))
+    await trio.sleep(5)
+    expect("the transaction without its marker", await hosts.offsets(OTHER), [0])

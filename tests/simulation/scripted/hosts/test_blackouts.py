@@ -75,3 +75,11 @@ def test_a_coordinator_that_may_have_lost_records_fences_its_producers(is_first_
     blackouts.the_coordinator_forgets_a_transaction(
         1, keep=keep, is_synced=is_synced, is_first_protocol=is_first_protocol
     )
+
+
+def test_a_latecomer_drops_the_same_records_after_the_lead_has_moved():
+    blackouts.one_returns_too_late(1, lead_moves=True)
+
+
+def test_an_unclean_election_by_an_operator_leaves_no_transaction_hanging():
+    blackouts.an_operator_elects_a_replica_without_the_marker(1)
