@@ -34,6 +34,7 @@ def losses(
     if acknowledge:
         with_admin(access, lambda admin: acknowledge_losses(admin, found))
     every = [(broker, each) for broker, own in found.items() for each in own]
+    every.sort(key=lambda it: (it[1].topic, it[1].partition, it[1].start))
     if as_json:
         show_json([{"broker": broker, **asdict(each)} for broker, each in every])
     elif every:
@@ -70,6 +71,7 @@ def repair(
         rows = ([it.topic, it.partition, broker, it.problem, it.waits_for] for broker, it in left)
         show_table(["topic", "partition", "broker", "problem", "waits for"], rows)
     else:
-        say("no replica needs a repair now")
+        hint = "; `barnabas topic losses` lists what was given up" if accept_loss else ""
+        say(f"no replica needs a repair now{hint}")
     if left:
         raise typer.Exit(EXIT_FAILED)

@@ -84,7 +84,6 @@ def _way_to_a_leader(seen: Examination, topic: TopicDescription, numbers: list[i
         if is_tiered
         else "loses what the new leader lacks"
     )
-    result += ". A transaction that loses its marker takes the outcome of its producer's next one"
     if any(len(each.replicas) > 1 for each in partitions):
         result += ". Logs are not compared, so first stop the brokers with shorter ones (`barnabas disk list --json`)"
     return (

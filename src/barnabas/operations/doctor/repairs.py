@@ -90,8 +90,9 @@ def advice(repairs: list[ReplicaRepair]) -> str:
         return f"provide {waits_for}; `barnabas topic repair {topics}` then tries again"
     if all(map(is_leaderless, repairs)) and waits_for.startswith("broker"):
         return (
-            f"bring back {waits_for}. After `barnabas.unclean.recovery.timeout.ms`, the best log leads if enough "
-            "replicas have responded. To let it lead now, without the records that only the others have, run "
+            f"bring back {waits_for}. The best log leads after `barnabas.unclean.recovery.timeout.ms` only if enough "
+            "replicas have responded, and `barnabas.log.continue.after.loss` is true. To let it lead now, without "
+            "the records that only the others have, run "
             f"`barnabas topic repair {topics} --accept-loss`"
         )
     return (
