@@ -197,7 +197,7 @@ class LostEnds:
                 self._tell_coordinators(partition, unknown, self._in_doubt(state))
             return
         start = log.log_end_offset if log.config.remote_storage_enable or role.followers else lost.end
-        was_in_sync = role.followers and image.features.elr_enabled and not state.leader_recovery_state
+        was_in_sync = len(state.isr) + len(state.elr) > 1  # an unclean election, or a claim, leaves it alone in both
         if partition.mirror is None and was_in_sync and (open_ones := self._in_doubt(state)):
             self._tell_coordinators(partition, unknown, open_ones)
         elif partition.mirror is not None or was_in_sync or (start >= lost.reached and lost.is_exact):
