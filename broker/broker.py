@@ -201,8 +201,9 @@ class Broker:
         await heartbeats.wait_for_state(BrokerState.RUNNING)
         # The controller reports this before the record arrives. Otherwise clients would get an empty list of brokers.
         await parts.cache.wait_until(lambda image: image.cluster.is_active(parts.broker_id))
-        log.info("broker ready", epoch=parts.lifecycle.broker_epoch, partitions=parts.replicas.partitions_count)
         self._listeners.start_audit()
+        await parts.repairs.recovery.settled()  # after a crash of all, a program that waits for "ready" needs leaders
+        log.info("broker ready", epoch=parts.lifecycle.broker_epoch, partitions=parts.replicas.partitions_count)
         self._ready.set()
 
     def _take_replicas(self) -> None:

@@ -50,7 +50,7 @@ class Repairs:
         self._log_dirs: Final = log_dirs
         self._bucket_of: Final = bucket_of
         self.copies: Final = Copies(context, log_dirs.ends)
-        self._recovery: Final = UncleanRecovery(context, log_dirs.ends, self.copies)
+        self.recovery: Final = UncleanRecovery(context, log_dirs.ends, self.copies)
         self._running: Final[dict[tuple[str, int], ReplicaRepair]] = {}
         self._tries: Final[defaultdict[tuple[str, int], list[tuple[str | None, float]]]] = defaultdict(list)
         self._turns: Final = trio.CapacityLimiter(_AT_ONCE)
@@ -60,7 +60,7 @@ class Repairs:
             self._begin(log) if get_ident() == thread else token.run_sync_soon(self._begin, log)
         )
         self._begun, self._to_run = trio.open_memory_channel[ReplicaRepair](float("inf"))
-        for task in self._run_all, self._recovery.run, Scrubber(context, log_dirs.journal).run:
+        for task in self._run_all, self.recovery.run, Scrubber(context, log_dirs.journal).run:
             context.while_serving(task)
         metrics = context.metrics
         metrics.gauge(
@@ -76,7 +76,7 @@ class Repairs:
         new = DescribeLogDirsResponse.Repair
         for (topic, index), each in self._running.items():
             yield new(topic=topic, partition=index, problem=each.problem, waits_for=each.waits_for)
-        for (topic, index), it in self._recovery.waiting.items():
+        for (topic, index), it in self.recovery.waiting.items():
             problem = "its newest records are missing" if self._context.broker_id in it.state.emptied else _NO_LEADER
             yield new(topic=topic, partition=index, problem=problem, waits_for=it.waits_for)
 
@@ -86,7 +86,7 @@ class Repairs:
             repair.waits_for = ""
             repair.is_forced |= accepts_loss
         if accepts_loss:
-            self._recovery.force(topic)
+            self.recovery.force(topic)
 
     def _begin(self, log: PartitionLog) -> None:
         name = (log.topic, log.partition)

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 logger = get_logger("barnabas.broker.repair")
 
 _PAUSE: Final = 1.0
+_SETTLE_SECONDS: Final = 30.0
 _AT_ONCE: Final = 64
 
 
@@ -55,6 +56,14 @@ class UncleanRecovery:
         """The topic's partitions stop waiting."""
         for partition in (each for name, each in self.waiting.items() if name[0] == topic):
             partition.is_forced, partition.waits_for = True, ""
+
+    async def settled(self) -> None:
+        """Returns when each partition has its leader, or waits for somebody. A controller may be away for longer."""
+        with trio.move_on_after(_SETTLE_SECONDS):
+            while names := self._wanted(self._context.image()):
+                if all(name in self.waiting and self.waiting[name].waits_for for name in names):
+                    return
+                await trio.sleep(_PAUSE / 20)
 
     def _wanted(self, image: MetadataImage) -> dict[tuple[str, int], PartitionImage]:
         me, held_back = self._context.broker_id, self._context.replicas.held_back
