@@ -44,6 +44,13 @@ GUARDED = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "allow.everyone.if.no.acl.found": "true",
 }
+AS_KAFKA = {
+    "barnabas.share.min.readers": "1",
+    # A broker that a case has restarted would get its leaderships back after five seconds, and so take the coordinator
+    # away from whichever case runs then. Apache Kafka looks only every five minutes.
+    "auto.leader.rebalance.enable": "false",
+}
+"""For Barnabas alone."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -88,8 +95,7 @@ def _barnabas(stack: contextlib.ExitStack, bootstrap: str | None, settings: Mapp
     """The cluster at `bootstrap`, or one of our own."""
     if bootstrap is not None:
         return Side("Barnabas", bootstrap.split(","))
-    assigns_as_kafka = {**settings, "barnabas.share.min.readers": "1"}
-    running = stack.enter_context(cluster(brokers=3, controllers=1, overrides=assigns_as_kafka))
+    running = stack.enter_context(cluster(brokers=3, controllers=1, overrides={**settings, **AS_KAFKA}))
 
     def restart(broker: int, while_down: Callable[[], None]) -> None:
         running.node(broker).stop()

@@ -7,7 +7,7 @@ import pytest
 from tests.interop.comparison import judge
 from tests.interop.comparison.case import Case
 from tests.interop.comparison.talk import Side
-from tests.interop.comparison.verdict import difference
+from tests.interop.comparison.verdict import TRIES, compare, difference
 
 CASE = Case("name", 1, lambda talk, _: talk.note("name", (talk.side.name.encode(), talk.name())), None)
 
@@ -48,3 +48,13 @@ def test_a_change_in_an_imported_module_needs_kafka(compared, monkeypatch, tmp_p
     monkeypatch.setattr(judge, "ROOT", tmp_path)
     monkeypatch.setattr(judge, "_sources", judge._sources.__wrapped__)
     assert compared("now") is None
+
+
+def test_a_failure_shows_every_try():
+    tries = iter(range(TRIES))
+    case = Case("name", 1, lambda talk, _: talk.note("name", f"answer {next(tries)}"), None)
+    kafka = SimpleNamespace(recorded=lambda _: [{"name": "recorded"}], keep=lambda *_: None)
+    request = SimpleNamespace(config=SimpleNamespace(getoption=lambda name, default: default))
+    with pytest.raises(pytest.fail.Exception) as failure:
+        compare(case, kafka, Side("Barnabas", []), request)
+    assert all(f"answer {number}" in str(failure.value) for number in range(TRIES))

@@ -37,13 +37,14 @@ def compare(case: Case, judge: Judge, barnabas: Side | None, request: pytest.Fix
     while len(found) < TRIES and (seen := difference(case, judge, barnabas, request)) is not None:
         found.append(seen)
     if len(found) == TRIES:
-        pytest.fail(found[-1], pytrace=False)
+        tries = (f"Try {number} of {TRIES}:\n{seen}" for number, seen in enumerate(found, 1))
+        pytest.fail("\n\n".join(tries), pytrace=False)
     request.node.user_properties += [(SAID_AT_THE_END, f"Differed, but not again: {case}:\n{seen}") for seen in found]
 
 
 def difference(case: Case, judge: Judge, barnabas: Side | None, request: pytest.FixtureRequest) -> str | None:
     """What is not as it should be when the case is gone through once; None if all is well."""
-    token = f"case{secrets.token_hex(4)}"
+    token = new_token()
     recorded = judge.recorded(case)
     if recorded is None and not judge.is_always_asked:
         request.node.user_properties += [(SAID_AT_THE_END, f"Not recorded, see `make recordings`: {case}")]
@@ -64,6 +65,11 @@ def difference(case: Case, judge: Judge, barnabas: Side | None, request: pytest.
         return "\n".join(differences(kafka, ours)) or None
     assert f"\n### {case.difference}\n" in DIFFERENCES.read_text(encoding="utf-8")
     return None if kafka != ours else f"there is no difference any more: remove {case.difference!r}"
+
+
+def new_token() -> str:
+    """Makes names unlike all others. In a transcript, every token reads `T`."""
+    return f"case{secrets.token_hex(4)}"
 
 
 def transcript(case: Case, side: Side, token: str) -> list[dict[str, Any]]:

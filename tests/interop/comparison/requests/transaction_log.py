@@ -15,6 +15,7 @@ from typing import Any, Final
 from barnabas.broker.coordinators.coordinators import partition_of
 from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.messages.elect_leaders import ElectLeadersRequest
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest
 from barnabas.protocol.messages.metadata import MetadataResponse
 from barnabas.protocol.messages.produce import ProduceResponse
@@ -23,10 +24,10 @@ from barnabas.protocol.messages.transaction_log_value import TransactionLogValue
 from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.replicated.transactions.metadata import TransactionState
 from tests.interop.comparison.requests.build import metadata, produce
-from tests.interop.comparison.requests.moving import BEFORE, LEADER, moved
+from tests.interop.comparison.requests.moving import BEFORE, LEADER, PREFERRED, REPLICAS, moved
 from tests.interop.comparison.requests.transacting import Transactor
-from tests.interop.comparison.talk import Talk, Topic
-from tests.interop.comparison.verdict import TRIES
+from tests.interop.comparison.talk import Side, Talk, Topic
+from tests.interop.comparison.verdict import TRIES, new_token
 
 FIRST, SECOND = 4, 5
 """Versions of EndTxn that stand for the two versions of the protocol."""
@@ -65,9 +66,10 @@ class Found:
         transactor.find()
         return transactor, topic
 
-    def write(self, talk: Talk) -> None:
-        for version, attempt in product(self._versions, range(TRIES)):
-            name = f"-{self._number}-v{version}-{attempt}"
+    def write(self, side: Side) -> None:
+        """The names of two tries differ only in their tokens, so that each try can match the recording."""
+        for version, _ in product(self._versions, range(TRIES)):
+            talk, name = Talk(side, new_token()), f"-{self._number}-v{version}"
             topic = talk.create(name) if self._has_topic else Topic(talk.name(name), b"")
             transactor = next(
                 each for each in (Transactor(talk, f"{name}-{n}") for n in count()) if each.broker == LEADER
@@ -76,7 +78,7 @@ class Found:
             transactor.hidden = ("transactional_id",)
             transactor.producer_id, transactor.epoch = given.producer_id, self._epoch
             self._write(talk, transactor, topic, version)
-            talk.side.written[self._number, version].append((transactor, topic))
+            side.written[self._number, version].append((transactor, topic))
 
     def _write(self, talk: Talk, transactor: Transactor, topic: Topic, version: int) -> None:
         now_ms = int(time.time() * 1000)
@@ -109,9 +111,26 @@ def _append(talk: Talk, transactional_id: str, value: TransactionLogValue, now_m
     assert written.responses[0].partition_responses[0].error_code == ErrorCode.NONE, written
 
 
+def _bring_coordinators_home(talk: Talk) -> None:
+    """The broker that is to stop coordinates nothing if an earlier case has restarted it."""
+
+    def are_home(broker: int) -> bool:
+        answer: MetadataResponse = talk.quietly(metadata(_TOPIC), 12, broker)
+        away = [each.partition_index for each in answer.topics[0].partitions if each.leader_id != each.replica_nodes[0]]
+        if away:
+            partitions = [ElectLeadersRequest.TopicPartitions(topic=_TOPIC, partitions=away)]
+            talk.quietly(
+                ElectLeadersRequest(election_type=PREFERRED, topic_partitions=partitions, timeout_ms=10_000), 2
+            )
+        return not away
+
+    talk.wait_until(lambda: all(map(are_home, REPLICAS)))
+
+
 def _write_all(talk: Talk) -> None:
+    _bring_coordinators_home(talk)
     for found in _named:
-        found.write(talk)
+        found.write(talk.side)
 
 
 BEFORE.append(_write_all)

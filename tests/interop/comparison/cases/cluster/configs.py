@@ -94,6 +94,7 @@ def every_setting_of_a_broker(talk: Talk, version: int) -> None:
     answer = talk.quietly(describe((BROKER, "1", None), include_synonyms=True), version)
     own = (
         "allow.everyone.if.no.acl.found",  # Apache Kafka does not know what it means, and hides the value
+        "auto.leader.rebalance.enable",  # see `AS_KAFKA`
         "barnabas.",
         "confluent.",
         "http.",
