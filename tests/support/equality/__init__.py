@@ -1,0 +1,1 @@
+"""Drawn requests for several nodes at once, which must respond and store alike."""

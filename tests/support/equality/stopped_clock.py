@@ -1,0 +1,22 @@
+"""A node whose wall clock only the test moves, as a program: `python stopped_clock.py CLOCK PROPERTIES`.
+
+The file CLOCK has the time in milliseconds, as eight bytes.
+"""
+
+import mmap
+import sys
+import time
+from pathlib import Path
+
+
+def main(clock_file, properties):
+    with Path(clock_file).open("rb") as file:
+        clock = memoryview(mmap.mmap(file.fileno(), 8, access=mmap.ACCESS_READ)).cast("q")
+    time.time_ns = lambda: clock[0] * 1_000_000
+    from barnabas.local.node import run_node  # only now, because a module may keep the function
+
+    return run_node(None, Path(properties), [])
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
