@@ -101,7 +101,7 @@ class Coordinators(Generic[M]):
 
         Otherwise WireError: NOT_COORDINATOR, or COORDINATOR_LOAD_IN_PROGRESS while it is loading.
         """
-        partition = self.partition_for(key)
+        partition = partition_of(key, self._num_partitions)
         shard = self.shard_at(partition)
         if partition in self.paused:
             raise WireError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
@@ -118,10 +118,10 @@ class Coordinators(Generic[M]):
         """The active shards on this broker."""
         return (shard for shard in self._all() if shard.state is ShardState.ACTIVE)
 
-    @property
     def woke_lately(self) -> bool:
         """Whether this broker has stalled, and clients have not had time to make contact again."""
-        return self._environment.clock() - self._environment.timers.woke_at < CONTACT_SECONDS
+        now = self._environment.clock()
+        return now - self._environment.timers.woke_at(now) < CONTACT_SECONDS
 
     @property
     def loading(self) -> bool:
@@ -197,6 +197,7 @@ class Coordinators(Generic[M]):
         return Shard(partition.index, leader_epoch, machine, end, self._environment, broken)
 
 
+@lru_cache(maxsize=4096)
 def partition_of(key: str, partitions: int) -> int:
     """The partition to which Kafka assigns a key, among this many."""
     value = java_hash(key)
@@ -204,7 +205,6 @@ def partition_of(key: str, partitions: int) -> int:
     return (0 if value == -(_INT32 >> 1) else abs(value)) % partitions
 
 
-@lru_cache(maxsize=4096)
 def java_hash(text: str) -> int:
     """Java's `String.hashCode`: it counts UTF-16 units, and returns a signed int32."""
     units = text.encode("utf-16-be", "surrogatepass")

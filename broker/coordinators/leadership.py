@@ -20,7 +20,7 @@ from collections.abc import Callable, Hashable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Final, Generic
 
-from barnabas.broker.coordinators.shard import M, Shard, ShardState
+from barnabas.broker.coordinators.shard import ACTIVE, M, Shard, ShardState
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.runtime.logging import get_logger
@@ -75,7 +75,7 @@ class LedPartition(Generic[M]):
         if shard is not None and (role is None or role.leader_epoch != shard.leader_epoch):
             self.shard = None
             self._retry_after = _FIRST_RETRY_SECONDS
-            if shard.state is ShardState.ACTIVE:
+            if shard.state is ACTIVE:
                 self._awaited = shard.machine.awaited()
             shard.close()
         if role is None:
@@ -83,7 +83,7 @@ class LedPartition(Generic[M]):
                 self._awaited = {}
             return
         shard = self.shard or self._begin(role.leader_epoch)
-        if shard.state is ShardState.ACTIVE:
+        if shard.state is ACTIVE:
             shard.committed(role.high_watermark)
         elif shard.state is ShardState.LOADING and self._is_loaded(role.high_watermark):
             self._activate(shard, role.high_watermark)
@@ -93,7 +93,7 @@ class LedPartition(Generic[M]):
         shard = self.shard
         if shard is None:
             raise WireError(ErrorCode.NOT_COORDINATOR)
-        if shard.state is not ShardState.ACTIVE:
+        if shard.state is not ACTIVE:
             raise WireError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         return shard
 

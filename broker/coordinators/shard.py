@@ -36,7 +36,7 @@ from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeVar
 
 import msgspec
 
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.replicated.answers import Decision, Waiter, as_coordinator_error
 from barnabas.replicated.records import CoordinatorRecord
 from barnabas.replicated.runtime import Log, Machine, Runtime
@@ -100,7 +100,7 @@ class ShardState(Enum):
     CLOSED = auto()
 
 
-_ACTIVE: Final = ShardState.ACTIVE
+ACTIVE: Final = ShardState.ACTIVE
 """Each request asks for this several times, and Python 3.11 is slow to find a member of an enum."""
 
 
@@ -136,11 +136,10 @@ class Shard(Generic[M]):
         self._environment: Final = environment
         self._broken: Final = broken
         self._runtime: Final = Runtime(machine, end, not_leader=_not_coordinator)
-        self._invariants: Final = _Invariants(self._break)
         self._due: Final = DueDecisions(
             environment.timers, environment.clock, self._next_deadline, self._decide_what_is_due
         )
-        self._woke_at = environment.timers.woke_at
+        self._woke_at = environment.timers.woke_at(environment.clock())
         self._appending = False
         self._high_watermark = 0
 
@@ -150,7 +149,7 @@ class Shard(Generic[M]):
     @property
     def active(self) -> bool:
         """Whether it serves requests."""
-        return self.state is _ACTIVE
+        return self.state is ACTIVE
 
     @property
     def waiting(self) -> int:
@@ -162,64 +161,72 @@ class Shard(Generic[M]):
     def replay(self, records: Sequence[CoordinatorRecord], last_offset: int) -> None:
         """Replay records from the log. They count as committed here, because the shard serves only when they are."""
         if records and self.state is ShardState.LOADING:
-            with self._invariants:
+            try:
                 self._runtime.replay_committed(records, last_offset, self.leader_epoch)
+            except Exception as error:  # noqa: BLE001 - `_break` logs it
+                self._break(error)
 
     def activate(self, high_watermark: int, awaited: Mapping[Hashable, float] | None = None) -> None:
         """The whole log was replayed and is committed: begin to serve. `awaited` is passed to `goes_on`."""
         self.state = ShardState.ACTIVE
         self._high_watermark = high_watermark
         self._runtime.lead(self.leader_epoch)
-        with self._invariants:
+        try:
             self.machine.loaded(self._environment.clock(), self._environment.clock_ms())
             if awaited:
                 self.machine.goes_on(awaited, self._environment.clock())
             self._due.look()
+        except Exception as error:  # noqa: BLE001 - `_break` logs it
+            self._break(error)
 
     # Serving
 
-    def submit(self, decide: Callable[[M, float, int], Decision], waiter: Waiter | None = None) -> None:
+    def submit(self, decide: Callable[[M, float, int], Decision], waiter: Waiter | None = None) -> bool:
         """Decide, append and replay. The answers are sent once everything is committed.
 
         `decide` gets the machine, the time in seconds, and the wall clock in ms. If it or the append raises a
-        `WireError`, `waiter` gets it. The decision may answer `waiter`, or leave it waiting in the machine.
+        `WireError`, `waiter` gets it. The decision may answer `waiter`, or leave it waiting in the machine. Returns
+        False if the decision has failed already.
         """
-        if self.state is not _ACTIVE:
-            if waiter is not None:
-                waiter.fail(_not_coordinator())
-            return
-        self._submit(_Pending(waiter), decide)
-
-    def _submit(self, pending: _Pending, decide: Callable[[M, float, int], Decision]) -> None:
-        environment = self._environment
-
-        def made() -> Decision:
-            decision = decide(self.machine, environment.clock(), environment.clock_ms())
-            pending.answers = decision.reply
-            return decision
-
-        with self._invariants:
-            self._notice_standstill()
-            self._appending = True
-            self._runtime.submit(made, pending.finish)
-            self._appending = False
-            if not self._runtime.leading:
-                self._break(None)
+        pending, environment, runtime = _Pending(waiter), self._environment, self._runtime
+        if self.state is not ACTIVE:
+            pending.fail(_not_coordinator())
+            return False
+        try:
+            now = environment.clock()
+            if (woke_at := environment.timers.woke_at(now)) != self._woke_at:
+                self._woke_at = woke_at
+                self.machine.woke(woke_at)
+            try:
+                decision = decide(self.machine, now, environment.clock_ms())
+            except WireError as refusal:
+                pending.fail(without_frames(refusal))  # its frames would hold the waiter, which may keep the error
             else:
-                self._runtime.commit(self._high_watermark - 1)
+                pending.answers, self._appending = decision.reply, True
+                still_leads = runtime.carry_out(decision, pending.finish)
+                self._appending = False
+                if still_leads:
+                    runtime.commit(self._high_watermark - 1)
+                else:
+                    self._break(None)
             self._due.look()
+        except Exception as error:  # noqa: BLE001 - `_break` logs it
+            self._break(error)
         if not pending.done:
-            if self.state is ShardState.CLOSED:
-                pending.fail(_not_coordinator())
-            else:
+            if self.state is ACTIVE:
                 environment.waiting.add(pending, environment.write_timeout)
+            else:
+                pending.fail(_not_coordinator())
+        return not pending.failed
 
     def committed(self, high_watermark: int) -> None:
         """The partition's high watermark has moved: send the answers that waited for it."""
         self._high_watermark = high_watermark
-        if not self._appending and self.state is _ACTIVE:
-            with self._invariants:
+        if not self._appending and self.state is ACTIVE:
+            try:
                 self._runtime.commit(high_watermark - 1)
+            except Exception as error:  # noqa: BLE001 - `_break` logs it
+                self._break(error)
 
     def close(self, error: WireError | None = None) -> None:
         """Stop serving, and send an error to all waiters."""
@@ -228,10 +235,12 @@ class Shard(Generic[M]):
         self.state = ShardState.CLOSED
         self._due.stop()
         error = error or _not_coordinator()
-        with self._invariants:
+        try:
             self._runtime.resign(error)
             for waiter in self.machine.closed():
                 waiter.fail(error)
+        except Exception as bug:  # noqa: BLE001 - `_break` logs it
+            self._break(bug)
 
     def _break(self, error: Exception | None) -> None:
         """The shard cannot go on. `error` is None if the log failed, which was reported already."""
@@ -246,39 +255,14 @@ class Shard(Generic[M]):
     # Deadlines
 
     def _next_deadline(self) -> float:
-        deadline = inf
-        if self.state is _ACTIVE:
-            with self._invariants:
-                deadline = self.machine.next_deadline()
-        return deadline
+        try:
+            return self.machine.next_deadline() if self.state is ACTIVE else inf
+        except Exception as error:  # noqa: BLE001 - `_break` logs it
+            self._break(error)
+            return inf
 
     def _decide_what_is_due(self) -> bool:
-        pending = _Pending(None)
-        self._submit(pending, lambda machine, now, now_ms: machine.handle_deadline(now, now_ms))
-        return not pending.failed
-
-    def _notice_standstill(self) -> None:
-        woke_at = self._environment.timers.woke_at
-        if woke_at != self._woke_at:
-            self._woke_at = woke_at
-            self.machine.woke(woke_at)
-
-
-class _Invariants:
-    """Used for each call of the machine, and for each answer. An exception there is a bug, and closes the shard."""
-
-    __slots__ = ("_broken",)
-
-    def __init__(self, broken: Callable[[Exception], None]) -> None:
-        self._broken = broken
-
-    def __enter__(self) -> None: ...
-
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: object) -> bool:
-        if not isinstance(error, Exception):
-            return False
-        self._broken(error)
-        return True
+        return self.submit(lambda machine, now, now_ms: machine.handle_deadline(now, now_ms))
 
 
 class _Pending:

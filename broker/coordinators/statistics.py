@@ -100,8 +100,8 @@ class GroupStatistics:
 
     def __call__(self, event: GroupEvent) -> None:
         match event:
-            case OffsetsCommitted(count=count):
-                self.committed += count
+            case OffsetsCommitted():
+                self.committed += event.count
             case Rebalanced(group_id, kind, epoch, members):
                 self.rebalances[kind] += 1
                 log.info("group rebalanced", group=group_id, type=kind, epoch=epoch, members=members)

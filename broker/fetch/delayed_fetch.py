@@ -1,6 +1,6 @@
 """One Fetch request, from its first check of the partitions to its answer.
 
-A fetch checks the changed partitions of its session, and works out the answer for each (`_Look`). It does not read from
+A fetch checks the changed partitions of its session, and finds the records of each (`_Look`). It does not read from
 the disk yet. It is answered at once if it may not wait, if there is enough to send, or if the client must know
 something: an error, a diverging epoch, or a better replica to read from. Otherwise it waits. When one of its partitions
 changes, the fetch checks that partition again.
@@ -20,6 +20,7 @@ change while a fetch checks them, and need another check before their answer is 
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -53,43 +54,68 @@ PartitionData = FetchResponse.PartitionData
 _SENDFILE_BYTES: Final = 64 * 1024
 _FIRST_VERSION_WITH_STORAGE_ERROR: Final = 6
 _NOTHING: Final = memoryview(b"")
+_NOT_DIVERGING: Final = FetchResponse.EpochEndOffset()
+_NO_LEADER: Final = FetchResponse.LeaderIdAndEpoch()
+_NO_SNAPSHOT: Final = FetchResponse.SnapshotId()
+"""All answers share these three, so they are never changed."""
+_UNKNOWN_TOPIC: Final = (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
 _log: Final = get_logger("barnabas.broker.fetch")
 
 
-class _Look(msgspec.Struct):
+class _Look(msgspec.Struct, gc=False):
     """The result of checking one partition."""
 
     asked: SessionPartition
-    data: PartitionData
+    partition: Partition | None = None
+    """None if the fetch is refused, so that the client learns no offsets."""
     records: LogSlice | None = None
-    quiet: bool = False
-    urgent: bool = False
-    is_held_back: bool = False
     aborted: list[AbortedTransaction] | None = None
+    error: int = 0
+    quiet: bool = False
+    """Whether there is nothing to report until the partition says so, or a throttle does."""
+    diverging: tuple[int, int] | None = None
+    preferred_replica: int = -1
 
 
-class PendingFetch(msgspec.Struct, eq=False):
-    """See the module's text. The reply is called once, with an answer that has its records."""
+class PendingFetch:
+    """See the module's text. `reply` is called once, with an answer that has its records."""
 
-    _host: FetchHost[PendingFetch]
-    _context: FetchContext
-    _params: FetchParams
-    _reply: Callable[[FetchResponse], None] | None
-    _looks: list[_Look] = msgspec.field(default_factory=list)
-    _bytes: int = 0
-    _limited: int = 0  # bytes that count against a throttle
-    _held_back: int = 0  # partitions that a throttle left without records
-    _downloads: bool = False  # whether a partition waits for the bucket
-    _loads: list[Work] = msgspec.field(default_factory=list)  # not empty while a thread loads them
-    _is_waiting: bool = False
-    _is_late: bool = False
-    _overtime: bool = False
-    _urgent: bool = False
-    _lost: int = 0
-    _queued: bool = False
-    done: bool = False
-    deadline: float = 0.0
+    __slots__ = (
+        "_bytes",
+        "_context",
+        "_downloads",
+        "_held_back",
+        "_host",
+        "_is_late",
+        "_is_waiting",
+        "_limited",
+        "_loads",
+        "_lost",
+        "_overtime",
+        "_params",
+        "_queued",
+        "_reply",
+        "_urgent",
+        "deadline",
+        "done",
+    )
+
+    def __init__(
+        self,
+        host: FetchHost[PendingFetch],
+        context: FetchContext,
+        params: FetchParams,
+        reply: Callable[[FetchResponse], None],
+    ) -> None:
+        self._host: Final = host
+        self._context: Final = context
+        self._params: Final = params
+        self._reply: Callable[[FetchResponse], None] | None = reply
+        self._loads: list[Work] = []  # not empty while a thread loads them
+        self._is_late = params.max_wait <= 0
+        self._is_waiting = self._overtime = self._queued = self.done = False
+        self.deadline = 0.0
 
     # Waiting
 
@@ -100,21 +126,25 @@ class PendingFetch(msgspec.Struct, eq=False):
         if self._params.from_follower and session.fetcher_epoch != self._params.replica_epoch:
             session.fetcher_epoch = self._params.replica_epoch
             session.look_at_all()
-        self._is_late = self._params.max_wait <= 0
         self._decide()
 
     def _decide(self) -> None:
         if self.done or self._loads:
             return
-        self._look()
+        looks = self._look()
         if self._loads:
             self._host.load_then(self._loads, self._loaded)
-        elif self._is_enough():
-            self._answer()
+        elif (
+            self._urgent
+            or self._bytes >= self._params.min_bytes
+            or self._lost == len(self._context.session.partitions)
+            or (self._bytes and any(map(_ends_with_its_segment, looks)))
+        ):
+            self._answer(looks)
         elif self._is_late:
-            self._answer_or_await_downloads()
+            self._answer_or_await_downloads(looks)
         else:
-            self._watch_all()
+            self._watch_all(looks)
             if not self._is_waiting:
                 self._is_waiting = True
                 self._host.wait(self, self._params.max_wait)
@@ -140,48 +170,42 @@ class PendingFetch(msgspec.Struct, eq=False):
 
     def answer_now(self) -> None:
         self._loads = []  # a thread may be using the list
-        self._look()
-        self._answer()
+        self._answer(self._look())
 
-    def _answer_or_await_downloads(self) -> None:
+    def _answer_or_await_downloads(self, looks: list[_Look]) -> None:
         """An answer without any records waits for the bucket until `remote.fetch.max.wait.ms` have passed in all."""
         if self._downloads and not (self._bytes or self._urgent or self._overtime):
             left = remote_logs_or_error(self._host.remote).fetch_wait - max(self._params.max_wait, 0.0)
             if left > 0:
                 self._overtime, self._is_waiting, self._is_late = True, True, False
                 self._params.min_bytes = 1
-                self._watch_all()
+                self._watch_all(looks)
                 self._host.wait(self, left)
                 return
-        self._answer()
+        self._answer(looks)
 
-    def _is_enough(self) -> bool:
-        session = self._context.session
-        return self._urgent or self._bytes >= self._params.min_bytes or self._lost == len(session.partitions)
-
-    def _watch_all(self) -> None:
-        """Watch all partitions, including those with too few records, because more may come."""
-        for look in self._looks:
-            partition = look.asked.partition
-            if partition is not None and not look.is_held_back:
-                partition.readers.watch(look.asked, from_follower=self._params.from_follower)
-        self._looks = []  # the next check creates them again
+    def _watch_all(self, looks: list[_Look]) -> None:
+        """Watch also the partitions with too few records, because more may come."""
+        for look in looks:
+            if not look.quiet and (partition := look.asked.partition) is not None:
+                partition.readers.watch(look.asked, self._params.from_follower)
 
     # Checking
 
-    def _look(self) -> None:
+    def _look(self) -> list[_Look]:
         """Check the changed partitions, within the size limits."""
-        params = self._params
+        params, looks = self._params, []
         allowed = None if params.quota is None else params.quota()
-        most = params.max_bytes if allowed is None else min(params.max_bytes, allowed)
-        left, first = most, allowed != 0
-        self._looks, self._urgent, self._lost = [], False, 0
-        self._limited = self._held_back = 0
-        self._downloads = False
+        left = params.max_bytes if allowed is None or params.max_bytes < allowed else allowed
+        first, size = allowed != 0, 0
+        self._urgent = False
+        self._lost = 0  # partitions whose topic is unknown
+        self._limited = 0  # bytes that count against a throttle
+        self._held_back = 0  # partitions that a throttle left without records
+        self._downloads = False  # whether a partition waits for the bucket
         for asked in self._context.session.to_look_at():
             asked.has_changed = False
-            look = _Look(asked, PartitionData(partition_index=asked.index, high_watermark=-1, records=_NOTHING))
-            self._looks.append(look)
+            looks.append(look := _Look(asked))
             try:
                 if params.may_read is not None and not params.may_read(asked.topic):
                     raise WireError(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
@@ -189,14 +213,16 @@ class PendingFetch(msgspec.Struct, eq=False):
                 if partition is None or partition.error:
                     asked.partition = None
                     asked.partition = partition = self._host.find(asked.topic, asked.index)
-                room = asked.max_bytes if asked.max_bytes < left else left
+                look.partition, room = partition, asked.max_bytes if asked.max_bytes < left else left
                 self._look_at(partition, asked, look, room, first)
-                if allowed is not None and look.records is not None and _may_be_cut(look.records, room):
-                    look.records = whole_batches(look.records)
-                if params.read_committed and look.records is not None and look.aborted is None:
-                    look.aborted = without_waiting(partition.log.aborted_transactions, asked.fetch_offset, look.records)
+                if look.records is not None:
+                    if allowed is not None and _may_be_cut(look.records, room):
+                        look.records = whole_batches(look.records)
+                    if params.read_committed and look.records is not None and look.aborted is None:
+                        look.aborted = partition.log.aborted_transactions(asked.fetch_offset, look.records, waits=False)
             except WouldBlock as blocked:
-                self._put_off(look, blocked.work)
+                self._loads.append(blocked.work)  # if the fetch must be answered before that ends, it sends nothing
+                look.records, look.quiet = None, False
             except WireError as error:
                 self._refuse(look, error.code)
             except CorruptIndex:
@@ -205,33 +231,25 @@ class PendingFetch(msgspec.Struct, eq=False):
                 self._host.storage_failed(error)
                 self._refuse(look, ErrorCode.KAFKA_STORAGE_ERROR)
             if look.records is not None:
-                first = False
+                first, size = False, size + look.records.size
                 left = left - look.records.size if left > look.records.size else 0
-        self._bytes = most - left if left else sum(look.records.size for look in self._looks if look.records)
-        if allowed is not None and self._bytes >= allowed // 2:
+        self._bytes = size
+        if allowed is not None and size >= allowed // 2:
             self._urgent = True  # the quota may never allow `min_bytes`, and whole batches seldom fill it exactly
-
-    def _put_off(self, look: _Look, load: Work) -> None:
-        """If the fetch must be answered before the load has ended, the partition has nothing to send yet."""
-        assert look.asked.partition is not None
-        self._loads.append(load)
-        look.records, look.quiet = None, False
-        self._describe(look.asked.partition, look)
+        return looks
 
     def _refuse(self, look: _Look, error: ErrorCode) -> None:
         """A topic that does not exist (yet) and known damage are reported only when the fetch is answered anyway,
         because some clients ask again at once. Other errors end the wait.
         """
-        lost = error in (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-        self._lost += lost
         partition = look.asked.partition
         if partition is not None and not self._params.from_follower:
             partition.statistics.refused_fetches += error != ErrorCode.NOT_LEADER_OR_FOLLOWER
-        look.records = None
-        if not lost:
-            self._urgent |= error != ErrorCode.CORRUPT_MESSAGE
-            look.data.aborted_transactions = None
-        look.data.error_code = self._for_version(error)
+        if error in _UNKNOWN_TOPIC:
+            self._lost += 1
+        elif error != ErrorCode.CORRUPT_MESSAGE:
+            self._urgent = True
+        look.partition, look.records, look.quiet, look.error = None, None, False, self._for_version(error)
 
     def _for_version(self, error: ErrorCode) -> ErrorCode:
         if error == ErrorCode.KAFKA_STORAGE_ERROR and self._params.version < _FIRST_VERSION_WITH_STORAGE_ERROR:
@@ -239,57 +257,69 @@ class PendingFetch(msgspec.Struct, eq=False):
         return error
 
     def _look_at(self, partition: Partition, asked: SessionPartition, look: _Look, max_bytes: int, first: bool) -> None:
-        params, data = self._params, look.data
+        params, log, offset = self._params, partition.log, asked.fetch_offset
         partition.check(asked.current_leader_epoch, leader_only=params.leader_only)
-        if partition.leader is None and self._host.needs_leader(partition, asked.fetch_offset):
-            raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        if params.rack and not params.leader_only and partition.leader is not None:
-            preferred = self._host.preferred_replica(partition, params.rack, asked.fetch_offset)
+        role = partition.leader
+        if role is None:
+            if self._host.needs_leader(partition, offset):
+                raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        elif params.rack and not params.leader_only:
+            preferred = self._host.preferred_replica(partition, params.rack, offset)
             if preferred is not None:
-                self._describe(partition, look)
-                data.preferred_read_replica, data.aborted_transactions = preferred, None
-                look.urgent = self._urgent = True
+                look.preferred_replica, self._urgent = preferred, True
                 return
-        diverging = diverging_epoch(partition.log, asked.last_fetched_epoch, asked.fetch_offset)
-        if diverging is not None:
-            self._describe(partition, look)
-            data.diverging_epoch.epoch, data.diverging_epoch.end_offset = diverging
-            data.aborted_transactions = None
-            look.urgent = self._urgent = True
+        if asked.last_fetched_epoch >= 0 and (diverging := diverging_epoch(log, asked.last_fetched_epoch, offset)):
+            look.diverging, self._urgent = diverging, True
             return
-        log, offset = partition.log, asked.fetch_offset
         if params.from_follower:
             limit = log.log_end_offset
+        elif params.read_committed and log.producers.unstable.first is not None:
+            limit = partition.last_stable_offset
         else:
-            limit = partition.last_stable_offset if params.read_committed else partition.high_watermark
+            limit = (role or partition.follower).high_watermark
         try:
             # After the limit no more records are looked for, but the offset may still be out of the log's range.
-            look.records = without_waiting(log.locate, offset, max_bytes, limit, first)
+            records = look.records = log.locate(offset, max_bytes, limit, first, waits=False)
         except WireError:
             if not is_remote(partition, offset):
                 raise
             self._look_in_bucket(partition, look, max_bytes, limit, first)
             return
-        if look.records is not None and look.records.is_damaged:
+        if records is not None and records.is_damaged:
             raise WireError(ErrorCode.CORRUPT_MESSAGE)
-        if params.from_follower and asked.named:
-            self._note_follower(partition, asked)
+        if params.from_follower:
+            limit = self._look_for_follower(partition, look, max_bytes, first)
+        if offset >= limit:
+            look.quiet = True
+            if partition.is_doubtful and not params.from_follower:
+                look.error = ErrorCode.NOT_LEADER_OR_FOLLOWER  # reported when the wait ends, so that clients pause
+            partition.readers.watch(asked, params.from_follower)
+
+    def _look_for_follower(self, partition: Partition, look: _Look, max_bytes: int, first: bool) -> int:
+        """Note the follower's position, and apply its throttle. Returns the end of the log that `look` has seen."""
+        params, asked, log = self._params, look.asked, partition.log
+        limit = log.log_end_offset
+        if asked.named:
+            change = partition.follower_fetched(
+                params.replica_id,
+                params.replica_epoch,
+                asked.fetch_offset,
+                asked.log_start_offset,
+                self._host.clock(),
+                leader_epoch=asked.current_leader_epoch,
+            )
+            asked.named = False
+            if change is not None:
+                self._host.change_isr(partition, change)
             if limit < log.log_end_offset:
                 # The follower's position moved the high watermark, and in response a client has written here.
                 limit = log.log_end_offset
-                look.records = without_waiting(log.locate, offset, max_bytes, limit, first)
-        self._describe(partition, look)
-        if params.from_follower and data.log_start_offset > max(asked.log_start_offset, asked.told_log_start_offset):
+                look.records = log.locate(asked.fetch_offset, max_bytes, limit, first, waits=False)
+        if log.log_start_offset > asked.log_start_offset and log.log_start_offset > asked.told_log_start_offset:
             self._urgent = True  # a client may wait until all replicas have deleted records
-        if params.from_follower and (throttle := self._limit(partition)) is not None:
+        if look.records is not None and (throttle := self._limit(partition)) is not None:
             self._slow_down(asked, look, max_bytes, throttle)
-        look.quiet = offset >= limit or look.is_held_back
-        if offset >= limit:
-            if partition.is_doubtful and not params.from_follower:
-                data.error_code = (
-                    ErrorCode.NOT_LEADER_OR_FOLLOWER
-                )  # reported when the wait times out, so that clients do not retry at once
-            partition.readers.watch(asked, from_follower=params.from_follower)
+        return limit
 
     def _look_in_bucket(self, partition: Partition, look: _Look, max_bytes: int, limit: int, first: bool) -> None:
         if self._params.from_follower:
@@ -303,16 +333,15 @@ class PendingFetch(msgspec.Struct, eq=False):
         except NotDownloaded as missing:
             self._downloads = True
             if missing.failure is not None:  # reported when the wait ends, so that clients do not retry at once
-                look.data.error_code = self._for_version(ErrorCode.KAFKA_STORAGE_ERROR)
+                look.error = self._for_version(ErrorCode.KAFKA_STORAGE_ERROR)
         if records is not None:
             look.records, look.aborted = records, records.aborted
             self._urgent = True  # the end of a range may be less than `min_bytes`, and waiting would add nothing
-        self._describe(partition, look)
 
     def _limit(self, partition: Partition) -> Throttle | None:
         """The throttle for the records that this follower gets, or None. In-sync replicas are never throttled."""
         role, replica_id = partition.leader, self._params.replica_id
-        if not self._params.from_follower or role is None or replica_id in role.isr.committed:
+        if role is None or replica_id in role.isr.committed:
             return None
         return self._host.throttles.for_sending(partition, replica_id)
 
@@ -323,44 +352,18 @@ class PendingFetch(msgspec.Struct, eq=False):
             return
         pause, room = throttle.pause(self._host.clock()), throttle.portion - self._limited
         if pause > 0 or room <= 0:
-            look.records = None
-            look.is_held_back = True
+            look.records, look.quiet = None, True
             self._host.look_later(asked, later(pause, self._held_back))
             self._held_back += 1
             return
         if records.size > room:
             log = partition.log
-            look.records = without_waiting(
-                log.locate, asked.fetch_offset, min(max_bytes, room), log.log_end_offset, True
-            )
+            look.records = log.locate(asked.fetch_offset, min(max_bytes, room), log.log_end_offset, waits=False)
         self._limited += 0 if look.records is None else look.records.size
-
-    def _note_follower(self, partition: Partition, asked: SessionPartition) -> None:
-        params = self._params
-        change = partition.follower_fetched(
-            params.replica_id,
-            params.replica_epoch,
-            asked.fetch_offset,
-            asked.log_start_offset,
-            self._host.clock(),
-            leader_epoch=asked.current_leader_epoch,
-        )
-        asked.named = False
-        if change is not None:
-            self._host.change_isr(partition, change)
-
-    def _describe(self, partition: Partition, look: _Look) -> None:
-        data = look.data
-        data.high_watermark = partition.high_watermark
-        data.last_stable_offset = partition.last_stable_offset
-        data.log_start_offset = partition.log.log_start_offset
-        if self._params.from_follower and look.asked.fetch_offset < partition.log.removed_below:
-            data.removed_below = partition.log.removed_below
-        data.aborted_transactions = [] if self._params.read_committed else None
 
     # Answering
 
-    def _answer(self) -> None:
+    def _answer(self, looks: list[_Look]) -> None:
         self.done = True
         context, session = self._context, self._context.session
         if session.waiter is self:
@@ -374,20 +377,19 @@ class PendingFetch(msgspec.Struct, eq=False):
         reads: list[tuple[PartitionData, LogSlice]] = []
         answer: FetchResponse.FetchableTopicResponse | None = None
         last_topic: TopicKey | None = None
-        for look in self._looks:
-            asked, records = look.asked, look.records
-            if records is not None and look.aborted and self._params.read_committed:
-                _add_aborted(look)
-            size = 0 if records is None else records.size
-            if size and asked.partition:
-                self._count(asked.partition, size)
-            if records is not None and not self._take(look.data, records):
-                reads.append((look.data, records))
+        for look in looks:
+            asked, partition, records, size = look.asked, look.partition, look.records, 0
+            data = _refusal(look) if partition is None else self._describe(partition, look)
+            if records is not None and partition is not None:
+                if size := records.size:
+                    self._count(partition, size)
+                if not self._take(data, records):
+                    reads.append((data, records))
             if session.tell(
                 asked,
-                look.data,
+                data,
                 records_size=size,
-                urgent=look.urgent,
+                urgent=look.diverging is not None or look.preferred_replica >= 0,
                 quiet=look.quiet and not asked.has_changed,
                 incremental=context.is_incremental,
             ):
@@ -395,13 +397,37 @@ class PendingFetch(msgspec.Struct, eq=False):
                     last_topic = asked.topic
                     answer = _topic_answer(asked.topic)
                     response.responses.append(answer)
-                answer.partitions.append(look.data)
+                answer.partitions.append(data)
         response.session_id = context.finish(self._host.clock())
-        self._looks = []
         if reads:
-            self._host.read_then(reads, lambda: self._finish(response))
+            self._host.read_then(reads, partial(self._finish, response))
         else:
             self._finish(response)
+
+    def _describe(self, partition: Partition, look: _Look) -> PartitionData:
+        """The partition's answer, without its records."""
+        log, high_watermark = partition.log, (partition.leader or partition.follower).high_watermark
+        data = PartitionData(
+            partition_index=look.asked.index,
+            error_code=look.error,
+            high_watermark=high_watermark,
+            last_stable_offset=high_watermark if log.producers.unstable.first is None else partition.last_stable_offset,
+            log_start_offset=log.log_start_offset,
+            diverging_epoch=_NOT_DIVERGING,
+            current_leader=_NO_LEADER,
+            snapshot_id=_NO_SNAPSHOT,
+            aborted_transactions=None,
+            preferred_read_replica=look.preferred_replica,
+            records=_NOTHING,
+        )
+        if log.removed_below and self._params.from_follower and look.asked.fetch_offset < log.removed_below:
+            data.removed_below = log.removed_below
+        if look.diverging is not None:
+            epoch, end_offset = look.diverging
+            data.diverging_epoch = FetchResponse.EpochEndOffset(epoch=epoch, end_offset=end_offset)
+        elif self._params.read_committed and look.preferred_replica < 0:
+            data.aborted_transactions = _aborted(look.aborted) if look.aborted and look.records is not None else []
+        return data
 
     def _count(self, partition: Partition, size: int) -> None:
         """This many bytes of records are sent."""
@@ -437,16 +463,34 @@ class PendingFetch(msgspec.Struct, eq=False):
             reply(response)
 
 
+def _ends_with_its_segment(look: _Look) -> bool:
+    """An answer has the records of only one segment, so waiting adds none to those of a complete one."""
+    partition = look.partition
+    if partition is None or look.records is None or partition.error:
+        return False
+    return look.asked.fetch_offset < partition.log.active.base_offset <= partition.high_watermark
+
+
 def _may_be_cut(records: LogSlice, room: int) -> bool:
     """Only the limit cuts a batch of the local log. A range of the bucket may end anywhere."""
     return records.size >= room or isinstance(records, RemoteRecords)
 
 
-def _add_aborted(look: _Look) -> None:
+def _refusal(look: _Look) -> PartitionData:
+    return PartitionData(
+        partition_index=look.asked.index,
+        error_code=look.error,
+        high_watermark=-1,
+        aborted_transactions=[] if look.error in _UNKNOWN_TOPIC else None,
+        records=_NOTHING,
+    )
+
+
+def _aborted(transactions: list[AbortedTransaction]) -> list[FetchResponse.AbortedTransaction]:
     """The client must skip the records of these transactions."""
-    look.data.aborted_transactions = [
+    return [
         FetchResponse.AbortedTransaction(producer_id=each.producer_id, first_offset=each.first_offset)
-        for each in look.aborted or ()
+        for each in transactions
     ]
 
 

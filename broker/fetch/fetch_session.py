@@ -291,12 +291,8 @@ class FetchContext(msgspec.Struct, eq=False):
     cache: FetchSessionCache
     session: FetchSession
     request_epoch: int
-    keeps: bool
-
-    @property
-    def is_incremental(self) -> bool:
-        """Whether partitions without changes are left out of the answer."""
-        return self.request_epoch > INITIAL_EPOCH and self.session.id != NO_SESSION
+    is_incremental: bool = False
+    """Whether partitions without changes are left out of the answer."""
 
     def check_epoch(self) -> None:
         """INVALID_FETCH_SESSION_EPOCH if another fetch has used the session since.
@@ -309,7 +305,7 @@ class FetchContext(msgspec.Struct, eq=False):
     def finish(self, now: float) -> int:
         """The answer is complete: keep the session if there is room. Returns the session id for the answer."""
         session = self.session
-        if self.keeps:
+        if self.request_epoch == INITIAL_EPOCH:
             self.cache.maybe_keep(session, now)
         if session.id == NO_SESSION:
             session.let_go()
@@ -362,7 +358,7 @@ class FetchSessionCache:
                 self.remove(session_id)
             session = FetchSession(privileged=privileged, uses_topic_ids=uses_topic_ids, owner=owner)
             _update(session, wanted, ())
-            return FetchContext(self, session, epoch, keeps=epoch == INITIAL_EPOCH)
+            return FetchContext(self, session, epoch)
         if kept is None:
             raise WireError(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
         if kept.epoch != epoch:
@@ -374,12 +370,10 @@ class FetchSessionCache:
         _update(kept, wanted, forgotten)
         if not kept.partitions:
             self.remove(session_id)
-            return FetchContext(
-                self, FetchSession(privileged=privileged, uses_topic_ids=uses_topic_ids), epoch, keeps=False
-            )
+            return FetchContext(self, FetchSession(privileged=privileged, uses_topic_ids=uses_topic_ids), epoch)
         kept.epoch = next_epoch(epoch)
         self._touch(kept, now)
-        return FetchContext(self, kept, epoch, keeps=False)
+        return FetchContext(self, kept, epoch, is_incremental=True)
 
     def maybe_keep(self, session: FetchSession, now: float) -> None:
         """Keep the session and give it an id, if there is room or another session can be removed."""

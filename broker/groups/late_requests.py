@@ -45,7 +45,7 @@ class LateRequests:
             if (member_id := self._abandoned.find(request.connection, request.body)) is not None:
                 group_id = request.body.group_id
                 self._submit(group_id, lambda machine, now, _: machine.abandoned(group_id, member_id, now))
-            if self._coordinators.woke_lately:
+            if self._coordinators.woke_lately():
                 self._note(request.connection, request.body.group_id, request.body.member_id)
             elif self._heard:
                 self._heard.clear()
@@ -58,7 +58,7 @@ class LateRequests:
             connection.on_close(partial(self._closed, group_id, member_id))
 
     def _closed(self, group_id: str, member_id: str, connection: Connection) -> None:
-        if self._coordinators.woke_lately and self._heard.get((group_id, member_id)) is connection:
+        if self._coordinators.woke_lately() and self._heard.get((group_id, member_id)) is connection:
             del self._heard[group_id, member_id]
             self._submit(group_id, lambda machine, now, _: machine.lost(group_id, member_id, now))
 

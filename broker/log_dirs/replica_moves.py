@@ -191,7 +191,7 @@ class ReplicaMoves:
         space, target = self._manager.disk_space, future.target
         needed = max(partition.log.size - future.size, size)
         room = space.copy_room(target.disk, needed=needed)
-        if room >= needed and space.may_write(target.disk, size):
+        if room >= needed and space.may_write(target.disk, size, self._manager.clock()):
             return True
         del self._targets[partition]
         log.error(

@@ -53,19 +53,27 @@ def roomiest(rooms: Mapping[T, float], share: float) -> list[T]:
 class Room:
     """The free space on one disk, as last measured. A core; sizes are in bytes, times in seconds."""
 
-    __slots__ = ("_configured", "_look_at", "_look_below", "free", "kept_free")
+    __slots__ = ("_ample", "_configured", "_look_at", "_look_below", "free", "kept_free")
 
     def __init__(self, configured: int | None) -> None:
         """`configured`: the bytes to keep free. None means 1 GiB, or 5 % of a small disk."""
         self._configured: Final = configured
         self._look_at = 0.0
-        self._look_below = 0
+        self._look_below = self._ample = 0
         self.free = 0
         self.kept_free = 0
 
     def must_look(self, size: int, now: float, *, by_client: bool) -> bool:
         """Whether to ask the disk again: the last answer is old, or says that this much does not fit."""
         return now >= self._look_at or self.free < self._look_below or not self.fits(size, by_client=by_client)
+
+    def take(self, size: int, now: float) -> bool:
+        """Count this much as written, if any writer may write it without asking the disk. Returns whether it may."""
+        free = self.free - size
+        if free < self._ample or now >= self._look_at:
+            return False
+        self.free = free
+        return True
 
     def seen(self, total: int, free: int, now: float) -> None:
         """Record a new measurement of the disk."""
@@ -75,6 +83,7 @@ class Room:
         )
         self._look_at = now + _LOOK_SECONDS
         self._look_below = free - free // _NEIGHBOURS
+        self._ample = max(self._look_below, self.kept_free)
 
     def fits(self, size: int, *, by_client: bool) -> bool:
         """Whether this much may be written, by a client or by the cluster itself."""
@@ -105,22 +114,15 @@ class DiskSpace:
         self._min_free = min_free
         self._rooms.clear()
 
-    def may_write(self, disk: Disk, size: int, *, by_client: bool = False) -> bool:
+    def may_write(self, disk: Disk, size: int, now: float, by_client: bool = False) -> bool:
         """Whether this many bytes may be written now. If so, they are counted as written."""
-        if self.surely_fits(disk, size, by_client=by_client):
+        room = self._rooms.get(disk.directory)
+        if room is not None and room.take(size, now):
             return True
         fits = self.has_room(disk, size, by_client=by_client)
         if fits:
             self._rooms[disk.directory].wrote(size)
         return fits
-
-    def surely_fits(self, disk: Disk, size: int, *, by_client: bool) -> bool:
-        """Like `may_write`, but False if the disk would have to be asked again."""
-        room = self._rooms.get(disk.directory)
-        if room is None or room.must_look(size, self._clock(), by_client=by_client):
-            return False
-        room.wrote(size)
-        return True
 
     def has_room(self, disk: Disk, size: int, *, by_client: bool = False) -> bool:
         """Whether this many bytes may be written now."""
@@ -178,14 +180,11 @@ class DiskSpace:
         room.seen(total, free, 0.0)
         return room.for_copies
 
-    def check(self, disk: Disk, size: int, *, by_client: bool = False) -> None:
-        """Raise the WireError for a write that there is no room for."""
-        if not self.may_write(disk, size, by_client=by_client):
-            raise WireError(
-                ErrorCode.NOT_ENOUGH_REPLICAS,
-                f"{disk.directory} is almost full ({self._rooms[disk.directory].free} bytes are free): nothing was"
-                " written, try again",
-            )
+    def refusal(self, disk: Disk) -> WireError:
+        """The error for a write that `may_write` has not allowed."""
+        free = self._rooms[disk.directory].free
+        text = f"{disk.directory} is almost full ({free} bytes are free): nothing was written, try again"
+        return WireError(ErrorCode.NOT_ENOUGH_REPLICAS, text)
 
     def is_full(self, total: int, free: int) -> bool:
         """Whether a disk with this much free space refuses clients' records."""

@@ -44,7 +44,10 @@ class LogFlusher:
         self._held: dict[Partition, Callable[[], None]] = {}
 
     def appended(self, partition: Partition, now_ms: int) -> None:
-        """The partition's log has grown. Flush it now or later if its configuration asks for that."""
+        """The partition's log has grown. Flush it now or later if its configuration asks for that.
+
+        After an append this does nothing unless the log `needs_flusher`, so a frequent caller may check that first.
+        """
         log = partition.log
         if log.flush_needed(now_ms):
             self._flush(partition)
@@ -52,8 +55,11 @@ class LogFlusher:
             self._timed.add(partition)
             delay = max(log.last_flush_ms + log.config.flush_ms - now_ms, 0) / 1000
             self._timers.call_at(self._clock() + delay, lambda: self._flush_timed(partition))
-        if not partition.error and (begin_writing := log.active.take_unwritten()) is not None:
-            self._background.in_thread(begin_writing, lambda: None, self._failed)
+        try:
+            if not partition.error and (begin_writing := log.active.take_unwritten()) is not None:
+                self._background.in_thread(begin_writing, lambda: None, self._failed)
+        except StorageError as error:
+            self._failed(error)
 
     def sync_then(self, partition: Partition, then: Callable[[], None]) -> None:
         """Call `then` once everything now in the log is durable, or its disk has failed."""

@@ -49,7 +49,7 @@ class FollowerRole:
         """The leader reported its high watermark. This log ends at `end_offset`. Returns whether this replica's high
         watermark moved.
         """
-        new = min(leader_high_watermark, end_offset)
+        new = leader_high_watermark if leader_high_watermark < end_offset else end_offset
         if new <= self.high_watermark:
             return False
         self.high_watermark = new

@@ -84,14 +84,15 @@ class FollowerProgress:
         time. So a follower that is always a little behind a busy leader stays in sync.
         """
         if offset >= leader_end_offset:
-            self.last_caught_up_at = max(self.last_caught_up_at, now)
-        elif offset >= self.last_fetch_leader_end_offset:
-            self.last_caught_up_at = max(self.last_caught_up_at, self.last_fetch_at)
+            self.last_caught_up_at = now
+        elif offset >= self.last_fetch_leader_end_offset and self.last_fetch_at > self.last_caught_up_at:
+            self.last_caught_up_at = self.last_fetch_at
         self.log_end_offset = offset
         self.log_start_offset = log_start_offset
         self.broker_epoch = broker_epoch
         self.last_fetch_at = now
-        self.last_fetch_leader_end_offset = max(leader_end_offset, self.last_fetch_leader_end_offset)
+        if leader_end_offset > self.last_fetch_leader_end_offset:
+            self.last_fetch_leader_end_offset = leader_end_offset
 
     def is_caught_up(self, leader_end_offset: int, now: float, lag_max: float) -> bool:
         """Whether the replica has everything, or had everything at most `lag_max` seconds ago."""

@@ -108,6 +108,7 @@ class LeaderRole:
         "followers",
         "high_watermark",
         "index",
+        "is_under_min_isr",
         "isr",
         "leader_epoch",
         "lost_replicas",
@@ -138,9 +139,11 @@ class LeaderRole:
         self.lost_replicas: frozenset[int] = frozenset()
         self.elr: tuple[int, ...] = ()
         self.followers: dict[int, FollowerProgress] = {}
-        self.require_in_sync(min_insync_replicas)
         self.isr = Isr(frozenset())
         self._maximal: frozenset[int] = frozenset()
+        self.is_under_min_isr = True
+        """Whether acks=all must be refused, and the high watermark stands still."""
+        self.require_in_sync(min_insync_replicas)
 
     def __str__(self) -> str:
         pending = "" if self.isr.proposed is None else f" proposed {sorted(self.isr.proposed)}"
@@ -228,7 +231,7 @@ class LeaderRole:
         follower = self.followers[broker_id]
         moved_end = offset != follower.log_end_offset
         follower.fetched(offset, log_start_offset, broker_epoch, self.end_offset, now)
-        change = self._maybe_expand(follower)
+        change = None if broker_id in self.isr.committed else self._maybe_expand(follower)
         return (moved_end and self.advance(now)), change
 
     def is_stale_fetcher(self, broker_id: int, broker_epoch: int) -> bool:
@@ -238,7 +241,7 @@ class LeaderRole:
 
     def advance(self, now: float) -> bool:
         """Move the high watermark as far as possible. Returns whether it moved."""
-        if len(self.isr.committed) < self.effective_min_isr:
+        if self.is_under_min_isr:
             return False
         new = self.acked_end_offset
         for follower in self.followers.values():
@@ -299,11 +302,7 @@ class LeaderRole:
         """Set `min.insync.replicas`. `effective_min_isr` is that, capped by the number of replicas."""
         self._min_insync_replicas = min_insync_replicas
         self.effective_min_isr = min(min_insync_replicas, len(self.followers) + 1)
-
-    @property
-    def is_under_min_isr(self) -> bool:
-        """Whether acks=all must be refused."""
-        return len(self.isr.committed) < self.effective_min_isr
+        self._set_isr(self.isr)
 
     @property
     def is_under_replicated(self) -> bool:
@@ -416,3 +415,4 @@ class LeaderRole:
     def _set_isr(self, isr: Isr) -> None:
         self.isr = isr
         self._maximal = isr.maximal
+        self.is_under_min_isr = len(isr.committed) < self.effective_min_isr

@@ -1,7 +1,7 @@
 """One replica of a partition on this broker: its log, its role, and the requests that wait for it.
 
 Events arrive as method calls that carry the time, and change the log and the role at once. The metadata log says who
-leads (`become`), clients append (`append`), followers fetch (`follower_fetched`), and a leader's records arrive
+leads (`become`), clients append (`append_checked`), followers fetch (`follower_fetched`), and a leader's records arrive
 (`append_as_follower`).
 
 These wait for a partition:
@@ -39,7 +39,6 @@ if TYPE_CHECKING:
     from barnabas.protocol.records.batch import RecordBatch
     from barnabas.storage.config import LogConfig
     from barnabas.storage.disk.waiting import Steps
-    from barnabas.storage.log.append_result import AppendResult
     from barnabas.storage.log.blocking_work import Removal
     from barnabas.storage.log.partition_log import PartitionLog
 
@@ -161,7 +160,7 @@ class Partition:
     @property
     def last_stable_offset(self) -> int:
         """The end of the records that read_committed consumers can read."""
-        high_watermark, unstable = self.high_watermark, self.log.producers.unstable
+        high_watermark, unstable = (self.leader or self.follower).high_watermark, self.log.producers.unstable
         if unstable.first is None:
             return high_watermark
         unstable.replicated(high_watermark)
@@ -288,7 +287,7 @@ class Partition:
         if self.awaits_bucket:
             raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if current_leader_epoch != NO_EPOCH:
-            epoch = self.leader_epoch
+            epoch = (self.leader or self.follower).leader_epoch
             if current_leader_epoch < epoch:
                 raise WireError(ErrorCode.FENCED_LEADER_EPOCH)
             if current_leader_epoch > epoch:
@@ -305,9 +304,9 @@ class Partition:
             raise WireError(self.error or ErrorCode.NOT_LEADER_OR_FOLLOWER)
         if self.mirror is not None:
             raise write_refusal(self.topic, self.mirror)
-        if acks == ACKS_ALL and self.is_doubtful:
+        if self.is_doubtful and acks == ACKS_ALL:
             raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "This broker is cut off, and another one may lead")
-        if acks == ACKS_ALL and role.is_under_min_isr:
+        if role.is_under_min_isr and acks == ACKS_ALL:
             raise WireError(
                 ErrorCode.NOT_ENOUGH_REPLICAS,
                 f"The in-sync replicas {sorted(role.isr.committed)} are fewer than min.insync.replicas"
@@ -315,35 +314,15 @@ class Partition:
             )
         return role
 
-    def append(
-        self, role: LeaderRole, batch: RecordBatch, now: float, now_ms: int, *, sequenced: bool = True
-    ) -> AppendResult:
-        """Append a validated batch with the role from `check_append`. `sequenced` is False for a coordinator's own
-        batches.
-
-        Raises WireError and StorageError as the log does.
-        """
-        result = self.log.append_as_leader(batch, role.leader_epoch, now_ms, sequenced=sequenced)
-        if not result.duplicate:
-            self._appended(role, now)
-        return result
-
     def append_checked(self, role: LeaderRole, batches: Sequence[RecordBatch], now: float, now_ms: int) -> None:
         """Append several batches, and wake the waiters once. Raises like `PartitionLog.append_checked`."""
-        end_offset = self.log.log_end_offset
+        log = self.log
+        end_offset = log.log_end_offset
         try:
-            self.log.append_checked(batches, role.leader_epoch, now_ms)
+            log.append_checked(batches, role.leader_epoch, now_ms)
         finally:
-            if self.log.log_end_offset > end_offset:
+            if log.log_end_offset > end_offset:
                 self._appended(role, now)
-
-    def append_marker(
-        self, role: LeaderRole, marker: RecordBatch, now: float, now_ms: int, *, transaction_version: int
-    ) -> AppendResult:
-        """Append the control batch that ends a transaction. Raises like `PartitionLog.append_marker`."""
-        result = self.log.append_marker(marker, role.leader_epoch, now_ms, transaction_version=transaction_version)
-        self._appended(role, now)
-        return result
 
     def append_mirrored(
         self, role: LeaderRole, records: memoryview, batches: list[RecordBatch], now: float, now_ms: int
@@ -444,19 +423,12 @@ class Partition:
 
     # Replication, as a follower
 
-    def append_as_follower(
-        self, records: memoryview | None, leader_high_watermark: int, now_ms: int
-    ) -> AppendResult | None:
-        """Append the leader's records.
-
-        Returns None if there were none. Raises like `PartitionLog.append_as_follower`.
-        """
-        result = None
-        if records:
-            result = self.log.append_as_follower(records, now_ms, leader_epoch=self.follower.leader_epoch)
+    def append_as_follower(self, records: memoryview | None, leader_high_watermark: int, now_ms: int) -> int:
+        """Append the leader's records, if any. Returns and raises like `PartitionLog.append_as_follower`."""
+        size = self.log.append_as_follower(records, now_ms, leader_epoch=self.follower.leader_epoch) if records else 0
         if self.follower.learn_high_watermark(leader_high_watermark, self.log.log_end_offset):
             self._high_watermark_moved()
-        return result
+        return size
 
     def start_as_follower(self, leader_log_start_offset: int) -> int:
         """Move this log's start to where the leader's log starts."""

@@ -42,6 +42,8 @@ class _Queue:
         self.sweep_above = _SWEEP_ABOVE
 
     def add(self, waiting: Waiting) -> None:
+        if self.waiting and self.waiting[0].done:
+            self.waiting.popleft()
         if len(self.waiting) >= self.sweep_above:
             self.waiting = deque(other for other in self.waiting if not other.done)
             self.sweep_above = max(_SWEEP_ABOVE, 2 * len(self.waiting))

@@ -32,7 +32,7 @@ class Readers:
     def __len__(self) -> int:
         return len(self.at_high_watermark | self.at_end)
 
-    def watch(self, watcher: Watcher, *, from_follower: bool) -> None:
+    def watch(self, watcher: Watcher, from_follower: bool) -> None:
         """Call this reader once at the next change that it can see."""
         self.at_high_watermark[watcher] = None
         if from_follower:

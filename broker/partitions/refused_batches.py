@@ -38,10 +38,10 @@ class _Refused(NamedTuple):
 class RefusedBatches:
     """See the module's text. Only the latest producers and partitions are remembered."""
 
-    __slots__ = ("_last", "_most")
+    __slots__ = ("_most", "last")
 
     def __init__(self, most: int = _MOST_PRODUCERS) -> None:
-        self._last: dict[tuple[Hashable, int], _Refused] = {}
+        self.last: dict[tuple[Hashable, int], _Refused] = {}
         self._most: Final = most
 
     def add(self, place: Hashable, batch: RecordBatch) -> None:
@@ -50,18 +50,18 @@ class RefusedBatches:
 
     def add_behind(self, place: Hashable, batch: RecordBatch) -> None:
         """The batch was refused because `precede` is true."""
-        self._put(place, batch, self._last[place, batch.producer_id].behind + 1)
+        self._put(place, batch, self.last[place, batch.producer_id].behind + 1)
 
     def _put(self, place: Hashable, batch: RecordBatch, behind: int) -> None:
         key = (place, batch.producer_id)
-        self._last.pop(key, None)
-        self._last[key] = _Refused(batch.producer_epoch, next_sequence(batch), behind)
-        if len(self._last) > self._most:
-            del self._last[next(iter(self._last))]
+        self.last.pop(key, None)
+        self.last[key] = _Refused(batch.producer_epoch, next_sequence(batch), behind)
+        if len(self.last) > self._most:
+            del self.last[next(iter(self.last))]
 
     def precede(self, place: Hashable, batch: RecordBatch) -> bool:
         """Whether the batch directly before this one was refused, and the producer may not have heard of that yet."""
-        last = self._last.get((place, batch.producer_id))
+        last = self.last.get((place, batch.producer_id))
         return (
             last is not None
             and last.behind < _MOST_BEHIND

@@ -53,16 +53,17 @@ class RecordChecks:
 
     def at_once(self, lane: Hashable, batch: RecordBatch, rules: ProduceRules, now_ms: int) -> RecordBatch | None:
         """The result of `validate_batch`, or None if the batch must go to `later`."""
-        codec = batch.attributes & COMPRESSION_MASK
-        if codec in _LIBRARIES:
-            import_late(_LIBRARIES[codec])  # this import works even if no file descriptor is left
+        budget = 0
+        if codec := batch.attributes & COMPRESSION_MASK:
+            budget = min(_FREE_BYTES + _RATIO * batch.size, _TURN_BYTES)
+            if codec in _LIBRARIES:
+                import_late(_LIBRARIES[codec])  # this import works even if no file descriptor is left
         if rules.compression is not None:
             import_late(COMPRESSOR)
         if self._lanes and lane in self._lanes:
             return None
-        budget = min(_FREE_BYTES + _RATIO * batch.size, _TURN_BYTES) if codec else 0
         try:
-            return validate_batch(batch, config=rules, now_ms=now_ms, budget=budget)
+            return validate_batch(batch, rules, now_ms, budget)
         except OverBudget:
             return None
 

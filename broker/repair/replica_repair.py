@@ -219,7 +219,9 @@ class ReplicaRepair:
             answer = await self._read(copy, Gap(offset, gap.end))
             if answer is None or answer.is_missing:
                 break
-            if not self._replicas.disk_space.may_write(self.log.disk, len(answer.batches), by_client=True):
+            if not self._replicas.disk_space.may_write(
+                self.log.disk, len(answer.batches), self._replicas.clock(), by_client=True
+            ):
                 name = f"room in {self.log.disk.directory}"
                 break
             batches = list(iter_batches(answer.batches))

@@ -217,7 +217,7 @@ class ReplicaManager:
         state = topics.partition(*partition.key) if topics.moving else None
         if state is not None and me in state.adding_replicas and me not in state.isr:
             return self.disk_space.may_copy(partition.log.disk, size)
-        return self.disk_space.may_write(partition.log.disk, size)
+        return self.disk_space.may_write(partition.log.disk, size, self.clock())
 
     def rooms(self) -> dict[bytes, int]:
         """The room for more replicas in each log directory that works, by its id."""

@@ -14,7 +14,7 @@ connection. If it came back and led again, its followers would otherwise still b
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from math import inf
@@ -297,20 +297,22 @@ class LeaderFetcher:
         if self._chores or self._core.in_flight or not self._partitions:
             return
         self._hold_back()
-        if any(self._unsynced()):
+        if self._unsynced():
             self._chores.append(self._sync)
         elif (request := self._core.next_fetch(self._fetchers.broker_epoch(), self._manager.clock())) is not None:
             connection.send(request).then(self._answered)
 
-    def _unsynced(self) -> Iterator[Partition]:
+    def _unsynced(self) -> list[Partition]:
         """The partitions whose positions the next fetch reports, but whose logs are not synced yet."""
+        found = []
         for key in self._core.changed:
             partition = self._partitions[key]
             if partition.syncs and partition.log.recovery_point < partition.log.log_end_offset:
-                yield partition
+                found.append(partition)
+        return found
 
     async def _sync(self) -> None:
-        while unsynced := list(self._unsynced()):
+        while unsynced := self._unsynced():
             for partition in unsynced:
                 synced = trio.Event()
                 self._manager.flusher.sync_then(partition, synced.set)
@@ -322,7 +324,7 @@ class LeaderFetcher:
         Returns whether there were any.
         """
         self._owes_nudge = self._core.in_flight > 0
-        if self._connection is None or self._connection.closed or self._core.in_flight != 1 or any(self._unsynced()):
+        if self._connection is None or self._connection.closed or self._core.in_flight != 1 or self._unsynced():
             return False
         self._hold_back()
         request = self._core.nudge(self._fetchers.broker_epoch(), trio.current_time())
@@ -343,7 +345,9 @@ class LeaderFetcher:
             self._troubles.clear()
         for outcome in outcomes:
             partition = self._partitions.get(outcome.key)
-            if isinstance(outcome, Failed):
+            if type(outcome) is Fetched and partition is not None and partition not in self._manager.rewinds:
+                self._carry_out(partition, outcome, now_ms)
+            elif isinstance(outcome, Failed):
                 self._report(outcome)
             elif partition is None:
                 continue  # lost with its disk while the previous outcome was applied
@@ -357,13 +361,6 @@ class LeaderFetcher:
                 self._chores.append(partial(self._start_anew, outcome, connection))
             elif isinstance(outcome, MovedToBucket):
                 self._skip_to_tail(partition)
-            elif outcome.removed_below and has_missed(
-                partition.log, outcome.removed_below, is_same_leader=partition.follower.copied_from == self.leader_id
-            ):
-                core.delay(outcome.key, now)
-                self._fetchers.copy_again(partition)
-            else:
-                self._carry_out(partition, outcome, now_ms)
         if response.error_code:
             self._tell("fetch refused", ErrorCode.of(response.error_code).name)
             self._chores.append(partial(trio.sleep, self._fetchers.limits.min_backoff))
@@ -384,20 +381,28 @@ class LeaderFetcher:
 
     def _carry_out(self, partition: Partition, outcome: Fetched, now_ms: int) -> None:
         """Append, and note the new end of the log."""
-        replica_log, records, size = partition.log, outcome.records, 0
+        replica_log, records = partition.log, outcome.records
+        if outcome.removed_below and has_missed(
+            replica_log, outcome.removed_below, is_same_leader=partition.follower.copied_from == self.leader_id
+        ):
+            self._core.delay(outcome.key, trio.current_time())
+            self._fetchers.copy_again(partition)
+            return
         # A replica without room still follows the leader's start, because that is how it gets room.
         fits = not records or self._manager.may_replicate(partition, len(records))
         try:
             if outcome.removed_below or replica_log.removed_below > replica_log.log_end_offset:
                 replica_log.set_removed_below(inherited(replica_log, outcome.removed_below))
-            result = partition.append_as_follower(records if fits else None, outcome.high_watermark, now_ms)
-            if result is not None:
-                size, partition.follower.copied_from = result.size, self.leader_id
-                self._manager.statistics.replication_bytes_in += result.size
-                self._manager.flusher.appended(partition, now_ms)
-            start = partition.start_as_follower(outcome.log_start_offset)
-            if start > replica_log.log_start_offset:
-                self._manager.log_starts.move_to(partition, start)
+            size = partition.append_as_follower(records if fits else None, outcome.high_watermark, now_ms)
+            if records and fits:
+                partition.follower.copied_from = self.leader_id
+                self._manager.statistics.replication_bytes_in += size
+                if replica_log.needs_flusher:
+                    self._manager.flusher.appended(partition, now_ms)
+            if outcome.log_start_offset > replica_log.log_start_offset:
+                start = partition.start_as_follower(outcome.log_start_offset)
+                if start > replica_log.log_start_offset:
+                    self._manager.log_starts.move_to(partition, start)
         except StorageError as error:
             self._manager.storage_failed(error)
             self._core.delay(outcome.key, trio.current_time())
@@ -416,9 +421,9 @@ class LeaderFetcher:
             self._core.delay(outcome.key, trio.current_time())
             return
         self._core.advanced(
-            outcome.key, replica_log.log_end_offset, replica_log.latest_epoch, replica_log.log_start_offset
+            outcome.key, replica_log.log_end_offset, replica_log.epochs.latest, replica_log.log_start_offset
         )
-        if size:
+        if size and self._manager.config.broker_id not in partition.follower.isr:
             self._throttle(partition, size)
 
     def _rewind(self, partition: Partition, steps: Steps[None], event: str = "truncated") -> None:
@@ -443,8 +448,6 @@ class LeaderFetcher:
 
     def _throttle(self, partition: Partition, size: int) -> None:
         """If a throttle applies to the fetched data, wait until it allows more."""
-        if self._manager.config.broker_id in partition.follower.isr:
-            return
         throttle, now = self._manager.throttles.for_fetching(partition), trio.current_time()
         if throttle is not None:
             throttle.transferred(size, now)

@@ -115,7 +115,7 @@ class Transactions:
     # Messages between the parts
 
     def after_markers(self, transactional_id: str, reply: Callable[[], None]) -> None:
-        """A coordinator with one replica responds to EndTxn once the markers are on disk (`synced_writes.py`).
+        """A coordinator with one replica responds to EndTxn once the markers are on disk (`replicas/appends.py`).
 
         Otherwise the producer's next transaction would meet CONCURRENT_TRANSACTIONS, and back off for longer.
         """

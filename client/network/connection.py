@@ -211,7 +211,9 @@ class ClientConnection:
     ) -> Reply:
         """Send a request now, in the order of the calls. The caller may wait for the response later, or never."""
         self._check_open()
-        sent_at = max(self._clock(), self._muted_until)
+        sent_at = self._clock()
+        if sent_at < self._muted_until:
+            sent_at = self._muted_until
         deadline = sent_at + (self.request_timeout if request_timeout is None else request_timeout)
         opened, parts = self._core.send(message, version, deadline)
         due = deadline if self.expect is None else self.expect(message, sent_at)

@@ -35,6 +35,7 @@ from barnabas.protocol.types import Buffer, decode_varint
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from barnabas.protocol.messages.produce import ProduceRequest
     from barnabas.protocol.records.pure_python import Columns, FrozenColumns, Outline
 
 __all__ = [
@@ -101,7 +102,12 @@ _ATTRIBUTES = struct.Struct(">h")
 _TIMESTAMP = struct.Struct(">q")
 _CONTROL_KEY = struct.Struct(">hh")
 _END_TXN_MARKER = struct.Struct(">hi")
+_FLAGS_OFFSET = ATTRIBUTES_OFFSET + 1
 _COMPRESSIONS = tuple(Compression)
+_FLAGS = tuple(
+    (bool(bits & TIMESTAMP_TYPE_FLAG), bool(bits & TRANSACTIONAL_FLAG), bool(bits & CONTROL_FLAG))
+    for bits in range(KNOWN_FLAGS + 1)
+)
 _SEQUENCES = 1 << 31
 _PORTION_RECORDS = 1024
 """The most records that are decoded at once. A megabyte of tiny records would make twenty megabytes of objects."""
@@ -204,7 +210,7 @@ class RecordBatch:
     has_producer_id: bool
 
     def __init__(self, buffer: Buffer, position: int = 0) -> None:
-        view = memoryview(buffer)
+        view = buffer if type(buffer) is memoryview else memoryview(buffer)
         room = len(view) - position
         if room < BATCH_OVERHEAD:
             raise CorruptRecords(f"a batch of {room} bytes is shorter than its header")
@@ -230,9 +236,7 @@ class RecordBatch:
             raise CorruptRecords(f"a batch of {size} bytes in {room}")
         self.view = view if size == room and not position else view[position : position + size]
         self.attributes = attributes
-        self.log_append_time = attributes & TIMESTAMP_TYPE_FLAG != 0
-        self.is_transactional = attributes & TRANSACTIONAL_FLAG != 0
-        self.is_control = attributes & CONTROL_FLAG != 0
+        self.log_append_time, self.is_transactional, self.is_control = _FLAGS[attributes & KNOWN_FLAGS]
         self.has_producer_id = self.producer_id > NO_PRODUCER_ID
 
     @property
@@ -273,11 +277,14 @@ class RecordBatch:
         """Whether the CRC matches the bytes."""
         return crc32c(self.view[ATTRIBUTES_OFFSET:]) == self.crc
 
-    def assign(self, base_offset: int, leader_epoch: int) -> None:
-        """Set the base offset and leader epoch, in this object and in its buffer, which must be writable."""
+    def assign(self, base_offset: int, leader_epoch: int) -> int:
+        """Set the base offset and leader epoch, in this object and in its buffer, which must be writable. Returns the
+        `next_offset`.
+        """
         _PLACE.pack_into(self.view, 0, base_offset, self.size - LOG_OVERHEAD, leader_epoch)
         self.base_offset = base_offset
         self.leader_epoch = leader_epoch
+        return base_offset + self.last_offset_delta + 1
 
     def stamp(self, max_timestamp: int, *, log_append_time: bool) -> None:
         """Set the timestamp type and the largest timestamp (ms), and update the CRC, in this object and its buffer.
@@ -505,7 +512,12 @@ def _view(data: bytes | None) -> memoryview | None:
     return None if data is None else memoryview(data)
 
 
-def looks_transactional(records: memoryview) -> bool:
-    """Whether a batch says that it belongs to a transaction. False if it is too short to tell."""
-    low_byte = ATTRIBUTES_OFFSET + 1
-    return len(records) > low_byte and records[low_byte] & TRANSACTIONAL_FLAG != 0
+def transactional_batches(topics: list[ProduceRequest.TopicProduceData]) -> list[memoryview]:
+    """The batches of a Produce request that say that they belong to a transaction. They are not checked yet."""
+    found = []
+    for topic in topics:
+        for data in topic.partition_data:
+            records = data.records
+            if records is not None and len(records) > _FLAGS_OFFSET and records[_FLAGS_OFFSET] & TRANSACTIONAL_FLAG:
+                found.append(records)
+    return found

@@ -155,7 +155,7 @@ def _if_the_change_is_news(expands: bool) -> Look:
 
 def _if_it_begins_anew(seen: Callable[[], None], call: Callable[..., Any], state: Any, batch: Any) -> Any:
     result = call(state, batch)
-    if batch.producer_epoch == state.epoch and batch.base_sequence < state.last_sequence:
+    if result and batch.producer_epoch == state.epoch and batch.base_sequence < state.last_sequence:
         seen()
     return result
 
@@ -342,8 +342,8 @@ def _if_another_policy_ended_it(seen: Callable[[], None], call: Callable[..., An
 def _if_there_is_no_room(of_index: bool) -> Look:
     """In the segment, or in one of its indexes."""
 
-    def look(seen: Callable[[], None], call: Callable[..., Any], segment: Any, size: int, *args: Any) -> Any:
-        result, config = call(segment, size, *args), args[-1]
+    def look(seen: Callable[[], None], call: Callable[..., Any], log: Any, first: Any, size: int, *args: Any) -> Any:
+        result, segment, config = call(log, first, size, *args), log.active, log.config
         if result and segment.size:
             most = config.segment_index_bytes
             is_index = segment.offset_index.is_full(most) or segment.time_index.is_full(most)
@@ -394,7 +394,7 @@ PATHS: Final = (
         _if_it_refuses(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER),
     ),
     Path("a batch came behind one that was refused", ProducerStates, "leaves_gap", _if_it_returns(bool)),
-    Path("the first sequence came after the last one", producer_state, "_check_sequence", _if_it_begins_anew),
+    Path("the first sequence came after the last one", producer_state, "_follows", _if_it_begins_anew),
     Path("a batch was too large and went on in pieces", Batcher, "_goes_on_in_pieces", _if_it_returns(bool)),
     # Disks
     Path("recovery cut a torn end", _Recovery, "_recover_segment", _if_it_returns(lambda whole: not whole)),
@@ -413,8 +413,8 @@ PATHS: Final = (
     Path("records of an aborted transaction were cleaned away", BatchFilter, "clean", _if_a_batch_is_left("aborted")),
     Path("a marker went whose transaction was gone", BatchFilter, "clean", _if_a_batch_is_left("marker")),
     Path("a producer's last batch stayed without its records", BatchFilter, "clean", _if_a_batch_is_left("empty")),
-    Path("a segment had no room for a batch", Segment, "must_roll", _if_there_is_no_room(False)),
-    Path("an index had no room for a batch", Segment, "must_roll", _if_there_is_no_room(True)),
+    Path("a segment had no room for a batch", PartitionLog, "_must_roll", _if_there_is_no_room(False)),
+    Path("an index had no room for a batch", PartitionLog, "_must_roll", _if_there_is_no_room(True)),
     Path("a start finished what a crash left of compaction", segment_swap, "_swap_in", _always),
     Path("a crash came between the names of one swap", segment_swap, "_swap_in", _if_not_all_was_in_place),
     # Controllers

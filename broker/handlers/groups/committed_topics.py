@@ -41,14 +41,20 @@ def without_missing(wanted: list[T], topics: TopicsImage, *, by_id: bool) -> tup
             refused.append(Refused(topic, indexes(topic), unknown))
             continue
         topic.name, topic.topic_id = found.name, found.id
-        count = len(found)
-        missing = [part.partition_index for part in topic.partitions if not 0 <= part.partition_index < count]
-        if missing:
-            topic.partitions = [part for part in topic.partitions if 0 <= part.partition_index < count]
-            refused.append(Refused(topic, missing, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
+        count = len(found.partitions)
+        for part in topic.partitions:
+            if not 0 <= part.partition_index < count:
+                refused.append(_take_missing(topic, count))
+                break
         if topic.partitions:
             known.append(topic)
     return known, refused
+
+
+def _take_missing(topic: Topic, count: int) -> Refused:
+    missing = [index for index in indexes(topic) if not 0 <= index < count]
+    topic.partitions = [part for part in topic.partitions if 0 <= part.partition_index < count]
+    return Refused(topic, missing, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
 
 def indexes(topic: Topic) -> list[int]:

@@ -8,15 +8,15 @@ Topics and partitions that do not exist are refused here. The group's coordinato
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from barnabas.broker.handlers.groups.committed_topics import indexes, merged, without_missing
-from barnabas.broker.handlers.groups.group_requests import caller_of, submit
+from barnabas.broker.handlers.groups.group_requests import submit
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
-from barnabas.replicated.answers import OnceWaiter
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from barnabas.broker.handlers.groups.committed_topics import Refused, Topic
     from barnabas.broker.handlers.groups.group_requests import GroupCoordinators
     from barnabas.broker.metadata.cache import MetadataCache
+    from barnabas.replicated.answers import Decision
+    from barnabas.replicated.groups.machine import GroupCoordinator
     from barnabas.server.requests.dispatch import Request
 
 _FIRST_VERSION_WITH_IDS: Final = 10
@@ -46,33 +48,35 @@ class OffsetCommitHandler:
 
     def handle(self, request: Request[OffsetCommitRequest]) -> None:
         """Answer once the offsets are committed to the log."""
-        body, caller = request.body, caller_of(request)
+        body, version = request.body, request.header.api_version
         request.admit_same_api()  # the coordinator decides at once
-        by_id = request.version >= _FIRST_VERSION_WITH_IDS
+        by_id = version >= _FIRST_VERSION_WITH_IDS
         body.topics, missing = without_missing(body.topics, self._cache.image.topics, by_id=by_id)
-        reply = partial(_reply_with_missing, request, missing) if missing else request.reply
-        if not body.topics:
-            reply(OffsetCommitResponse())
-            return
-
-        def fail(error: WireError) -> None:
-            code = _told(error.code)
-            reply(OffsetCommitResponse(topics=[_failed(topic, indexes(topic), code) for topic in body.topics]))
-
-        waiter = OnceWaiter(reply, fail)
-        submit(
-            self._coordinators,
-            body.group_id,
-            lambda machine, now, now_ms: machine.handle_offset_commit(body, caller, waiter, now, now_ms),
-            waiter,
-        )
+        commit = _Commit(request, version, missing)
+        if body.topics:
+            submit(self._coordinators, body.group_id, commit.decide, commit)
+        else:
+            commit.reply(OffsetCommitResponse())
 
 
-def _reply_with_missing(
-    request: Request[OffsetCommitRequest], missing: Iterable[Refused], response: OffsetCommitResponse
-) -> None:
-    response.topics = merged([_failed(*topic) for topic in missing], response.topics)
-    request.reply(response)
+class _Commit(msgspec.Struct, eq=False):
+    """The waiter for one request. The coordinator does not keep it, so it gets only one answer."""
+
+    request: Request[OffsetCommitRequest]
+    version: int
+    missing: list[Refused]
+
+    def decide(self, machine: GroupCoordinator, now: float, now_ms: int) -> Decision:
+        return machine.handle_offset_commit(self.request.body, self.version, self, now, now_ms)
+
+    def reply(self, response: OffsetCommitResponse) -> None:
+        if self.missing:
+            response.topics = merged([_failed(*topic) for topic in self.missing], response.topics)
+        self.request.reply(response)
+
+    def fail(self, error: WireError) -> None:
+        code, topics = _told(error.code), self.request.body.topics
+        self.reply(OffsetCommitResponse(topics=[_failed(topic, indexes(topic), code) for topic in topics]))
 
 
 def _failed(topic: Topic, partitions: Iterable[int], error: ErrorCode) -> _Answer:

@@ -35,9 +35,11 @@ _FIRST_VERSION_BY_ID: Final = 13
 _FIRST_VERSION_WITH_REPLICA_STATE: Final = 15
 _FIRST_VERSION_WITH_LEADERS: Final = 16
 _FIRST_VERSION_WITH_SESSIONS: Final = 7
+_FIRST_VERSION_WITH_FOLLOWERS: Final = 11
 _BY_ID: Final = attrgetter("topic_id", "partitions")
 _BY_NAME: Final = attrgetter("topic", "partitions")
 _READ_COMMITTED: Final = 1
+_READ: Final = AclOperation.READ
 _NO_SESSION_EPOCH: Final = -1
 _WITH_NEW_LEADER: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
 
@@ -75,24 +77,23 @@ class FetchHandler:
 
     def handle(self, request: Request[FetchRequest]) -> None:
         """Answer now, when there is enough data, or when the wait times out."""
-        manager, topics, version = self._manager, request.body.topics, request.header.api_version
-        if topics and topics[0].topic_id == METADATA_TOPIC_UUID and self._metadata_log(request):
+        manager, body = self._manager, request.body
+        if body.topics and body.topics[0].topic_id == METADATA_TOPIC_UUID and self._metadata_log(request):
             return
-        now = manager.clock()
+        now, params = manager.clock(), read_params(body, request.header.api_version, self._max_bytes)
         try:
-            context = open_context(manager.sessions, request.body, version, now, request.subject)
+            context = open_context(manager.sessions, body, params, now, request.subject)
         except WireError as error:
             request.reply(FetchResponse(error_code=error.code))
             return
-        params = read_params(request.body, version, self._max_bytes)
-        if request.subject is not None and not params.from_follower:
-            self._check_rights(request, context, params)
         if params.from_follower:
             self._heard(params.replica_id, now)
         else:
             params.quota = self._quota_of(request)
+            if request.subject is not None:
+                self._check_rights(request, context, params)
         request.admit_same_api()  # the session's next request ends this one's wait
-        PendingFetch(manager, context, params, partial(self._reply, request, params)).start()
+        PendingFetch(manager, context, params, partial(self._reply, request, params.from_follower)).start()
 
     def _check_rights(self, request: Request[FetchRequest], context: FetchContext, params: FetchParams) -> None:
         """Permissions are checked again whenever a topic's records are, because they may be revoked during the wait."""
@@ -105,21 +106,26 @@ class FetchHandler:
                 session.look_at_all()
         params.may_read = partial(_may_read, request, subject)
 
-    def _reply(self, request: Request[FetchRequest], params: FetchParams, response: FetchResponse) -> None:
+    def _reply(self, request: Request[FetchRequest], from_follower: bool, response: FetchResponse) -> None:
         hints: LeaderHints | None = None
         for topic in response.responses:
             for data in topic.partitions:
-                if data.error_code in _WITH_NEW_LEADER and request.version >= _FIRST_VERSION_WITH_LEADERS:
+                if (
+                    data.error_code
+                    and data.error_code in _WITH_NEW_LEADER
+                    and request.version >= _FIRST_VERSION_WITH_LEADERS
+                ):
                     if hints is None:
                         hints = LeaderHints(self._manager.metadata, request.connection.listener)
+                    data.current_leader = FetchResponse.LeaderIdAndEpoch()
                     hints.fill(data.current_leader, topic.topic_id, data.partition_index)
-        if hints is not None and not params.from_follower:
+        if hints is not None and not from_follower:
             response.node_endpoints = hints.endpoints(FetchResponse.NodeEndpoint)
         request.reply(response)
 
 
 def _may_read(request: Request[FetchRequest], subject: Subject, key: TopicKey) -> bool:
-    readable = subject.readable()
+    readable = subject.allowed_topics(_READ)
     if key in readable:
         return True
     name = key if isinstance(key, str) else name_of(request, key)
@@ -131,16 +137,15 @@ def _may_read(request: Request[FetchRequest], subject: Subject, key: TopicKey) -
 
 
 def open_context(
-    sessions: FetchSessionCache, body: FetchRequest, version: int, now: float, subject: Subject | None = None
+    sessions: FetchSessionCache, body: FetchRequest, params: FetchParams, now: float, subject: Subject | None = None
 ) -> FetchContext:
     """The request's session, after the changes in the request. WireError if there is none.
 
     A client that may read nothing gets no session, because that could evict another client's.
     """
-    by_id = version >= _FIRST_VERSION_BY_ID
-    has_session, privileged = version >= _FIRST_VERSION_WITH_SESSIONS, _replica_id(body, version) >= 0
+    by_id, has_session = params.version >= _FIRST_VERSION_BY_ID, params.version >= _FIRST_VERSION_WITH_SESSIONS
     epoch = body.session_epoch if has_session else _NO_SESSION_EPOCH
-    if epoch == INITIAL_EPOCH and subject is not None and not privileged:
+    if epoch == INITIAL_EPOCH and subject is not None and not params.from_follower:
         epoch = epoch if subject.may_any(AclOperation.READ, AclResource.TOPIC) else _NO_SESSION_EPOCH
 
     named = _BY_ID if by_id else _BY_NAME
@@ -150,7 +155,7 @@ def open_context(
         map(named, body.topics),
         map(named, body.forgotten_topics_data) if body.forgotten_topics_data else (),
         uses_topic_ids=by_id,
-        privileged=privileged,
+        privileged=params.from_follower,
         now=now,
         owner=None if subject is None else subject.name,
     )
@@ -158,17 +163,22 @@ def open_context(
 
 def read_params(body: FetchRequest, version: int, max_bytes: int) -> FetchParams:
     """The values that concern all partitions. `max_bytes` limits the answer, whatever the request says."""
+    if version >= _FIRST_VERSION_WITH_REPLICA_STATE:
+        replica_id, replica_epoch = body.replica_state.replica_id, body.replica_state.replica_epoch
+    else:
+        replica_id, replica_epoch = body.replica_id, -1
+    if body.max_bytes < max_bytes:
+        max_bytes = body.max_bytes
     return FetchParams(
         version=version,
         max_wait=body.max_wait_ms / 1000,
-        min_bytes=body.min_bytes,
-        max_bytes=min(body.max_bytes, max_bytes),
-        replica_id=_replica_id(body, version),
-        replica_epoch=body.replica_state.replica_epoch if version >= _FIRST_VERSION_WITH_REPLICA_STATE else -1,
+        min_bytes=body.min_bytes if body.min_bytes < max_bytes else max_bytes,
+        max_bytes=max_bytes,
+        replica_id=replica_id,
+        replica_epoch=replica_epoch,
         read_committed=body.isolation_level == _READ_COMMITTED,
         rack=body.rack_id,
+        from_follower=replica_id >= 0,
+        # Followers serve consumers since v11, in which the answer can name them. Replicas copy only from the leader.
+        leader_only=replica_id >= 0 or version < _FIRST_VERSION_WITH_FOLLOWERS,
     )
-
-
-def _replica_id(body: FetchRequest, version: int) -> int:
-    return body.replica_state.replica_id if version >= _FIRST_VERSION_WITH_REPLICA_STATE else body.replica_id

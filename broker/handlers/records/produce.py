@@ -3,8 +3,9 @@
 v7: zstd. v8: `record_errors` and messages. v10: the answer names the new leader (KIP-951). v12: transactions as of
 KIP-890. v13: topics by id.
 
-The batches that one read brought are written together (`joint_write.py`). They are in the log before the connection
-reads again or handles another API, so a producer's batches keep their order. Only the answer waits.
+If one read brought several requests, each partition's batches are written together (`joint_write.py`). They are in the
+log before the connection reads again or handles another API, so a producer's batches keep their order. Only the answer
+waits.
 If a batch is refused with a retriable error, the producer's following batches are refused too
 (`broker/partitions/refused_batches.py`).
 
@@ -19,11 +20,12 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import partial
+from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from barnabas.broker.handlers.records.joint_write import JointWrite, reserve_room
+from barnabas.broker.handlers.records.joint_write import JointWrite
 from barnabas.broker.metadata.leader_hints import LeaderHints
 from barnabas.broker.partitions.acknowledgements import ACKS_ALL, error_after_append
 from barnabas.broker.partitions.first_records import LONGEST_HOLD
@@ -31,30 +33,33 @@ from barnabas.broker.partitions.refused_batches import RefusedBatches
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.produce.delayed_produce import AwaitedOffset, PendingProduce
 from barnabas.broker.produce.record_checks import RecordChecks
+from barnabas.broker.replicas.appends import append
 from barnabas.broker.transactions.verification import Operation, as_produce_error
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
-from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.protocol.records.batch import PRODUCER_OFFSET, RecordBatch, looks_transactional
+from barnabas.protocol.records.batch import PRODUCER_OFFSET, RecordBatch, transactional_batches
 from barnabas.runtime.logging import get_logger
 from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.storage.log.validator import RejectedRecords, only_batch
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from barnabas.broker.fetch.fetch_session import PartitionKey, TopicKey
+    from barnabas.broker.partitions.leader import LeaderRole
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.produce.refusals import Refusals
     from barnabas.broker.produce.schema_validation import SchemaChecks
     from barnabas.broker.replicas.replica_manager import ReplicaManager
     from barnabas.broker.transactions.verification import TransactionVerification
+    from barnabas.storage.producers.state import BatchMetadata
 
 log = get_logger("barnabas.broker.handlers.produce")
 
 Answer = ProduceResponse.PartitionProduceResponse
 TopicAnswer = ProduceResponse.TopicProduceResponse
 TopicData = ProduceRequest.TopicProduceData
-Appended = list[tuple["Partition", int, Answer]]
-"""The partition, the offset after the batch, and the answer."""
 
 _FIRST_VERSION_BY_ID: Final = 13
 _FIRST_VERSION_WITH_LEADERS: Final = 10
@@ -63,23 +68,35 @@ _FIRST_VERSION_THAT_ADDS: Final = 12
 _PRODUCER_BYTES: Final = 10
 """Producer id and epoch."""
 _ADMIN_CLIENT_ID: Final = "__admin_client"
-_LEGAL_ACKS: Final = (0, 1, ACKS_ALL)
+_LEGAL_ACKS: Final = (ACKS_ALL, 1, 0)
+_INDEX: Final = attrgetter("index")
 _NO_LEADER: Final = ProduceResponse.LeaderIdAndEpoch()
 """Shared by all answers that name no leader, and never changed."""
 
 
-class _Parts(msgspec.Struct, eq=False):
-    """The parts of one produce: those that were appended, and the number that are not finished."""
+_PASSED_NOTHING, _PASSED_RECORDS, _PASSED_SCHEMAS = range(3)
+"""How far a batch that has waited has come in its checks."""
+
+
+class _Produce(msgspec.Struct, eq=False):
+    """One request, until all its batches are appended or refused."""
 
     request: Request[ProduceRequest]
     response: ProduceResponse
+    version: int
+    acks: int
+    arrived: float
     arrived_ms: int
-    appended: Appended = msgspec.field(default_factory=list)
+    writes_at_once: bool
+    """Whether no other request's batches can join its own. Each batch is then written directly after its checks."""
+    awaited: list[tuple[Partition, int, Answer]]
+    """The batches that are in the log, but may not be acknowledged yet: each with the offset after it."""
     open: int = 1
-    """One for the request itself, and one for each part that is being verified or is not written yet."""
+    """One for the request itself, and one for each batch that waits for a check or for its write."""
+    has_refusals: bool = False
 
 
-_Origin = tuple[_Parts, "PartitionKey", Answer]
+_Origin = tuple[_Produce, "TopicKey", Answer]
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -113,149 +130,182 @@ class ProduceHandler:
 
     def handle(self, request: Request[ProduceRequest]) -> None:
         """Append the batches of the request. The reply may come later."""
-        body, version = request.body, request.header.api_version
+        body, version, manager = request.body, request.header.api_version, self._manager
         request.admit_same_api()
-        response = ProduceResponse()
-        refusal, topics = _refusal(body), body.topic_data
+        response, topics = ProduceResponse(), body.topic_data
+        transactional = transactional_batches(topics)
         if len(topics) != 1 or len(topics[0].partition_data) != 1:
             topics = _without_repeats(topics, version)
-        if refusal:
+        if transactional and (refusal := _refusal(transactional, body.transactional_id)):
             _refuse_all(topics, response, refusal)
             self._reply(request, response)
             return
         for unknown in request.unknown_topics:
             for data in unknown.partition_data:
                 self._expect_again((unknown.topic_id, data.index), data.records, ErrorCode.UNKNOWN_TOPIC_ID)
-        parts = _Parts(request, response, self._manager.wall_clock_ms())
+        at_once = not (self._unwritten or request.connection.has_next_request())
+        produce = _Produce(request, response, version, body.acks, manager.clock(), manager.wall_clock_ms(), at_once, [])
+        by_id = version >= _FIRST_VERSION_BY_ID
         try:
             for topic in topics:
                 answers: list[Answer] = []
                 response.responses.append(
                     TopicAnswer(name=topic.name, topic_id=topic.topic_id, partition_responses=answers)
                 )
-                key = topic.topic_id if version >= _FIRST_VERSION_BY_ID else topic.name
+                key = topic.topic_id if by_id else topic.name
+                hosted = (manager.by_id.get(topic.topic_id) if by_id else manager.by_name.get(topic.name)) or {}
                 for data in topic.partition_data:
                     answer = Answer(index=data.index, base_offset=-1, current_leader=_NO_LEADER)
                     answers.append(answer)
                     records, data.records = data.records, None  # frees the frame while the answer waits
-                    self._append(parts, key, records, answer)
+                    self._check(produce, key, hosted.get(data.index), records, answer, _PASSED_NOTHING)
         finally:  # even after a MemoryError, no batch may stay behind and be written when its checks are out of date
             if self._unwritten:
                 request.connection.defer(self._write_all)
-        parts.open -= 1
-        if not parts.open:
-            self._reply_when_acknowledged(parts)
+        self._one_is_through(produce)
 
-    def _append(
+    def _check(
         self,
-        parts: _Parts,
+        produce: _Produce,
         topic: TopicKey,
+        partition: Partition | None,
         records: memoryview | None,
         answer: Answer,
-        *,
-        checked: bool = False,
-        fits_schemas: bool = False,
+        passed: int,
     ) -> None:
-        """Add one partition's batch to the next write, have it verified first, or put the error into its answer.
-        A batch that has waited comes here again: `checked` and `fits_schemas` say what it has passed.
+        """Pass one partition's batch on to `_append`, let it wait for a check, or put the error into its answer.
+
+        Without a `partition` it is looked up. A batch that has waited comes here again.
         """
-        request = parts.request
-        acks = request.body.acks
-        place = (topic, answer.index)
         started: Partition | None = None
         try:
-            partition = self._find(topic, answer.index)
+            partition = partition or self._find(topic, answer.index)
             if records is None:
                 raise WireError(ErrorCode.INVALID_REQUEST, "A partition without records")
-            batch = only_batch(records, version=request.header.api_version)
-            if acks not in _LEGAL_ACKS:
+            batch = only_batch(records) if passed else only_batch(records, produce.version)  # a check may recompress
+            if produce.acks not in _LEGAL_ACKS:
                 raise WireError(ErrorCode.INVALID_REQUIRED_ACKS)
             if partition is None:
                 raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-            if partition.topic in INTERNAL_TOPICS and request.header.client_id != _ADMIN_CLIENT_ID:
+            if partition.topic in INTERNAL_TOPICS and produce.request.header.client_id != _ADMIN_CLIENT_ID:
                 raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION)
             started = partition
-            partition.check_append(acks)
-            rules = partition.rules
-            if not checked:
-                lane, now_ms = (place, id(request.connection)), parts.arrived_ms
-                valid = self._checks.at_once(lane, batch, rules, now_ms)
+            role = partition.check_append(produce.acks)
+            if not passed:
+                lane = (topic, answer.index, produce.request.connection)
+                valid = self._checks.at_once(lane, batch, partition.rules, produce.arrived_ms)
                 if valid is None:
-                    parts.open += 1
-                    then = partial(self._after_check, (parts, place, answer), partition, batch)
-                    self._checks.later(lane, batch, rules, now_ms, then)
+                    _wait(produce)
+                    then = partial(self._after_check, (produce, topic, answer), partition, batch)
+                    self._checks.later(lane, batch, partition.rules, produce.arrived_ms, then)
                     return
                 batch = valid
-            if rules.schemas and not fits_schemas and self._waits_for_schemas(parts, place, partition, batch, answer):
+            has_schemas = partition.rules.schemas and passed != _PASSED_SCHEMAS
+            if has_schemas and self._waits_for_schemas((produce, topic, answer), partition, batch):
                 return
-            joint = self._unwritten.get(partition)
-            if joint is not None:
-                if joint.join(batch, (parts, place, answer)):
-                    parts.open += 1
+            if self._unwritten and (joint := self._unwritten.get(partition)) is not None:
+                if joint.join(batch, (produce, topic, answer)):
+                    produce.open += 1
                     return
                 self._write_all()
-            if self._refused.precede(place, batch) and partition.log.producers.leaves_gap(batch):
-                self._refused.add_behind(place, batch)
-                self._refuse(answer, _BEHIND, None)
+                role = partition.check_append(1)  # the write may have found the disk broken
+            if self._refused.last and self._is_behind_refused((topic, answer.index), partition, batch):
+                self._refuse(produce, answer, _BEHIND, None)
                 return
             if batch.is_transactional:
                 started = None
-                if not self._is_verified(partition, batch, request.version):
-                    self._verify(parts, place, partition, batch, answer)
+                if not self._is_verified(partition, batch, produce.version):
+                    self._verify((produce, topic, answer), partition, batch)
                     return
                 started = partition
-            self._begin_write(parts, place, partition, batch, answer)
+            self._append(produce, topic, partition, role, batch, answer)
         except WireError as error:
             self._write_all()  # refusals are remembered in the order of their batches
-            self._refuse(answer, error, started)
-            self._expect_again(place, records, error.code)
+            self._refuse(produce, answer, error, started)
+            self._expect_again((topic, answer.index), records, error.code)
 
-    def _begin_write(
-        self, parts: _Parts, place: PartitionKey, partition: Partition, batch: RecordBatch, answer: Answer
+    def _is_behind_refused(self, place: PartitionKey, partition: Partition, batch: RecordBatch) -> bool:
+        is_behind = self._refused.precede(place, batch) and partition.log.producers.leaves_gap(batch)
+        if is_behind:
+            self._refused.add_behind(place, batch)
+        return is_behind
+
+    # Writing
+
+    def _append(
+        self,
+        produce: _Produce,
+        topic: TopicKey,
+        partition: Partition,
+        role: LeaderRole,
+        batch: RecordBatch,
+        answer: Answer,
     ) -> None:
-        """Make the batch the first of the partition's next write, unless the log has it already."""
-        original = partition.log.check_as_leader(batch)
-        if original is None:
-            wants_sync = parts.request.body.sync_if_alone or batch.is_transactional
-            self._unwritten[partition] = JointWrite(partition, batch, (parts, place, answer), wants_sync=wants_sync)
-            parts.open += 1
+        """Write the batch now, or make it the first of the partition's next write, unless the log has it already."""
+        if batch.has_producer_id and (original := partition.log.producers.check(batch)) is not None:
+            _answer_duplicate(produce, partition, original, answer)
+        elif produce.writes_at_once:
+            self._write(produce, partition, role, (batch,), batch.size, produce.arrived, produce.arrived_ms)
+            _answer_written(produce, partition, batch, answer)
         else:
-            answer.base_offset = original.first_offset
-            answer.log_append_time_ms = original.log_append_time_ms
-            answer.log_start_offset = partition.log.log_start_offset
-            parts.appended.append((partition, original.last_offset + 1, answer))
+            self._unwritten[partition] = JointWrite(partition, batch, (produce, topic, answer))
+            produce.open += 1
+
+    def _write(
+        self,
+        first: _Produce,
+        partition: Partition,
+        role: LeaderRole,
+        batches: Sequence[RecordBatch],
+        size: int,
+        now: float,
+        now_ms: int,
+    ) -> None:
+        """`first` is the request of the first batch. Raises WireError."""
+        manager, disk = self._manager, partition.log.disk
+        if not manager.disk_space.may_write(disk, size, now, by_client=True):
+            raise manager.disk_space.refusal(disk)
+        append(
+            manager,
+            partition,
+            role,
+            batches,
+            now,
+            now_ms,
+            first.request.body.sync_if_alone or batches[0].is_transactional,
+        )
 
     def _write_all(self) -> None:
         """Write the batches that wait, and go on with their requests."""
-        unwritten, manager = self._unwritten, self._manager
+        unwritten = self._unwritten
         if not unwritten:
             return
         try:
-            now, now_ms = manager.clock(), manager.wall_clock_ms()
-            has_room = reserve_room(unwritten.values(), manager.disk_space)
+            now, now_ms = self._manager.clock(), self._manager.wall_clock_ms()
             while unwritten:
-                joint = unwritten.pop(next(iter(unwritten)))
-                joint.write(manager, now, now_ms, has_room)
-                self._answer(joint)
+                self._write_joint(unwritten.pop(next(iter(unwritten))), now, now_ms)
         finally:
             unwritten.clear()  # an exception closes the connection, which all of these batches came from
 
-    def _answer(self, joint: JointWrite[_Origin]) -> None:
-        partition, error, batches = joint.partition, joint.error, joint.batches
-        for number, (parts, place, answer) in enumerate(joint.origins):
-            batch = batches[number]
-            if error is None or number < joint.written:
-                answer.base_offset = offset = batch.base_offset
-                if batch.log_append_time:
-                    answer.log_append_time_ms = batch.max_timestamp
-                answer.log_start_offset = partition.log.log_start_offset
-                parts.appended.append((partition, offset + batch.records_count, answer))
+    def _write_joint(self, joint: JointWrite[_Origin], now: float, now_ms: int) -> None:
+        partition, batches = joint.partition, joint.batches
+        start, error = partition.log.log_end_offset, None
+        try:
+            role = partition.check_append(1)  # the write to another partition may have found the disk broken
+            self._write(joint.origins[0][0], partition, role, batches, joint.size, now, now_ms)
+        except WireError as refusal:
+            error = without_frames(refusal)
+        # Batches that span two segments are written one by one, so the first ones may be in the log after an error.
+        written = partition.log.log_end_offset - start
+        for batch, (produce, topic, answer) in zip(batches, joint.origins, strict=True):
+            if error is None or (written := written - batch.records_count) >= 0:
+                _answer_written(produce, partition, batch, answer)
             else:
-                self._refuse(answer, error, partition)
-                self._expect_again(place, batch.view, error.code)
-            parts.open -= 1
-            if not parts.open:
-                self._reply_when_acknowledged(parts)
+                self._refuse(produce, answer, error, partition)
+                self._expect_again((topic, answer.index), batch.view, error.code)
+            self._one_is_through(produce)
+
+    # Batches that wait for a check
 
     def _expect_again(self, place: PartitionKey, records: memoryview | None, error: ErrorCode) -> None:
         """If the error is retriable, the producer will send the refused batch again."""
@@ -268,37 +318,41 @@ class ProduceHandler:
     def _after_check(
         self, origin: _Origin, partition: Partition, sent: RecordBatch, verdict: RecordBatch | WireError
     ) -> None:
-        parts, place, answer = origin
+        produce, topic, answer = origin
         if isinstance(verdict, WireError):
-            self._refuse(answer, verdict, partition)
-            self._expect_again(place, sent.view, verdict.code)
+            self._refuse(produce, answer, verdict, partition)
+            self._expect_again((topic, answer.index), sent.view, verdict.code)
         else:
-            self._append(parts, place[0], verdict.view, answer, checked=True)
-        self._one_is_through(parts)
+            self._check(produce, topic, None, verdict.view, answer, _PASSED_RECORDS)
+        self._has_waited(produce)
 
-    def _waits_for_schemas(
-        self, parts: _Parts, place: PartitionKey, partition: Partition, batch: RecordBatch, answer: Answer
-    ) -> bool:
+    def _waits_for_schemas(self, origin: _Origin, partition: Partition, batch: RecordBatch) -> bool:
         """Whether the batch is appended later, when the registry has answered for its schemas."""
+        produce, topic, answer = origin
 
         def asked(error: WireError | None) -> None:
             if error is None:
-                self._append(parts, place[0], batch.view, answer, checked=True, fits_schemas=True)
+                self._check(produce, topic, None, batch.view, answer, _PASSED_SCHEMAS)
             else:
-                self._refuse(answer, error, partition)
-                self._expect_again(place, batch.view, error.code)
-            self._one_is_through(parts)
+                self._refuse(produce, answer, error, partition)
+                self._expect_again((topic, answer.index), batch.view, error.code)
+            self._has_waited(produce)
 
         if self._schemas is None:
             text = (
                 f"{partition.topic} has schema validation, but confluent.schema.registry.url is not set for this broker"
             )
             raise WireError(ErrorCode.INVALID_CONFIG, text)
-        lane = (place, id(parts.request.connection))
+        lane = (topic, answer.index, produce.request.connection)
         waits = not self._schemas.pass_or_wait(lane, partition.topic, partition.rules, batch, asked)
         if waits:
-            parts.open += 1
+            _wait(produce)
         return waits
+
+    def _has_waited(self, produce: _Produce) -> None:
+        """If the batch has passed its check, it is written now."""
+        self._write_all()
+        self._one_is_through(produce)
 
     # Transactions
 
@@ -309,48 +363,39 @@ class ProduceHandler:
             partition, batch.producer_id, batch.producer_epoch, operation_of(version)
         )
 
-    def _verify(
-        self, parts: _Parts, place: PartitionKey, partition: Partition, batch: RecordBatch, answer: Answer
-    ) -> None:
+    def _verify(self, origin: _Origin, partition: Partition, batch: RecordBatch) -> None:
         """Write the batch once its transaction's coordinator knows the partition."""
-        request = parts.request
-        parts.open += 1
+        produce, topic, answer = origin
+        _wait(produce)
         self._write_all()  # the coordinator may be on this broker, and may write markers at once
 
         def verified(error: ErrorCode) -> None:
             self._write_all()
             try:
                 if error:
-                    raise as_produce_error(error, operation_of(request.version))
-                partition.check_append(request.body.acks)
-                self._begin_write(parts, place, partition, batch, answer)
+                    raise as_produce_error(error, operation_of(produce.version))
+                self._append(produce, topic, partition, partition.check_append(produce.acks), batch, answer)
             except WireError as refusal:
-                self._refuse(answer, refusal, None if error else partition)
-                self._expect_again(place, batch.view, refusal.code)
-            self._one_is_through(parts)
+                self._refuse(produce, answer, refusal, None if error else partition)
+                self._expect_again((topic, answer.index), batch.view, refusal.code)
+            self._has_waited(produce)
 
         assert self._verification is not None
         self._verification.verify(
             partition,
-            request.body.transactional_id or "",
+            produce.request.body.transactional_id or "",
             batch.producer_id,
             batch.producer_epoch,
-            operation_of(request.version),
+            operation_of(produce.version),
             verified,
             sequence=batch.base_sequence,
         )
 
-    def _one_is_through(self, parts: _Parts) -> None:
-        """A part has waited for a check. If it has passed, it is written at once."""
-        self._write_all()
-        parts.open -= 1
-        if not parts.open:
-            self._reply_when_acknowledged(parts)
-
     # Answering
 
-    def _refuse(self, answer: Answer, error: WireError, partition: Partition | None) -> None:
+    def _refuse(self, produce: _Produce, answer: Answer, error: WireError, partition: Partition | None) -> None:
         """The answer to a batch that was not appended. `partition` is None if its log was not examined."""
+        produce.has_refusals = True
         answer.error_code = error.code
         answer.error_message = error.message
         if partition is not None:
@@ -378,12 +423,22 @@ class ProduceHandler:
                 raise
             return None
 
-    def _reply_when_acknowledged(self, parts: _Parts) -> None:
-        request, response = parts.request, parts.response
-        acks = request.body.acks
+    def _one_is_through(self, produce: _Produce) -> None:
+        """The request itself, or one of its batches, is no longer `open`."""
+        if produce.open > 1:
+            produce.open -= 1
+        elif produce.acks and produce.awaited:
+            self._reply_when_acknowledged(produce)
+        elif produce.has_refusals or not produce.acks:
+            self._reply(produce.request, produce.response)
+        else:
+            produce.request.reply(produce.response)
+
+    def _reply_when_acknowledged(self, produce: _Produce) -> None:
+        request, response, acks = produce.request, produce.response, produce.acks
         pending: PendingProduce | None = None
         awaited: list[tuple[Partition, AwaitedOffset]] = []
-        for partition, offset, answer in parts.appended if acks else ():
+        for partition, offset, answer in produce.awaited:
             if not partition.acks.is_due(partition.leader, offset, acks):
                 pending = pending or PendingProduce(partial(self._reply, request, response))
                 awaited.append((partition, pending.await_offset(offset, answer)))
@@ -435,6 +490,32 @@ class ProduceHandler:
             response.node_endpoints = hints.endpoints(ProduceResponse.NodeEndpoint)
 
 
+def _wait(produce: _Produce) -> None:
+    """One of its batches waits for a check, so the request's time of arrival will be too old for a write."""
+    produce.open += 1
+    produce.writes_at_once = False
+
+
+def _answer_written(produce: _Produce, partition: Partition, batch: RecordBatch, answer: Answer) -> None:
+    counts = partition.statistics
+    counts.produces += 1
+    counts.bytes_in += batch.size
+    counts.records_in += batch.records_count
+    answer.base_offset = batch.base_offset
+    answer.log_start_offset = partition.log.log_start_offset
+    if batch.log_append_time:
+        answer.log_append_time_ms = batch.max_timestamp
+    end_offset = batch.base_offset + batch.records_count
+    if not partition.acks.is_due(partition.leader, end_offset, produce.acks):
+        produce.awaited.append((partition, end_offset, answer))
+
+
+def _answer_duplicate(produce: _Produce, partition: Partition, original: BatchMetadata, answer: Answer) -> None:
+    answer.base_offset, answer.log_append_time_ms = original.first_offset, original.timestamp
+    answer.log_start_offset = partition.log.log_start_offset
+    produce.awaited.append((partition, original.last_offset + 1, answer))
+
+
 _BEHIND: Final = WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "The batch before this one was refused")
 
 
@@ -458,7 +539,8 @@ def _without_repeats(topics: list[TopicData], version: int) -> list[TopicData]:
             kept.partition_data += topic.partition_data
             topic.partition_data = []
     for topic in first.values():
-        topic.partition_data = list({data.index: data for data in topic.partition_data}.values())
+        if len(set(map(_INDEX, topic.partition_data))) < len(topic.partition_data):
+            topic.partition_data = list({data.index: data for data in topic.partition_data}.values())
     return list(first.values())
 
 
@@ -478,17 +560,11 @@ def operation_of(version: int) -> Operation:
     return Operation.VERIFY_ABORTABLE if version >= _FIRST_VERSION_WITH_ABORTABLE else Operation.VERIFY
 
 
-def _refusal(body: ProduceRequest) -> ErrorCode:
-    """The error for the request as a whole, or NONE."""
-    transactional_id = body.transactional_id
-    producers: set[bytes] = set()
-    for topic in body.topic_data:
-        for data in topic.partition_data:
-            records = data.records
-            if records is not None and looks_transactional(records):
-                if transactional_id is None:
-                    return ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-                producers.add(bytes(records[PRODUCER_OFFSET : PRODUCER_OFFSET + _PRODUCER_BYTES]))
+def _refusal(transactional: list[memoryview], transactional_id: str | None) -> ErrorCode:
+    """The error for a whole request with these transactional batches, or NONE."""
+    if transactional_id is None:
+        return ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+    producers = {bytes(records[PRODUCER_OFFSET : PRODUCER_OFFSET + _PRODUCER_BYTES]) for records in transactional}
     return ErrorCode.INVALID_PRODUCER_ID_MAPPING if len(producers) > 1 else ErrorCode.NONE
 
 

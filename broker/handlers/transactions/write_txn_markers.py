@@ -15,19 +15,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from barnabas.broker.coordinators.synced_writes import synced_if_alone
 from barnabas.broker.partitions.acknowledgements import ACKS_ALL, error_after_append
 from barnabas.broker.partitions.partition import NO_EPOCH
 from barnabas.broker.parts import BrokerParts
 from barnabas.broker.produce.delayed_produce import PendingProduce
+from barnabas.broker.replicas.appends import append
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.write_txn_markers import WriteTxnMarkersRequest, WriteTxnMarkersResponse
-from barnabas.protocol.records.batch import RecordBatch
+from barnabas.protocol.records.batch import EndTxnMarker, RecordBatch
 from barnabas.protocol.records.builder import build_end_txn_marker
 from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.records import TransactionEnd
 from barnabas.server.requests.dispatch import Handler, Request
-from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
@@ -94,7 +93,6 @@ class WriteTxnMarkersHandler:
             self._manager.wait_for_acknowledgement(pending, self._timeout)
 
     def _write(self, marker: Marker, topic: str, answer: Answer, pending: PendingProduce) -> None:
-        manager = self._manager
         try:
             partition = self._find(topic, answer.partition_index)
             if topic == self._group_topic:
@@ -105,9 +103,6 @@ class WriteTxnMarkersHandler:
                 self._append(marker, partition, answer, pending)
         except WireError as error:
             answer.error_code = error.code
-        except StorageError as error:
-            manager.storage_failed(error)
-            answer.error_code = ErrorCode.KAFKA_STORAGE_ERROR
 
     def _find(self, topic: str, index: int) -> Partition:
         """The replica on this broker. If it is missing, for any reason, raises UNKNOWN_TOPIC_OR_PARTITION."""
@@ -128,10 +123,10 @@ class WriteTxnMarkersHandler:
                 timestamp=now_ms,
             )
         )
-        with synced_if_alone(partition, manager):
-            result = partition.append_marker(role, batch, manager.clock(), now_ms, transaction_version=version)
-        manager.flusher.appended(partition, now_ms)
-        offset = result.last_offset + 1
+        end = EndTxnMarker(marker.transaction_result, marker.coordinator_epoch)
+        partition.log.producers.check_marker(batch, end, version)
+        append(manager, partition, role, (batch,), manager.clock(), now_ms, sync_if_alone=True)
+        offset = batch.next_offset
         if partition.acks.is_due(partition.leader, offset, ACKS_ALL):
             answer.error_code = error_after_append(partition.leader)
         else:

@@ -374,7 +374,7 @@ class PartitionCopy:
             self.rest("")
             return 0
         size, now_ms = sum(batch.size for batch in taken), manager.wall_clock_ms()
-        if not manager.disk_space.may_write(replica_log.disk, size, by_client=True):
+        if not manager.disk_space.may_write(replica_log.disk, size, manager.clock(), by_client=True):
             self.rest("the disk of this partition's leader is full")
             return 0
         try:

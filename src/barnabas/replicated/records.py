@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from importlib import import_module
 from struct import Struct
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias, final
 
 import msgspec
 
@@ -34,6 +34,7 @@ _KEY_VERSION: Final = 0
 _LEGACY_OFFSET_COMMIT: Final = 0
 
 
+@final
 class Record(msgspec.Struct, frozen=True):
     """One change of a coordinator's state. With a value of None (a tombstone) the key's entry is deleted.
 
@@ -47,6 +48,7 @@ class Record(msgspec.Struct, frozen=True):
     producer_epoch: int = NO_PRODUCER
 
 
+@final
 class TransactionEnd(msgspec.Struct, frozen=True):
     """A marker in the log: the producer's transaction ended here, for this partition.
 
@@ -69,22 +71,24 @@ class RecordCodec:
 
     def __init__(self, types: Mapping[int, str]) -> None:
         self._types: Final = dict(types)
-        self._numbers: Final = {f"{name}Key": number for number, name in types.items()}
+        self._prefixes: Final = {f"{name}Key": _INT16.pack(number) for number, name in types.items()}
         self._classes: dict[int, tuple[type[Message], type[Message]]] = {}
 
     def encode(self, record: Record) -> tuple[bytes, bytes | None]:
         """The key and the value of a record. LocalProtocolError if the record does not belong to this topic."""
-        number = self._numbers.get(record.key.NAME)
-        if number is None:
-            raise LocalProtocolError(f"no record of this topic has a key of {record.key.NAME}")
-        key = _INT16.pack(number) + codec.encode(record.key, _KEY_VERSION)
-        if record.value is None:
-            return key, None
-        version = written_version(record.value)
-        value = _INT16.pack(version) + codec.encode(record.value, version)
-        if version == 1 and (cut_epoch := getattr(record.value, "cut_epoch", 0)):
-            value += _CUT_EPOCH.pack(cut_epoch)
-        return key, value
+        key, value = record.key, record.value
+        prefix = self._prefixes.get(key.NAME)
+        if prefix is None:
+            raise LocalProtocolError(f"no record of this topic has a key of {key.NAME}")
+        encoded_key = prefix + codec.encode(key, _KEY_VERSION)
+        if value is None:
+            return encoded_key, None
+        if type(value) is OffsetCommitValue and value.expire_timestamp >= 0:
+            # Only version 1 can store an offset's own retention time, which OffsetCommit v2 to v4 can ask for.
+            cut_epoch = _CUT_EPOCH.pack(value.cut_epoch) if value.cut_epoch else b""
+            return encoded_key, _INT16.pack(1) + codec.encode(value, 1) + cut_epoch
+        version = _WRITTEN_VERSIONS.get(value.NAME, 0)
+        return encoded_key, _INT16.pack(version) + codec.encode(value, version)
 
     def decode(
         self, key: Buffer, value: Buffer | None, producer_id: int = NO_PRODUCER, producer_epoch: int = NO_PRODUCER
@@ -124,15 +128,8 @@ class RecordCodec:
         return classes
 
 
-def written_version(value: Message) -> int:
-    """The version in which Kafka 4.4 writes this value."""
-    if value.NAME == "OffsetCommitValue":
-        # Only version 1 can store an offset's own retention time, which OffsetCommit v2 to v4 can ask for.
-        return 4 if getattr(value, "expire_timestamp", -1) < 0 else 1
-    return _WRITTEN_VERSIONS.get(value.NAME, 0)
-
-
-_WRITTEN_VERSIONS: Final = {"GroupMetadataValue": 3, "TransactionLogValue": 1}
+_WRITTEN_VERSIONS: Final = {"GroupMetadataValue": 3, "OffsetCommitValue": 4, "TransactionLogValue": 1}
+"""The versions in which Kafka 4.4 writes values, where that is not 0."""
 
 OFFSETS: Final = RecordCodec(
     {

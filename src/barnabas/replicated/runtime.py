@@ -151,30 +151,46 @@ class Runtime(Generic[R]):
             return
         try:
             result = decide()
-            append = self._log.prepare(result.records, atomic=result.atomic) if result.records else None
         except WireError as error:
             done(without_frames(error))  # its frames would hold the waiter, which may keep the error
-            return
-        if append is not None:
-            for records, last_offset in _batches(result.records, append.ends):
-                self._replay(records, last_offset, self._epoch)
+        else:
+            self.carry_out(result, done)
+
+    def carry_out(self, result: Result[R, T], done: Callable[[T | WireError], None]) -> bool:
+        """Like `submit`, for a decision that this leader has just made. Returns whether it still leads."""
+        records, epoch = result.records, self._epoch
+        assert epoch is not None
+        if records:
+            try:
+                append = self._log.prepare(records, atomic=result.atomic)
+            except WireError as error:
+                done(without_frames(error))
+                return self._epoch is not None
+            # Commits and reverts fall on the ends of batches, so each batch is replayed by itself.
+            first, start = append.ends[-1] + 1 - len(records), 0
+            for last_offset in append.ends:
+                end = last_offset + 1 - first
+                self._machine.replay(records[start:end], last_offset, epoch)
+                self._replayed, start = last_offset, end
             try:
                 append.append()
             except WireError as error:
                 self.resign(error)
                 done(error)
-                return
-        if result.waits and self._replayed > self._committed and (append is not None or not result.is_committed):
+                return False
+        if result.waits and self._replayed > self._committed and (records or not result.is_committed):
             self._waiting.append((self._replayed, done, result.reply))
         else:
             done(result.reply)
+        return self._epoch is not None
 
     def commit(self, offset: int) -> None:
         """The log is committed up to this offset: send the replies that waited for it.
 
         Committed records after the last replayed one are control records, which do not concern the machine.
         """
-        offset = min(offset, self._replayed)
+        if offset > self._replayed:
+            offset = self._replayed
         if offset <= self._committed:
             return
         self._committed = offset
@@ -187,7 +203,8 @@ class Runtime(Generic[R]):
         """Replay committed records that this node did not decide, or that it reads again after a restart."""
         if last_offset <= self._replayed:
             raise LocalProtocolError(f"offset {last_offset} was replayed before")
-        self._replay(records, last_offset, epoch)
+        self._machine.replay(records, last_offset, epoch)
+        self._replayed = last_offset
         self.commit(last_offset)
 
     def restored(self, last_offset: int) -> None:
@@ -195,16 +212,3 @@ class Runtime(Generic[R]):
         if self._epoch is not None or last_offset <= self._replayed:
             raise LocalProtocolError(f"a snapshot up to {last_offset} after a replay up to {self._replayed}")
         self._replayed = self._committed = last_offset
-
-    def _replay(self, records: Sequence[R], last_offset: int, epoch: int) -> None:
-        self._machine.replay(records, last_offset, epoch)
-        self._replayed = last_offset
-
-
-def _batches(records: Sequence[R], ends: Sequence[int]) -> list[tuple[Sequence[R], int]]:
-    """Split the records into batches, each with its last offset. Commits and reverts fall on batch boundaries."""
-    if len(ends) == 1:
-        return [(records, ends[0])]
-    first = ends[-1] + 1 - len(records)
-    starts = [first, *(end + 1 for end in ends[:-1])]
-    return [(records[start - first : end + 1 - first], end) for start, end in zip(starts, ends, strict=True)]

@@ -19,6 +19,7 @@ import trio
 
 from barnabas import system
 from barnabas.net.descriptors import raise_limit
+from barnabas.net.real_clock import ProcessClock
 from barnabas.runtime import logging
 from barnabas.runtime.failure import NodeFailure, cause_of
 from barnabas.runtime.monitoring.metrics import Metrics
@@ -110,7 +111,7 @@ def run_process(main: Callable[[NodeProcess], Awaitable[None]], settings: Settin
         log.warning(EXPOSED_PASSWORDS, settings=exposed)
     try:
         with logging.with_libraries():
-            trio.run(_run, main, settings, impatience)
+            trio.run(_run, main, settings, impatience, clock=ProcessClock())
     except BaseException as error:  # noqa: BLE001 - the process exits here, and `report` says why
         return report(error, log_is_apart=settings.optional_str("barnabas.log.file") is not None)
     finally:

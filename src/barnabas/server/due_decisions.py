@@ -50,8 +50,9 @@ class DueDecisions:
         """
         if self._is_deciding:
             return
-        deadline = max(self._next_deadline(), self._not_before)
-        timer = self._timer
+        deadline, timer = self._next_deadline(), self._timer
+        if deadline < self._not_before:
+            deadline = self._not_before
         if timer is not None and timer.pending:
             if timer.deadline <= deadline:
                 return

@@ -1,6 +1,7 @@
 """The senders of requests, and what they may do.
 
-A decision is remembered until the ACLs change. A repeated check therefore costs one dict lookup.
+A decision is remembered until the ACLs change, and an allowed topic until the metadata does. A repeated check therefore
+costs one lookup.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ class Rights(msgspec.Struct, frozen=True):
 class Subject:
     """A principal at a host."""
 
-    __slots__ = ("_acls", "_image", "_read_at", "_readable", "_remembered", "host", "name", "rights")
+    __slots__ = ("_acls", "_image", "_offset", "_remembered", "_topics", "host", "name", "rights")
 
     def __init__(self, rights: Rights, principal: Principal, host: str) -> None:
         self.rights: Final = rights
@@ -49,22 +50,31 @@ class Subject:
         self._image: Final = rights.image
         self._acls: AclsImage | None = None
         self._remembered: dict[Action, bool] = {}
-        self._read_at = -1
-        self._readable: set[bytes | str] = set()
+        self._offset = -1
+        self._topics: dict[AclOperation, set[bytes | str]] = {}
 
-    def readable(self) -> set[bytes | str]:
-        """The ids and names of the topics that fetches were allowed to read since the metadata last changed."""
+    def allowed_topics(self, operation: AclOperation) -> set[bytes | str]:
+        """The ids and names of the topics for which this was allowed. The caller adds those that it has checked."""
         image = self._image()
-        if image.offset != self._read_at or image.acls is not self._acls or len(self._readable) >= _MOST_REMEMBERED:
-            self._read_at, self._readable = image.offset, set()
-        return self._readable
+        if image.offset != self._offset or image.acls is not self._acls:
+            self._forget(image)
+        allowed = self._topics.get(operation)
+        if allowed is None or len(allowed) >= _MOST_REMEMBERED:
+            allowed = self._topics[operation] = set()
+        return allowed
+
+    def _forget(self, image: MetadataImage) -> None:
+        """Drop the decisions that this image may have outdated. Any change may delete a topic, and so its id."""
+        self._offset, self._topics = image.offset, {}
+        if image.acls is not self._acls:
+            self._acls, self._remembered = image.acls, {}
 
     def may(self, action: Action) -> bool:
         """Whether the action is allowed now."""
-        acls = self._image().acls
+        image = self._image()
+        acls = image.acls
         if acls is not self._acls:
-            self._acls, self._remembered = acls, {}
-            self._readable.clear()
+            self._forget(image)
         allowed = self._remembered.get(action)
         if allowed is None:
             if len(self._remembered) >= _MOST_REMEMBERED:

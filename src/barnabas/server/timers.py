@@ -51,8 +51,7 @@ class Timer:
 class TimerSource(Protocol):
     """`Timers`, or a replacement in a test."""
 
-    @property
-    def woke_at(self) -> float: ...
+    def woke_at(self, now: float) -> float: ...
 
     def call_at(self, deadline: float, call: Callable[[], None]) -> Timer: ...
 
@@ -77,13 +76,11 @@ class Timers:
         """The number of timers that are still to be called."""
         return len(self._heap) - self._cancelled
 
-    @property
-    def woke_at(self) -> float:
+    def woke_at(self, now: float) -> float:
         """The time at which this process last resumed after a stall. Minus infinity if it has never stalled.
 
         The value is correct even in tasks that run before the timers' own task.
         """
-        now = trio.current_time()
         if now - self._latest > STOOD_STILL and self._woke_at < self._latest:
             self._woke_at = now
         return self._woke_at
@@ -100,8 +97,8 @@ class Timers:
     async def run(self) -> None:
         """Make the calls that are due, forever."""
         while True:
-            _ = self.woke_at
             now = trio.current_time()
+            self.woke_at(now)
             self._call_due(now)
             self._latest = min(max(self._next_deadline(), now), now + WATCH_SECONDS)
             with trio.CancelScope(deadline=self._latest) as self._sleep:

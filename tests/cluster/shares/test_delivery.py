@@ -17,6 +17,7 @@ from barnabas.storage.disk.real_disk import RealFile
 from tests.cluster.shares.queues import new_queue
 from tests.support.clusters.in_process import until
 from tests.support.clusters.share_requests import ACCEPT, REJECT, RELEASE, acquired, parts
+from tests.support.nodes.appending import append_end
 
 
 def offsets(response):
@@ -28,7 +29,7 @@ def append(queue, data):
     """Write to the log directly."""
     partition, batch = queue.parts().replicas.find("jobs", 0), RecordBatch(data)
     if batch.is_control:
-        partition.append_marker(partition.leader, batch, 0, 0, transaction_version=1)
+        append_end(partition, partition.leader, batch, 0, 0, transaction_version=1)
     else:
         partition.append(partition.leader, batch, 0, 0, sequenced=False)
 

@@ -25,6 +25,7 @@ from tests.simulation.workloads.cleaning import CleaningLoad
 from tests.simulation.workloads.ledger import LEDGER
 from tests.simulation.world.cluster import Violation
 from tests.simulation.world.disk import Platter, SimulatedDisk
+from tests.support.nodes.appending import append_as_leader, append_end
 
 PLACE = (LEDGER, 0)
 DAY = 86400.0
@@ -143,9 +144,9 @@ def log_of(*batches: bytearray) -> PartitionLog:
     for batch in batches:
         parsed = parse_batch(batch)
         if parsed.is_control:
-            log.append_marker(parsed, 0, 0, transaction_version=0)
+            append_end(log, parsed, 0, 0, transaction_version=0)
         else:
-            log.append_as_leader(parsed, 0, 0)
+            append_as_leader(log, parsed, 0, 0)
     return log
 
 

@@ -70,7 +70,7 @@ def ask(handler: object, request: RequestMessage, version: int, client_id: str |
     answers: list[Any] = []
 
     class Request:
-        header = type("Header", (), {"client_id": client_id})()
+        header = type("Header", (), {"client_id": client_id, "api_version": version})()
         host = "::1"
         subject = None
 

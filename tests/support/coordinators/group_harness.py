@@ -151,7 +151,7 @@ class GroupHarness:
             "sync_group": lambda m, w: m.handle_sync_group(request, w, self.now, self.now_ms),
             "heartbeat": lambda m, w: m.handle_heartbeat(request, w, self.now, self.now_ms),
             "leave_group": lambda m, w: m.handle_leave_group(request, w, self.now, self.now_ms),
-            "offset_commit": lambda m, w: m.handle_offset_commit(request, caller, w, self.now, self.now_ms),
+            "offset_commit": lambda m, w: m.handle_offset_commit(request, version, w, self.now, self.now_ms),
             "txn_offset_commit": lambda m, w: m.handle_txn_offset_commit(request, caller, w, self.now, self.now_ms),
             "offset_delete": lambda m, w: m.handle_offset_delete(request, w, self.now, self.now_ms),
             "list_groups": lambda m, w: m.handle_list_groups(request, w),

@@ -63,7 +63,10 @@ class FakeTimers:
 
     def __init__(self) -> None:
         self.calls: list[FakeTimer] = []
-        self.woke_at = float("-inf")
+        self.woke = float("-inf")
+
+    def woke_at(self, now: float) -> float:
+        return self.woke
 
     def call_at(self, deadline: float, call: Callable[[], None]) -> Any:
         timer = FakeTimer(self, deadline, call)
@@ -172,6 +175,9 @@ class FakeConnection:
     def __init__(self) -> None:
         self.listener = "PLAINTEXT"
         self._steps: list[Callable[[], None]] | None = None
+
+    def has_next_request(self) -> bool:
+        return self._steps is not None
 
     def defer(self, step: Callable[[], None]) -> None:
         if self._steps is None:

@@ -9,7 +9,6 @@ import struct
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.storage.config import LogConfig
-from barnabas.storage.log.append_result import AppendResult
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.producers.state import ProducerStates
 
@@ -67,17 +66,11 @@ class FakeLog:
     def latest_epoch(self) -> int:
         return self.epochs.latest
 
-    def append_as_leader(
-        self, batch: FakeBatch, leader_epoch: int, now_ms: int, *, sequenced: bool = True
-    ) -> AppendResult:
-        first = len(self.records)
-        if leader_epoch != self.epochs.latest:
-            self.epochs.assign(leader_epoch, first)
-        self.records += [(leader_epoch, value) for value in batch.values]
-        return AppendResult(first, len(self.records) - 1, False, -1, RECORD.size * len(batch.values))
+    def append_checked(self, batches: list[FakeBatch], leader_epoch: int, now_ms: int) -> None:
+        self.epochs.assign(leader_epoch, len(self.records))
+        self.records += [(leader_epoch, value) for batch in batches for value in batch.values]
 
-    def append_as_follower(self, records: memoryview, now_ms: int, *, leader_epoch: int) -> AppendResult:
-        first = len(self.records)
+    def append_as_follower(self, records: memoryview, now_ms: int, *, leader_epoch: int) -> int:
         for offset, epoch, value in RECORD.iter_unpack(records):
             if epoch > leader_epoch:
                 break
@@ -85,7 +78,7 @@ class FakeLog:
             if epoch != self.epochs.latest:
                 self.epochs.assign(epoch, offset)
             self.records.append((epoch, value))
-        return AppendResult(first, len(self.records) - 1, False, -1, len(records))
+        return len(records)
 
     def assign_epoch(self, leader_epoch: int) -> None:
         self.epochs.assign(leader_epoch, len(self.records))
@@ -93,7 +86,9 @@ class FakeLog:
     def end_offset_for_epoch(self, epoch: int) -> tuple[int, int]:
         return self.epochs.end_offset_for(epoch, len(self.records))
 
-    def locate(self, offset: int, max_bytes: int, limit_offset: int, min_one_batch: bool = True) -> FakeSlice | None:
+    def locate(
+        self, offset: int, max_bytes: int, limit_offset: int, min_one_batch: bool = True, **_
+    ) -> FakeSlice | None:
         if not self.log_start_offset <= offset <= len(self.records):
             raise WireError(ErrorCode.OFFSET_OUT_OF_RANGE)
         most = max_bytes // RECORD.size or int(min_one_batch)

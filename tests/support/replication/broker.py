@@ -272,12 +272,13 @@ class Broker:
     # Fetching, as the leader
 
     def serve_fetch(self, request: FetchRequest, reply: Callable[[FetchResponse], None]) -> None:
+        params = read_params(request, FETCH_VERSION, 1 << 20)
         try:
-            context = open_context(self.sessions, request, FETCH_VERSION, self.clock())
+            context = open_context(self.sessions, request, params, self.clock())
         except WireError as error:
             reply(FetchResponse(error_code=error.code))
             return
-        PendingFetch(self, context, read_params(request, FETCH_VERSION, 1 << 20), reply).start()  # type: ignore[arg-type]
+        PendingFetch(self, context, params, reply).start()  # type: ignore[arg-type]
 
     def clock(self) -> float:
         return self.simulation.now
@@ -312,19 +313,20 @@ class Broker:
         except WireError:
             return
         batch: Any = FakeBatch(value)
-        result = partition.append(role, batch, self.clock(), 0)
+        offset = partition.log.log_end_offset
+        partition.append_checked(role, [batch], self.clock(), 0)
         if partition.syncs:
             self.sync_then(lambda: None)
         answer = ProduceResponse.PartitionProduceResponse()
 
         def finished() -> None:
             if answer.error_code == ErrorCode.NONE:
-                self.simulation.acknowledged[index][result.first_offset] = value
+                self.simulation.acknowledged[index][offset] = value
 
-        if partition.acks.is_due(partition.leader, result.last_offset + 1, ACKS_ALL):
+        if partition.acks.is_due(partition.leader, offset + 1, ACKS_ALL):
             answer.error_code = error_after_append(partition.leader)
             finished()
         else:
             pending = PendingProduce(finished)
-            partition.await_acknowledgement(pending.await_offset(result.last_offset + 1, answer), ACKS_ALL)
+            partition.await_acknowledgement(pending.await_offset(offset + 1, answer), ACKS_ALL)
             self.simulation.later(self, 5.0, lambda: None if pending.done else pending.expire())

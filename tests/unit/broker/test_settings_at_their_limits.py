@@ -33,6 +33,7 @@ from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.log.recovery import open_log
 from barnabas.storage.log.verdict import Noted
+from tests.support.nodes.appending import append_as_leader
 from tests.support.nodes.broker_harness import BrokerHarness, produced
 from tests.support.nodes.compaction import clean, keyed_batch, records_of
 from tests.support.nodes.setting_limits import boundary_values
@@ -84,7 +85,7 @@ def live(path: Path, **configs: str) -> int:
         noted = Noted(recovery_point=log.log_end_offset * clean_shutdown, start=log.log_start_offset)
         log = open_log(disk, log.directory, "t", 0, config, clean=clean_shutdown, now_ms=again, noted=noted)
         assert [record for batch in log.read_batches(log.log_start_offset) for record in records_of(batch)] == left
-        log.append_as_leader(keyed_batch([(b"a", b"after")]), 0, again)
+        append_as_leader(log, keyed_batch([(b"a", b"after")]), 0, again)
         log.flush(again)
         log.truncate_to(log.log_end_offset - 1, again)
         log.flush(again)

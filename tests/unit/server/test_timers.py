@@ -111,7 +111,7 @@ async def test_many_due_calls_are_made_in_portions_and_are_no_stall(mock_clock, 
         timers.call_at(0, steps.counted(lambda: mock_clock.jump(0.002)))
     nursery.start_soon(timers.run)
     await trio.testing.wait_all_tasks_blocked()
-    assert (steps.by_turn.total(), timers.woke_at) == (1000, -inf)
+    assert (steps.by_turn.total(), timers.woke_at(trio.current_time())) == (1000, -inf)
     assert steps.most_in_a_turn <= 3
 
 

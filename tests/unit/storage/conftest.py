@@ -19,6 +19,7 @@ from barnabas.storage.disk.disk import Buffer, DirectoryLocked, Entry, StorageEr
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log
 from barnabas.storage.log.verdict import Noted
+from tests.support.nodes.appending import append_as_leader
 
 SECTOR = 16
 
@@ -338,7 +339,7 @@ class Making:
         """Append single records, whose timestamps are their offsets."""
         for _ in range(count):
             offset = log.log_end_offset
-            log.append_as_leader(self.batch(b"v" * size, timestamps=[offset]), epoch, offset)
+            append_as_leader(log, self.batch(b"v" * size, timestamps=[offset]), epoch, offset)
 
 
 def contents(log: PartitionLog) -> list[tuple[int, bytes]]:

@@ -5,30 +5,29 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+import msgspec
+
 from barnabas.protocol.errors import WireError
-from barnabas.replicated.answers import Answer, Decision, OnceWaiter, Waiter
+from barnabas.replicated.answers import Answer, Decision, Waiter
 from barnabas.replicated.groups.events import GroupEvent, GroupListener, nobody_listens
 from barnabas.replicated.records import CoordinatorRecord
 from barnabas.replicated.runtime import Result
 
 
-class Draft:
+class Draft(msgspec.Struct, eq=False):
     """The time of a decision, and its records and replies so far. `may_see`: see `Caller`.
 
     `now` is in seconds of the monotonic clock, and `now_ms` is the wall clock in ms. `listener` gets the events.
     """
 
-    __slots__ = ("_listener", "answers", "may_be_split", "may_see", "now", "now_ms", "records")
-
-    def __init__(self, now: float, now_ms: int, listener: GroupListener = nobody_listens) -> None:
-        self.now = now
-        self.now_ms = now_ms
-        self._listener = listener
-        self.may_see: Callable[[str], bool] = lambda topic: True
-        self.records: list[CoordinatorRecord] = []
-        self.may_be_split = False
-        """Whether the records may take several batches, because a crash between them does no harm."""
-        self.answers: list[Answer] = []
+    now: float
+    now_ms: int
+    listener: GroupListener = nobody_listens
+    may_see: Callable[[str], bool] = lambda topic: True
+    records: list[CoordinatorRecord] = msgspec.field(default_factory=list)
+    may_be_split: bool = False
+    """Whether the records may take several batches, because a crash between them does no harm."""
+    answers: list[Answer] = msgspec.field(default_factory=list)
 
     def answer(self, waiter: Waiter, response: Any) -> None:
         """Send this answer once the decision is committed."""
@@ -36,15 +35,23 @@ class Draft:
 
     def tell(self, event: GroupEvent) -> None:
         """Pass on this event once the decision is committed. If it never is, the event is dropped."""
-        self.answer(OnceWaiter(self._listener, _ignore), event)
+        self.answers.append((_Listening(self.listener), event))
 
     def decision(self, *, atomic: bool = True) -> Decision:
         """The finished decision. `atomic`: all records or none, see `Result`."""
         return Result(self.records, self.answers, atomic and not self.may_be_split)
 
 
-def _ignore(error: WireError) -> None:
-    pass
+class _Listening(msgspec.Struct, eq=False):
+    """The waiter for an event."""
+
+    listener: GroupListener
+
+    def reply(self, response: Any) -> None:
+        self.listener(response)
+
+    def fail(self, error: WireError) -> None:
+        """The event is dropped."""
 
 
 def answered(waiter: Waiter, response: Any) -> Decision:

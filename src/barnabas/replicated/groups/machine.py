@@ -53,7 +53,7 @@ from barnabas.replicated.groups.offsets import expiry
 from barnabas.replicated.groups.offsets.fetch import fetch_offsets
 from barnabas.replicated.groups.offsets.state import Offsets
 from barnabas.replicated.groups.streams.deadline_kinds import OF_STREAMS_MEMBER, STREAMS_DEADLINES, STREAMS_SESSION
-from barnabas.replicated.records import CoordinatorRecord, Record, TransactionEnd
+from barnabas.replicated.records import CoordinatorRecord, Record
 from barnabas.replicated.runtime import Result
 from barnabas.replicated.stall_grace import CONTACT_SECONDS, HEARTBEAT_SECONDS
 
@@ -214,11 +214,11 @@ class GroupCoordinator:
     # Offsets
 
     def handle_offset_commit(
-        self, request: OffsetCommitRequest, caller: Caller, waiter: Waiter, now: float, now_ms: int
+        self, request: OffsetCommitRequest, version: int, waiter: Waiter, now: float, now_ms: int
     ) -> Decision:
         """OffsetCommit. The topics and partitions exist, and the topics have names and ids."""
         group = self.groups.get(request.group_id)
-        check = offsets_commit.check_commit(request, group, caller.version)
+        check = offsets_commit.check_commit(request, group, version)
         # If a client gave up its membership while the broker was stalled, its last commit may still arrive.
         if isinstance(group, ClassicGroup) and now >= self._contact_until:
             self._members.committed(group, request.member_id, now)
@@ -285,7 +285,8 @@ class GroupCoordinator:
 
     def next_deadline(self) -> float:
         """See `CoordinatorMachine`."""
-        return min(self._deadlines.next(), self._expiry_at)
+        deadline = self._deadlines.next()
+        return deadline if deadline < self._expiry_at else self._expiry_at
 
     def handle_deadline(self, now: float, now_ms: int) -> Decision:
         """See `CoordinatorMachine`."""
@@ -339,17 +340,17 @@ class GroupCoordinator:
         log_offset = last_offset - len(records)
         for record in records:
             log_offset += 1
-            if isinstance(record, TransactionEnd):
+            if type(record) is not Record:
                 self.offsets.replay_end(record)
-            elif isinstance(record.key, OffsetCommitKey):
-                if record.value is not None and record.key.group not in self.groups:
-                    self.groups[record.key.group] = ClassicGroup(record.key.group)
+            elif type(key := record.key) is OffsetCommitKey:
+                if key.group not in self.groups and record.value is not None:
+                    self.groups[key.group] = ClassicGroup(key.group)
                 self.offsets.replay(record, log_offset)
-            elif isinstance(record.key, GroupMetadataKey):
-                self._replay_group(record, record.key.group)
-            elif record.key.NAME.startswith("ShareGroup"):
+            elif isinstance(key, GroupMetadataKey):
+                self._replay_group(record, key.group)
+            elif key.NAME.startswith("ShareGroup"):
                 self.share.replay(record)
-            elif record.key.NAME.startswith("StreamsGroup"):
+            elif key.NAME.startswith("StreamsGroup"):
                 self.streams.replay(record)
             else:
                 self.consumer.replay(record)

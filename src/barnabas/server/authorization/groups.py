@@ -21,7 +21,7 @@ from barnabas.protocol.messages.describe_delegation_token import DescribeDelegat
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.messages.produce import ProduceRequest
-from barnabas.protocol.records.batch import looks_transactional
+from barnabas.protocol.records.batch import transactional_batches
 from barnabas.protocol.streams_topology import topics_of
 from barnabas.runtime.principal import Principal
 from barnabas.server.authorization.needs import Each, Verdict, Whole, asks, refuse, rule, sort_out, subject_of, topic_of
@@ -198,17 +198,12 @@ def _without_offsets(group: Any, asked: Any, code: ErrorCode) -> Any:
 def produce_in_transaction(request: Request[ProduceRequest]) -> bool:
     """Transactional records need WRITE on their transactional id."""
     transactional_id = request.body.transactional_id
-    if transactional_id is None or not _has_transactional_records(request.body):
+    if transactional_id is None or not transactional_batches(request.body.topic_data):
         return True
     if asks(request, (AclOperation.WRITE, AclResource.TRANSACTIONAL_ID, transactional_id)):
         return True
     refuse(request, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
     return False
-
-
-def _has_transactional_records(body: ProduceRequest) -> bool:
-    batches = (data.records for topic in body.topic_data for data in topic.partition_data)
-    return any(records is not None and looks_transactional(records) for records in batches)
 
 
 @rule("transactional_id")

@@ -11,7 +11,7 @@ from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError
 from barnabas.protocol.messages import request_class
 from barnabas.server.authorization.coverage import unchecked
-from barnabas.server.authorization.needs import Need, refuse
+from barnabas.server.authorization.needs import refuse
 from barnabas.server.authorization.table import NODE, needs_of
 from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.server.rights import Rights, Subject, on_cluster
@@ -30,20 +30,22 @@ class PermissionGuard:
         needs = needs_of(key, self._node)
         if open_fields := unchecked(request_class(key), needs):
             raise LocalProtocolError(f"the permissions of {key.name} do not cover {', '.join(open_fields)}")
-        admits, is_for_nodes = _together(needs), needs == [NODE]
+        checks, is_for_nodes = [need.__call__ for need in needs], needs == [NODE]
 
         async def handle_soon(request: Request[Any]) -> None:
-            if self._knows(request, is_for_nodes) and admits(request):
+            if self._admits(request, checks, is_for_nodes):
                 await cast("Any", handler)(request)
 
         def handle(request: Request[Any]) -> None:
-            if self._knows(request, is_for_nodes) and admits(request):
+            if self._admits(request, checks, is_for_nodes):
                 handler(request)
 
         return handle_soon if iscoroutinefunction(handler) else handle
 
-    def _knows(self, request: Request[Any], is_for_nodes: bool) -> bool:
-        """Attach the sender's rights to the request. A forwarded request's sender is not the connection's user."""
+    def _admits(self, request: Request[Any], checks: Sequence[Callable[[Request], bool]], is_for_nodes: bool) -> bool:
+        """Attach the sender's rights to the request, and check them. A forwarded request's sender is not the
+        connection's user.
+        """
         connection, principal = request.connection, request.principal
         subject = connection.subject
         if subject is None or principal is not connection.principal:
@@ -51,7 +53,12 @@ class PermissionGuard:
             if principal is connection.principal:
                 connection.subject = subject
         request.subject = subject
-        return self._are_known or self._can_decide(request, subject, is_for_nodes)
+        if not (self._are_known or self._can_decide(request, subject, is_for_nodes)):
+            return False
+        for check in checks:  # noqa: SIM110 - a generator costs as much as a check
+            if not check(request):
+                return False
+        return True
 
     def _can_decide(self, request: Request[Any], subject: Subject, is_for_nodes: bool) -> bool:
         """The rights of super users are known from the start. A node that is not a super user must be told so at once.
@@ -66,13 +73,3 @@ class PermissionGuard:
         else:
             request.close("the node is starting, and does not know yet who may do what")
         return False
-
-
-def _together(needs: Sequence[Need]) -> Callable[[Request], bool]:
-    """Combine the needs into one. Produce has two, so that case must be as cheap as possible."""
-    if len(needs) == 1:
-        return needs[0]
-    if len(needs) == 2:
-        first, second = needs
-        return lambda request: first(request) and second(request)
-    return lambda request: all(need(request) for need in needs)

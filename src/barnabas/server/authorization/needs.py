@@ -160,6 +160,23 @@ class Topics(Each):
         return ErrorCode.UNKNOWN_TOPIC_ID if name is None else (self._operation, AclResource.TOPIC, name)
 
 
+class UsualTopics(Topics):
+    """Like `Topics`, for a request that a client sends all the time. The connection remembers the allowed topics."""
+
+    def __call__(self, request: Request) -> bool:
+        allowed = subject_of(request).allowed_topics(self._operation)
+        for entry in getattr(request.body, self._list):
+            if (entry.name if entry.topic_id == ZERO_UUID else entry.topic_id) not in allowed:
+                break
+        else:
+            return True
+        is_admitted = super().__call__(request)
+        for entry in getattr(request.body, self._list):  # only allowed entries are left
+            if key := entry.name if entry.topic_id == ZERO_UUID else entry.topic_id:
+                allowed.add(key)
+        return is_admitted
+
+
 class Shown:
     """The answer has only the entries that the sender may describe. `groups/topics/name` names each group's topics."""
 

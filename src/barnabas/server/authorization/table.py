@@ -35,7 +35,7 @@ from barnabas.server.authorization.groups import (
     streams_group_describe,
     streams_group_heartbeat,
 )
-from barnabas.server.authorization.needs import EVERYTHING, Each, Need, Rule, Shown, Topics, Whole
+from barnabas.server.authorization.needs import EVERYTHING, Each, Need, Rule, Shown, Topics, UsualTopics, Whole
 from barnabas.server.authorization.share_groups import describe_share_group_offsets, share_group_describe
 from barnabas.server.authorization.topics import (
     DeleteTopics,
@@ -62,7 +62,7 @@ NODE: Final = Whole(CLUSTER_ACTION)
 
 ON_BROKERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     # Records
-    ApiKey.PRODUCE: [produce_in_transaction, Topics(WRITE, "topic_data/name")],
+    ApiKey.PRODUCE: [produce_in_transaction, UsualTopics(WRITE, "topic_data/name")],
     ApiKey.FETCH: [fetch],
     ApiKey.LIST_OFFSETS: [Each(DESCRIBE, TOPIC, "topics/name")],
     ApiKey.OFFSET_FOR_LEADER_EPOCH: [Each(DESCRIBE, TOPIC, "topics/topic", unless=CLUSTER_ACTION)],
@@ -106,7 +106,7 @@ ON_BROKERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     ApiKey.DESCRIBE_GROUPS: [Each(DESCRIBE, GROUP, "groups"), group_operations],
     ApiKey.LIST_GROUPS: [Shown(GROUP, "groups/group_id", unless=DESCRIBE)],
     ApiKey.DELETE_GROUPS: [Each(DELETE, GROUP, "groups_names")],
-    ApiKey.OFFSET_COMMIT: [_GROUP_MEMBER, Topics(READ, "topics/name")],
+    ApiKey.OFFSET_COMMIT: [_GROUP_MEMBER, UsualTopics(READ, "topics/name")],
     ApiKey.OFFSET_FETCH: [offset_fetch],
     ApiKey.OFFSET_DELETE: [Whole(DELETE, GROUP, "group_id"), Each(READ, TOPIC, "topics/name", always=True)],
     ApiKey.SHARE_GROUP_HEARTBEAT: [_GROUP_MEMBER, consumer_group_heartbeat],

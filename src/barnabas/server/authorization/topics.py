@@ -37,7 +37,7 @@ def fetch(request: Request) -> bool:
     a fetch session covers more topics than the request names.
     """
     body = request.body
-    by_state = request.version >= _FIRST_FETCH_WITH_REPLICA_STATE
+    by_state = request.header.api_version >= _FIRST_FETCH_WITH_REPLICA_STATE
     replica_id = body.replica_state.replica_id if by_state else body.replica_id
     if (replica_id < 0 and METADATA_TOPIC_UUID not in map(_TOPIC_ID, body.topics)) or asks(request, _AS_NODE):
         return True

@@ -304,6 +304,10 @@ class Connection:
                     outbox.send()
         return count
 
+    def has_next_request(self) -> bool:
+        """Whether another request has arrived already, so that `defer` may pay."""
+        return bool(self._frames.frames)
+
     def defer(self, step: Callable[[], None]) -> None:
         """Let a handler do `step` once for a series of requests, instead of once for each.
 
@@ -348,7 +352,7 @@ class Connection:
 
     # -- out -----------------------------------------------------------------------------------------------------
 
-    def complete(self, slot: Slot, parts: list[Part]) -> None:
+    def complete(self, slot: Slot, parts: list[Part], now: float) -> None:
         """Send the reply to an open request when its turn comes. No parts means that no reply is sent."""
         pipeline = self._pipeline
         if self._frames.frames or not pipeline.complete_alone(slot, parts):
@@ -360,7 +364,7 @@ class Connection:
         except (OSError, MemoryError) as error:
             self._outbox.add(FailedSender(self._lost, error))
             return
-        self.active_at = self.clock()
+        self.active_at = now
         if count < slot.size:
             pipeline.keep_rest(slot, count)
             self._write_later()

@@ -93,9 +93,11 @@ class RealFile:
         self.fd: int = fd
 
     def pwritev(self, buffers: Sequence[Buffer], position: int) -> None:
-        size = sum(map(len, buffers))
         try:
-            written = os.pwritev(self.fd, buffers[: system.IOV_MAX], position)
+            if len(buffers) == 1:
+                size, written = len(buffers[0]), os.pwrite(self.fd, buffers[0], position)
+            else:
+                size, written = sum(map(len, buffers)), os.pwritev(self.fd, buffers[: system.IOV_MAX], position)
             if written != size:
                 self._write_rest(b"".join(buffers), written, position)
         except OSError as error:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, iter_batches
 from barnabas.storage.disk.disk import Buffer
@@ -38,19 +36,20 @@ def batches_to_append(
     return good
 
 
-def runs(batches: list[RecordBatch], segment_bytes: int) -> Iterator[tuple[list[RecordBatch], int, int]]:
+def runs(batches: list[RecordBatch], segment_bytes: int) -> list[tuple[list[RecordBatch], int, int]]:
     """Cut into runs that each fit into one segment, each with its size and its largest timestamp. A batch that is too
     large is a run by itself.
     """
-    first = batches[0]
+    first, found = batches[0], []
     run, size, latest = [first], first.size, first.max_timestamp
     for batch in batches[1:]:
         last_offset = batch.base_offset + batch.last_offset_delta
         if size + batch.size > segment_bytes or last_offset - run[0].base_offset > MAX_RELATIVE_OFFSET:
-            yield run, size, latest
+            found.append((run, size, latest))
             run, size, latest = [], 0, batch.max_timestamp
         run.append(batch)
         size += batch.size
         if batch.max_timestamp > latest:
             latest = batch.max_timestamp
-    yield run, size, latest
+    found.append((run, size, latest))
+    return found

@@ -20,11 +20,13 @@ UNDEFINED_OFFSET = -1
 class LeaderEpochs:
     """The epochs of one log, oldest first. `dirty`: the file is out of date."""
 
-    __slots__ = ("_epochs", "_starts", "dirty")
+    __slots__ = ("_epochs", "_starts", "dirty", "latest")
 
     def __init__(self, entries: list[tuple[int, int]] | None = None) -> None:
         self._epochs: list[int] = []
         self._starts: list[int] = []
+        self.latest = UNDEFINED_EPOCH
+        """The newest epoch, -1 if there is none."""
         for epoch, start_offset in entries or ():
             self.assign(epoch, start_offset)
         self.dirty = False
@@ -51,11 +53,6 @@ class LeaderEpochs:
         """(epoch, start offset), oldest first."""
         return list(zip(self._epochs, self._starts, strict=True))
 
-    @property
-    def latest(self) -> int:
-        """The newest epoch, -1 if there is none."""
-        return self._epochs[-1] if self._epochs else UNDEFINED_EPOCH
-
     def assign(self, epoch: int, start_offset: int) -> None:
         """Epoch `epoch` begins at `start_offset`, unless it is known already. Removes entries that contradict this."""
         epochs, starts = self._epochs, self._starts
@@ -66,14 +63,14 @@ class LeaderEpochs:
             starts.pop()
         epochs.append(epoch)
         starts.append(start_offset)
-        self.dirty = True
+        self.latest, self.dirty = epoch, True
 
     def truncate_from_end(self, end_offset: int) -> None:
         """Remove the epochs that begin at `end_offset` or later."""
         keep = bisect_left(self._starts, end_offset)
         if keep < len(self._starts):
             del self._epochs[keep:], self._starts[keep:]
-            self.dirty = True
+            self.latest, self.dirty = self._epochs[-1] if keep else UNDEFINED_EPOCH, True
 
     def take_from(self, offset: int) -> list[tuple[int, int]]:
         """Remove the epochs that begin at `offset` or later, and return them, oldest first."""
@@ -95,6 +92,7 @@ class LeaderEpochs:
         self.dirty |= bool(self._epochs)
         self._epochs.clear()
         self._starts.clear()
+        self.latest = UNDEFINED_EPOCH
 
     def end_offset_for(self, epoch: int, log_end_offset: int) -> tuple[int, int]:
         """The largest known epoch up to `epoch`, and its end offset. (-1, -1) if it is unknown."""

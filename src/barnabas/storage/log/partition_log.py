@@ -27,10 +27,10 @@ from typing import Final, NamedTuple, TypeVar
 from msgspec.structs import replace
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, end_txn_marker
+from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.checkpoint import LEADER_EPOCHS, PARTITION_METADATA, RECENT_EPOCHS
-from barnabas.storage.disk.disk import Buffer, Disk, File, LogSlice, StorageError, Unreadable
+from barnabas.storage.disk.disk import Buffer, File, LogSlice, StorageError, Unreadable
 from barnabas.storage.disk.log_directory import METADATA_TOPIC, Pin
 from barnabas.storage.disk.markers import (
     ACCEPTED_GAPS,
@@ -42,8 +42,7 @@ from barnabas.storage.disk.markers import (
     REMOVED_BELOW,
     SHORT_END,
 )
-from barnabas.storage.disk.waiting import Steps, Work, finish
-from barnabas.storage.log.append_result import AppendResult
+from barnabas.storage.disk.waiting import Steps, Work, finish, without_waiting
 from barnabas.storage.log.blocking_work import Flush, Removal
 from barnabas.storage.log.follower_append import batches_to_append, runs
 from barnabas.storage.log.gaps import write_accepted
@@ -86,7 +85,6 @@ class PartitionLog:
 
     __slots__ = (
         "_aging_until",
-        "_disk",
         "_first_write_ms",
         "_flush",
         "_new_files",
@@ -98,6 +96,7 @@ class PartitionLog:
         "checkpoints",
         "config",
         "directory",
+        "disk",
         "doubts_leader",
         "epochs",
         "findings",
@@ -110,6 +109,7 @@ class PartitionLog:
         "log_end_offset",
         "log_start_offset",
         "markers",
+        "needs_flusher",
         "on_damage",
         "partition",
         "producers",
@@ -135,7 +135,7 @@ class PartitionLog:
         clean: bool,
         now_ms: int,
     ) -> None:
-        self._disk = folder.disk
+        self.disk = folder.disk
         self._segments = folder.segments
         self._flush: Flush | None = None
         self._new_files = self._new_folder = not clean
@@ -168,6 +168,8 @@ class PartitionLog:
         self.removed_below = folder.markers.last(REMOVED_BELOW)
         """It may lack tombstones and transaction markers below this offset (`storage/compaction/missed.py`)."""
         self.last_flush_ms = now_ms
+        self.needs_flusher = False
+        """Whether the last append may have made a flush or a write-back due."""
         self.generation = 0
         """The number of truncations."""
         self.recovery_notes = folder.notes
@@ -222,10 +224,6 @@ class PartitionLog:
         return self._segments.bytes
 
     @property
-    def disk(self) -> Disk:
-        return self._disk
-
-    @property
     def segments(self) -> tuple[Segment, ...]:
         """The segments, oldest first. The last one is being written to."""
         return tuple(self._segments)
@@ -234,8 +232,11 @@ class PartitionLog:
     def active(self) -> Segment:
         """The segment that is being written to. Raises WireError(KAFKA_STORAGE_ERROR) after `abandon`."""
         if not self._segments:
-            raise WireError(ErrorCode.KAFKA_STORAGE_ERROR, f"The log {self.directory} is not in use any more.")
+            raise self._abandoned()
         return self._segments[-1]
+
+    def _abandoned(self) -> WireError:
+        return WireError(ErrorCode.KAFKA_STORAGE_ERROR, f"The log {self.directory} is not in use any more.")
 
     @property
     def is_short(self) -> bool:
@@ -291,7 +292,7 @@ class PartitionLog:
         behind = self.recovery_point < self.log_end_offset or not self.active.synced
         if not (behind or self._new_files or self.epochs.dirty):
             return None
-        flush = Flush(self._disk, self.directory, self.log_end_offset, self.generation, self.snapshots)
+        flush = Flush(self.disk, self.directory, self.log_end_offset, self.generation, self.snapshots)
         try:
             if self.topic != METADATA_TOPIC:  # there, a snapshot within a segment marks a clean shutdown
                 self.snapshots.maybe_take_inner(self.producers, self._segments)
@@ -332,7 +333,7 @@ class PartitionLog:
                 epochs.assign(batch.leader_epoch, batch.base_offset)
         self._noted_epoch, data = -1, epochs.to_file()
         try:
-            file = self._disk.open(f"{self.directory}/{RECENT_EPOCHS}", create=True)
+            file = self.disk.open(f"{self.directory}/{RECENT_EPOCHS}", create=True)
         except StorageError as error:
             if not error.is_shortage:
                 raise
@@ -344,7 +345,7 @@ class PartitionLog:
 
     def _forget_noted_epochs(self) -> None:
         self._noted_epoch = -1
-        self._disk.remove(f"{self.directory}/{RECENT_EPOCHS}")
+        self.disk.remove(f"{self.directory}/{RECENT_EPOCHS}")
 
     # Closing
 
@@ -413,61 +414,23 @@ class PartitionLog:
 
     # Appending
 
-    def append_as_leader(
-        self, batch: RecordBatch, leader_epoch: int, now_ms: int, *, sequenced: bool = True
-    ) -> AppendResult:
-        """Append one validated batch. The next offset and `leader_epoch` are written into its memory.
-
-        `sequenced` is False for a coordinator's own batches. Raises StorageError, and WireError for the producer's
-        mistakes (`storage/producers/state.py`) and RECORD_LIST_TOO_LARGE.
-        """
-        return self.check_as_leader(batch, sequenced=sequenced) or self._append_one(batch, leader_epoch, now_ms)
-
-    def check_as_leader(self, batch: RecordBatch, *, sequenced: bool = True) -> AppendResult | None:
-        """None if the batch may be appended now, or the original's place if it is a duplicate. Else WireError."""
-        if batch.has_producer_id:
-            known = self.producers.check(batch, sequenced=sequenced)
-            if known is not None:
-                return AppendResult(known.first_offset, known.last_offset, True, known.timestamp, 0)
-        if batch.size > self.config.segment_bytes:
-            raise WireError(
-                ErrorCode.RECORD_LIST_TOO_LARGE,
-                f"Message batch size is {batch.size} bytes in append to partition {self.topic}-{self.partition},"
-                f" which exceeds the maximum configured segment size of {self.config.segment_bytes}.",
-            )
-        return None
-
-    def append_marker(
-        self, batch: RecordBatch, leader_epoch: int, now_ms: int, *, transaction_version: int
-    ) -> AppendResult:
-        """Append the control batch that ends a transaction. For `transaction_version` see `check_marker`."""
-        marker = end_txn_marker(next(batch.records()))
-        if marker is not None:
-            self.producers.check_marker(batch, marker, transaction_version)
-        return self._append_one(batch, leader_epoch, now_ms)
-
-    def _append_one(self, batch: RecordBatch, leader_epoch: int, now_ms: int) -> AppendResult:
-        self.append_checked((batch,), leader_epoch, now_ms)
-        timestamp = batch.max_timestamp if batch.log_append_time else -1
-        return AppendResult(batch.base_offset, batch.last_offset, False, timestamp, batch.size)
-
     def append_checked(self, batches: Sequence[RecordBatch], leader_epoch: int, now_ms: int) -> None:
-        """Give checked batches their offsets, and append them with one write.
+        """Give batches their offsets, and append them with one write. They have passed the checks of `producers`.
 
         If a segment may end among them, they are written one by one. Only then can some of them be in the log after a
         StorageError.
         """
-        offset, size, latest, views = self.log_end_offset, 0, batches[0].max_timestamp, []
-        for batch in batches:
-            batch.assign(offset, leader_epoch)
-            offset += batch.last_offset_delta + 1
+        first = batches[0]
+        offset, size, latest = first.assign(self.log_end_offset, leader_epoch), first.size, first.max_timestamp
+        views, are_several = [first.view], len(batches) > 1
+        for batch in batches[1:] if are_several else ():
+            offset = batch.assign(offset, leader_epoch)
             size += batch.size
             if batch.max_timestamp > latest:
                 latest = batch.max_timestamp
             views.append(batch.view)
-        active = self.active
-        rolls = self._must_roll(batches[0], size, offset - 1, latest, now_ms)
-        if len(batches) > 1 and (rolls or not active.size):
+        rolls = self._must_roll(first, size, offset - 1, latest, now_ms)
+        if are_several and (rolls or not self._segments[-1].size):
             for batch in batches:
                 self.append_checked((batch,), leader_epoch, now_ms)
             return
@@ -477,8 +440,9 @@ class PartitionLog:
 
     def append_as_follower(
         self, records: Buffer, now_ms: int, *, leader_epoch: int | None = None, verify: bool = True
-    ) -> AppendResult:
-        """Append batches from a leader, with their offsets and epochs. An incomplete last one is left out.
+    ) -> int:
+        """Append batches from a leader, with their offsets and epochs. An incomplete last one is left out. Returns
+        the bytes that were appended.
 
         With `leader_epoch`, batches of later epochs are also left out, because that leader cannot have written them. If
         any batch is bad, nothing is appended. Raises CorruptRecords (also for a wrong CRC, unless `verify` is off),
@@ -487,12 +451,12 @@ class PartitionLog:
         end_offset = self.log_end_offset
         empty = end_offset == self.log_start_offset
         good = batches_to_append(records, end_offset, empty=empty, leader_epoch=leader_epoch, verify=verify)
-        if not good:
-            return AppendResult(end_offset, end_offset - 1, False, -1, 0)
-        return self.append_copied(records, good, now_ms)
+        return self.append_copied(records, good, now_ms) if good else 0
 
-    def append_copied(self, records: Buffer, good: list[RecordBatch], now_ms: int) -> AppendResult:
-        """Append checked batches with their offsets and epochs. They are the first ones in `records`."""
+    def append_copied(self, records: Buffer, good: list[RecordBatch], now_ms: int) -> int:
+        """Append checked batches with their offsets and epochs. They are the first ones in `records`. Returns their
+        size.
+        """
         first = good[0]
         if first.base_offset < self.log_end_offset:
             self._begin_before_start(first.base_offset, now_ms)
@@ -500,7 +464,7 @@ class PartitionLog:
         for run, size, latest in runs(good, self.config.segment_bytes):
             self._append_run(run, view[position : position + size], latest, now_ms)
             position += size
-        return AppendResult(first.base_offset, good[-1].last_offset, False, -1, position)
+        return position
 
     def _begin_before_start(self, offset: int, now_ms: int) -> None:
         """The leader's first batch begins before this empty log's start.
@@ -510,39 +474,55 @@ class PartitionLog:
         with self.markers.emptying():
             self._remove_all(self._segments)
             self._become_empty(
-                new_segment(self._disk, self.directory, offset, self.config, now_ms), self.log_start_offset
+                new_segment(self.disk, self.directory, offset, self.config, now_ms), self.log_start_offset
             )
         self._new_files = True
 
     def _append_run(self, run: list[RecordBatch], data: memoryview, latest: int, now_ms: int) -> None:
-        if self._must_roll(run[0], len(data), run[-1].last_offset, latest, now_ms):
-            fits = run[-1].last_offset - self.log_end_offset <= MAX_RELATIVE_OFFSET
+        last_offset = run[-1].base_offset + run[-1].last_offset_delta
+        if self._must_roll(run[0], len(data), last_offset, latest, now_ms):
+            fits = last_offset - self.log_end_offset <= MAX_RELATIVE_OFFSET
             self.roll(now_ms, None if fits else run[0].base_offset)
         self._write((data,), run)
-        self.active.gap_index.write()
+        self._segments[-1].gap_index.write()
 
     def _must_roll(self, first: RecordBatch, size: int, last_offset: int, latest: int, now_ms: int) -> bool:
+        """Whether batches of `size` bytes, whose largest timestamp is `latest`, need a new segment."""
+        if not self._segments:
+            raise self._abandoned()
+        active = self._segments[-1]
+        bounds = active.bounds
+        if bounds is None or bounds.config is not self.config:
+            bounds = active.bounds = active.append_bounds(self.config)
+        if not active.size:
+            self._first_write_ms = now_ms
+        elif first.is_transactional or first.is_control:
+            latest = self._time_in_transaction(active, first, latest, now_ms)
+        return (
+            active.size + size > bounds.size
+            or last_offset > bounds.offset
+            or latest > bounds.timestamp
+            or now_ms > bounds.clock_ms
+        )
+
+    def _time_in_transaction(self, active: Segment, first: RecordBatch, latest: int, now_ms: int) -> int:
         """Timestamps end no segment at a marker, nor in its first minutes, so a transaction stays with its marker.
 
         The marker has the clock's time. Retention then counts from the commit, even if the records are a month old.
         A log without a retention by time rolls as Kafka's does.
         """
-        active, expires = self.active, self.config.retention_ms >= 0
-        if not active.size:
-            self._first_write_ms = now_ms
-        elif expires and first.is_control:
-            latest = -1
-        elif expires and first.is_transactional:
-            age = now_ms - max(active.created_ms, self._first_write_ms)
-            is_young = age < min(self.config.max_segment_ms, _LONGEST_TRANSACTION_MS)
-            # The age stands in for the markers' clock, where the records' timestamps stand still.
-            latest = -1 if is_young else max(latest, active.read_first_timestamp() + age)
-        return active.must_roll(size, last_offset, latest, now_ms, self.config)
+        if self.config.retention_ms < 0:
+            return latest
+        age = now_ms - max(active.created_ms, self._first_write_ms)
+        if first.is_control or age < min(self.config.max_segment_ms, _LONGEST_TRANSACTION_MS):
+            return -1
+        # The age stands in for the markers' clock, where the records' timestamps stand still.
+        return max(latest, active.read_first_timestamp() + age)
 
     def _write(self, data: Sequence[memoryview], batches: Sequence[RecordBatch]) -> None:
         """Write the batches' bytes, and then update everything that depends on them."""
         assert not self.is_changing
-        segment, producers, epoch = self._segments[-1], self.producers, self.epochs.latest
+        segment = self._segments[-1]
         file = segment.file()
         if batches[-1].leader_epoch != self._noted_epoch:
             self._note_epochs(batches)
@@ -558,12 +538,15 @@ class PartitionLog:
             if batch.base_offset > self.log_end_offset:
                 segment.note_gap(self.log_end_offset, batch)
             segment.note(batch.size, last_offset, batch.max_timestamp)
-            if batch.leader_epoch != epoch and batch.leader_epoch >= 0:
+            if batch.leader_epoch != self.epochs.latest and batch.leader_epoch >= 0:
                 self.epochs.assign(batch.leader_epoch, batch.base_offset)
-                epoch = self.epochs.latest
-            if (completed := producers.replay(batch)) is not None:
-                segment.note_ended(producers, completed)
+            if (completed := self.producers.replay(batch)) is not None:
+                segment.note_ended(self.producers, completed)
             self.log_end_offset = last_offset + 1
+        bounds = segment.bounds
+        self.needs_flusher = (
+            bounds is None or segment.size >= bounds.flush_size or segment.base_offset > self.recovery_point
+        )
 
     def roll(self, now_ms: int, base_offset: int | None = None) -> None:
         """Begin a new segment at the end offset.
@@ -581,7 +564,7 @@ class PartitionLog:
             write_accepted(self.markers, gaps, sync=False)
             self._unsynced += [self.markers.path(ACCEPTED_GAPS)] if gaps else []
             self.accepted_gaps = gaps
-        segment = new_segment(self._disk, self.directory, base, self.config, now_ms)
+        segment = new_segment(self.disk, self.directory, base, self.config, now_ms)
         try:
             self.producers.end_offset = base
             if self.snapshots.take_on_loop(self.producers):
@@ -614,11 +597,14 @@ class PartitionLog:
 
     # Reading
 
-    def locate(self, offset: int, max_bytes: int, limit_offset: int, min_one_batch: bool = True) -> LogSlice | None:
+    def locate(
+        self, offset: int, max_bytes: int, limit_offset: int, min_one_batch: bool = True, *, waits: bool = True
+    ) -> LogSlice | None:
         """The records for a fetch: from the batch with `offset` on, all batches that end below `limit_offset`.
 
         At most `max_bytes`, which may cut the last batch, and never beyond the segment. With `min_one_batch` the first
-        batch is always complete. None if there is nothing. Raises WireError and StorageError.
+        batch is always complete. None if there is nothing. Raises WireError and StorageError. Unless it `waits`, it
+        raises WouldBlock where it needs the disk.
         """
         if not self.log_start_offset <= offset <= self.log_end_offset or (
             self._segments
@@ -632,11 +618,26 @@ class PartitionLog:
             )
         if offset >= limit_offset or offset == self.log_end_offset or not self._segments:
             return None
+        segment = self._segments[-1]
+        span = None if segment.tail is None else segment.tail.span(offset, limit_offset)
+        if span is None:
+            found = self._search(offset, limit_offset) if waits else without_waiting(self._search, offset, limit_offset)
+            if found is None:
+                return None
+            segment, span = found
+        position, first_end, end = span
+        if end - position > max_bytes:
+            if first_end - position > max_bytes and not min_one_batch:
+                return None
+            end = min(end, max(position + max_bytes, first_end))
+        return SegmentSlice(self, segment, offset, position, end - position)
+
+    def _search(self, offset: int, limit_offset: int) -> tuple[Segment, tuple[int, int, int]] | None:
+        """Like `Tail.span`, by the indexes and the batches' headers."""
         place = self._segments.locate(offset)
         if place is None:
             self._check_skipped(offset, len(self._segments))
             return None
-        length = max(max_bytes, place.size) if min_one_batch else max_bytes
         segment = self._segments[place.number]
         if segment.base_offset > offset and place.number:
             self._check_skipped(offset, place.number)
@@ -646,9 +647,8 @@ class PartitionLog:
             end = segment.end_before(limit_offset)
         if end <= place.position:
             self._check_skipped(offset, place.number + 1)
-        if length < place.size or end <= place.position:
             return None
-        return SegmentSlice(self, segment, offset, place.position, min(length, end - place.position))
+        return segment, (place.position, place.position + place.size, end)
 
     def _check_skipped(self, offset: int, end_number: int) -> None:
         """The segments before this number seem to have nothing to read, but a damaged header looks the same."""
@@ -660,13 +660,17 @@ class PartitionLog:
             self.note_damage(Damage(f"there is {gap}"))
             raise MissingSegment(ErrorCode.KAFKA_STORAGE_ERROR, f"{self.topic}-{self.partition} has {gap}")
 
-    def aborted_transactions(self, offset: int, records: LogSlice) -> list[AbortedTransaction]:
+    def aborted_transactions(self, offset: int, records: LogSlice, *, waits: bool = True) -> list[AbortedTransaction]:
         """The aborted transactions that may have records in `records`, the result of `locate(offset)`. There may be
-        others too.
+        others too. For `waits` see `locate`.
         """
-        if not self._segments:  # another partition of the same fetch has met the disk's failure
+        segments = self._segments
+        if not segments:  # another partition of the same fetch has met the disk's failure
             raise CorruptIndex(f"the log {self.directory} is not in use any more")
-        return self._segments.aborted_transactions(offset, records, self.log_end_offset)
+        if not segments.has_aborts_from(offset):
+            return []
+        search = partial(segments.aborted_transactions, offset, records, self.log_end_offset)
+        return search() if waits else without_waiting(search)
 
     def read_batches(self, offset: int, end_offset: int | None = None) -> Iterator[RecordBatch]:
         """The batches from the one with `offset` to the last one that begins below `end_offset`. May wait for
@@ -716,7 +720,7 @@ class PartitionLog:
         try:
             return load_producers(self.snapshots, kept, end_offset, self.recovery_notes)
         except CorruptRecords as error:
-            raise Unreadable(self._disk.directory, kept[-1].log_path, OSError(errno.EIO, str(error))) from error
+            raise Unreadable(self.disk.directory, kept[-1].log_path, OSError(errno.EIO, str(error))) from error
 
     def _cut_files(self, removed: SegmentList, local_start: int, last: Segment) -> None:
         self._forget_noted_epochs()
@@ -728,7 +732,7 @@ class PartitionLog:
     def restarting(self, offset: int, now_ms: int, changed: Callable[[int], None] = lambda end: None) -> Steps[None]:
         """Remove everything, and start again with an empty segment at `offset`."""
         with self._changing():
-            first = empty_segment(self._disk, self.directory, offset, self.config, now_ms)
+            first = empty_segment(self.disk, self.directory, offset, self.config, now_ms)
             on_disk = self._emptying(first)
             self._become_empty(first, offset)
             changed(offset)
@@ -761,18 +765,18 @@ class PartitionLog:
     def _sync_identity(self) -> None:
         """A start in the checkpoint needs the folder and its topic id, which otherwise the first flush syncs."""
         path = f"{self.directory}/{PARTITION_METADATA}"
-        if self._disk.exists(path):
-            self._disk.open(path).fdatasync()
-            self._disk.fsync_directory(self.directory)
-            self._disk.fsync_directory()
+        if self.disk.exists(path):
+            self.disk.open(path).fdatasync()
+            self.disk.fsync_directory(self.directory)
+            self.disk.fsync_directory()
 
     def _empty_files(self, removed: SegmentList, first: Segment) -> None:
         if LOCAL_START in self.markers:
-            self._disk.fsync_directory(self.directory)  # segments that left earlier must not come back alone
+            self.disk.fsync_directory(self.directory)  # segments that left earlier must not come back alone
         self.markers.add(EMPTYING)
         self._remove_all(removed)
         if LOCAL_START in self.markers:
-            self._disk.fsync_directory(self.directory)  # old segments without these files would move the start
+            self.disk.fsync_directory(self.directory)  # old segments without these files would move the start
             self.markers.remove(LOCAL_START)
         first.cut_file()
 
@@ -803,9 +807,9 @@ class PartitionLog:
             start, known = min(log_start_offset, offset), LeaderEpochs(list(epochs))
             known.truncate_from_end(offset)
             known.truncate_from_start(start)
-            first = last = empty_segment(self._disk, self.directory, start, self.config, now_ms)
+            first = last = empty_segment(self.disk, self.directory, start, self.config, now_ms)
             if start < offset:
-                last = empty_segment(self._disk, self.directory, offset, self.config, now_ms)
+                last = empty_segment(self.disk, self.directory, offset, self.config, now_ms)
             on_disk = self._emptying(first)
             self._become_empty(last, start)
             self.epochs, self.producers = known, states
@@ -818,17 +822,17 @@ class PartitionLog:
     def _write_remote_state(self, first: Segment, last: Segment) -> None:
         self._write_epochs(self.epochs)
         self.snapshots.take(self.producers)
-        self._disk.open(self.snapshots.path(last.base_offset)).fdatasync()
+        self.disk.open(self.snapshots.path(last.base_offset)).fdatasync()
         if last is not first:
             self.markers.add(LOCAL_START, last.base_offset)
-            self._disk.fsync_directory(self.directory)
+            self.disk.fsync_directory(self.directory)
             last.cut_file()
             first.remove()
 
     def _write_epochs(self, epochs: LeaderEpochs) -> None:
         if (flush := self._flush) is not None:
             flush.forget_epochs()
-        self._disk.write_file(f"{self.directory}/{LEADER_EPOCHS}", epochs.to_file())
+        self.disk.write_file(f"{self.directory}/{LEADER_EPOCHS}", epochs.to_file())
 
     def regaining_start(self, offset: int, epochs: Sequence[tuple[int, int]]) -> Steps[None]:
         """The bucket has the records from `offset` up to the first segment, and the log had forgotten them.
@@ -865,7 +869,7 @@ class PartitionLog:
             if not error.is_shortage or generation == self.generation:
                 raise
             # The files may differ from the memory now, so the log needs recovery even after a mere shortage.
-            raise Unreadable(self._disk.directory, f"{self.directory}/", OSError(errno.EIO, str(error))) from error
+            raise Unreadable(self.disk.directory, f"{self.directory}/", OSError(errno.EIO, str(error))) from error
         finally:
             self.is_changing = False
             if self.checkpoints is not None:
@@ -908,7 +912,7 @@ class PartitionLog:
 
         Their files are renamed a few at a time. The next start removes those that are left.
         """
-        removal = Removal(self._disk)
+        removal = Removal(self.disk)
         if offset > self.log_start_offset:
             self.log_start_offset = offset
             self.epochs.truncate_from_start(offset)
@@ -926,7 +930,7 @@ class PartitionLog:
         return self._drop_segments(offset)
 
     def _drop_segments(self, offset: int) -> Removal:
-        removal, count = Removal(self._disk), self._segments.number_of(offset)
+        removal, count = Removal(self.disk), self._segments.number_of(offset)
         for _ in range(min(count, SEGMENTS_AT_ONCE)):
             removal.files += self._segments.pop(0).mark_deleted()
         self.snapshots.remove_before(self._segments[0].base_offset)
@@ -935,7 +939,7 @@ class PartitionLog:
         return removal
 
     def _drop_more_segments(self) -> Removal:
-        return self._drop_segments(self.log_start_offset) if self.is_as_in(self.generation) else Removal(self._disk)
+        return self._drop_segments(self.log_start_offset) if self.is_as_in(self.generation) else Removal(self.disk)
 
     def retained_from(self, high_watermark: int, now_ms: int) -> int:
         """The log's start after retention. Segments that are not replicated yet stay."""
@@ -955,7 +959,7 @@ class PartitionLog:
         """
         self.generation += 1
         start_offset, self.log_start_offset = self.log_start_offset, copy.log_start_offset
-        self._disk, self.directory, self._segments = copy._disk, directory, copy._segments
+        self.disk, self.directory, self._segments = copy.disk, directory, copy._segments
         for segment in self._segments:
             segment.moved_to(directory)
         self.snapshots.abandon()

@@ -22,7 +22,7 @@ The batch is checked and, where needed, patched in the memory it arrived in. Onl
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -152,7 +152,7 @@ class ProduceRules:
         )
 
 
-def only_batch(records: memoryview, *, version: int = _LATEST_VERSION) -> RecordBatch:
+def only_batch(records: memoryview, version: int = _LATEST_VERSION) -> RecordBatch:
     """The batch in `records`. WireError if they are not exactly one complete batch of magic 2. This does not depend on
     the partition.
 
@@ -171,7 +171,7 @@ def only_batch(records: memoryview, *, version: int = _LATEST_VERSION) -> Record
     return batch
 
 
-def validate_batch(batch: RecordBatch, *, config: ProduceRules, now_ms: int, budget: int = MAX_LONG) -> RecordBatch:
+def validate_batch(batch: RecordBatch, config: ProduceRules, now_ms: int, budget: int = MAX_LONG) -> RecordBatch:
     """Check the batch from `only_batch`, so that it can get its offset and be appended. WireError if the partition must
     refuse it.
 
@@ -226,8 +226,7 @@ def _check_header(batch: RecordBatch, config: ProduceRules) -> None:
         raise _too_large(batch.size, config)
     if crc32c(batch.view[ATTRIBUTES_OFFSET:]) != batch.crc:
         raise WireError(ErrorCode.CORRUPT_MESSAGE, f"The batch's CRC is not the {batch.crc:#010x} it claims")
-    codec = batch.attributes & COMPRESSION_MASK
-    if codec > _LAST_CODEC:
+    if batch.attributes and (codec := batch.attributes & COMPRESSION_MASK) > _LAST_CODEC:
         raise WireError(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, f"Unknown compression type {codec}")
     if batch.last_offset_delta + 1 != batch.records_count or batch.records_count <= 0:
         raise WireError(
@@ -291,18 +290,27 @@ def _first_record_looks_right(batch: RecordBatch) -> bool:
 def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget: int) -> RecordBatch:
     """Check every record. Then correct the header, or build the batch again if its codec or offsets differ."""
     codec = batch.attributes & COMPRESSION_MASK
-    first: Buffer = batch.view[BATCH_OVERHEAD:]
-    more: Iterable[Buffer] = ()
-    is_many = batch.records_count * _RECORD_COST > budget
+    if config.log_append_time or batch.log_append_time:
+        earliest, latest = _MIN_LONG, MAX_LONG
+    else:
+        earliest, latest = now_ms - config.timestamp_before_max_ms, now_ms + config.timestamp_after_max_ms
     try:
-        if codec:
-            limit = min(budget, config.max_decompressed_bytes)
-            if codec == _LZ4:
-                lz4_framing.check_framing(batch.view[BATCH_OVERHEAD:], limit)
-            if is_many and not loops.COMPILED:
-                raise OverBudget
-            first, more = b"", _pieces(batch, limit)
-        max_timestamp, in_order = _check_records(batch, first, more, config, now_ms)
+        max_timestamp, max_length, in_order, keyless, untimely = loops.check(
+            b"" if codec else batch.view[BATCH_OVERHEAD:],
+            _decompressed(batch, config, budget) if codec else (),
+            batch.records_count,
+            batch.base_timestamp,
+            earliest,
+            latest if latest < MAX_LONG else MAX_LONG,
+            config.compacted,
+        )
+        if codec and max_length > (limit := config.max_decompressed_record_bytes):
+            text = f"A record of {max_length} bytes exceeds max.decompressed.message.bytes={limit}"
+            raise WireError(ErrorCode.INVALID_RECORD, text)
+        if batch.log_append_time:  # the header's largest timestamp then counts for every record
+            max_timestamp, untimely = batch.max_timestamp, _untimely_if_stamped(batch, keyless, config, now_ms)
+        if keyless or untimely:
+            raise _rejection(keyless, untimely, config, now_ms)
         if config.log_append_time:
             max_timestamp = now_ms
         renumbers = not in_order and (codec or config.compacted)  # the cleaner trusts each record's offset
@@ -310,7 +318,7 @@ def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget:
             target = batch.compression if config.compression is None else config.compression
             if in_order and not batch.log_append_time:
                 return _recompress(batch, target, max_timestamp, config)
-            if is_many:
+            if _has_many_records(batch, budget):
                 raise OverBudget
             return _rebuild(batch, target, config, now_ms)
     except DecompressionLimitExceeded as error:
@@ -324,36 +332,33 @@ def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget:
     return batch
 
 
+def _decompressed(batch: RecordBatch, config: ProduceRules, budget: int) -> Iterator[Buffer]:
+    limit = min(budget, config.max_decompressed_bytes)
+    if batch.attributes & COMPRESSION_MASK == _LZ4:
+        lz4_framing.check_framing(batch.view[BATCH_OVERHEAD:], limit)
+    if not loops.COMPILED and _has_many_records(batch, budget):
+        raise OverBudget
+    return _pieces(batch, limit)
+
+
+def _has_many_records(batch: RecordBatch, budget: int) -> bool:
+    """Whether Python code would exceed the budget if it handled them one by one."""
+    return batch.records_count * _RECORD_COST > budget
+
+
 def _pieces(batch: RecordBatch, limit: int) -> Iterator[Buffer]:
     return decompress_pieces(batch.compression, batch.view[BATCH_OVERHEAD:], limit, lean=True)
 
 
-def _check_records(
-    batch: RecordBatch, first: Buffer, more: Iterable[Buffer], config: ProduceRules, now_ms: int
-) -> tuple[int, bool]:
-    """The largest timestamp, and whether offsets ascend one by one. WireError if a record breaks the rules."""
-    earliest, latest = _MIN_LONG, MAX_LONG
-    is_stamped = batch.log_append_time
-    if not config.log_append_time and not is_stamped:
-        earliest, latest = now_ms - config.timestamp_before_max_ms, now_ms + config.timestamp_after_max_ms
-        if latest > MAX_LONG:
-            latest = MAX_LONG
-    max_timestamp, max_length, in_order, keyless, untimely = loops.check(
-        first, more, batch.records_count, batch.base_timestamp, earliest, latest, config.compacted
-    )
-    if max_length > (limit := config.max_decompressed_record_bytes) and batch.is_compressed:
-        text = f"A record of {max_length} bytes exceeds max.decompressed.message.bytes={limit}"
-        raise WireError(ErrorCode.INVALID_RECORD, text)
-    if is_stamped:  # the header's largest timestamp then counts for every record
-        max_timestamp = batch.max_timestamp
-        age = now_ms - max_timestamp
-        is_timely = -config.timestamp_after_max_ms <= age <= config.timestamp_before_max_ms
-        if config.log_append_time or max_timestamp == NO_TIMESTAMP or not is_timely:
-            indexes = range(min(batch.records_count, _MAX_RECORD_ERRORS))
-            untimely = [(index, max_timestamp) for index in indexes if index not in keyless]
-    if keyless or untimely:
-        raise _rejection(keyless, untimely, config, now_ms)
-    return max_timestamp, in_order
+def _untimely_if_stamped(
+    batch: RecordBatch, keyless: Sequence[int], config: ProduceRules, now_ms: int
+) -> list[tuple[int, int]]:
+    """The records whose timestamps break the rules, in a batch that says that it has the log's append time."""
+    timestamp = batch.max_timestamp
+    is_timely = -config.timestamp_after_max_ms <= now_ms - timestamp <= config.timestamp_before_max_ms
+    if is_timely and timestamp != NO_TIMESTAMP and not config.log_append_time:
+        return []
+    return [(index, timestamp) for index in range(min(batch.records_count, _MAX_RECORD_ERRORS)) if index not in keyless]
 
 
 def _rejection(

@@ -39,7 +39,14 @@ import msgspec
 from msgspec.structs import astuple, replace
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.protocol.records.batch import NO_PRODUCER_EPOCH, ControlType, EndTxnMarker, RecordBatch, control_type
+from barnabas.protocol.records.batch import (
+    NO_PRODUCER_EPOCH,
+    NO_SEQUENCE,
+    ControlType,
+    EndTxnMarker,
+    RecordBatch,
+    control_type,
+)
 from barnabas.protocol.records.builder import build_end_txn_marker
 from barnabas.protocol.records.crc32c import crc32c
 from barnabas.storage.producers.open_transactions import UnstableOffsets
@@ -49,6 +56,7 @@ from barnabas.storage.producers.verification import Verifications
 BATCHES_KEPT: Final = 5
 PRODUCERS_AT_ONCE: Final = 256
 """Packing so many takes less than a millisecond."""
+_EARLIER: Final = slice(1 - BATCHES_KEPT, None)
 _EXPIRED_AT_ONCE: Final = 64
 _SEQUENCES: Final = 1 << 31
 _HEADER: Final = Struct(">hIi")
@@ -114,9 +122,9 @@ class ProducerState(msgspec.Struct, frozen=True, gc=False):
     def find(self, batch: RecordBatch) -> BatchMetadata | None:
         """The remembered batch that this one repeats, if there is one."""
         if batch.producer_epoch == self.epoch:
-            first, last = batch.base_sequence, batch.last_sequence
+            last = (batch.base_sequence + batch.last_offset_delta) % _SEQUENCES
             for known in self.batches:
-                if known.last_sequence == last and known.first_sequence == first:
+                if known.last_sequence == last and known.first_sequence == batch.base_sequence:
                     return known
         return None
 
@@ -213,19 +221,22 @@ class ProducerStates:
         `sequenced` is False for coordinators' batches, which have no sequence numbers. For markers use `check_marker`.
         """
         state = self._producers.get(batch.producer_id)
-        if state is not None:
-            known = state.find(batch) if sequenced else None
-            if known is not None:
-                return known
-            if batch.producer_id in self.in_doubt:
-                raise _in_doubt(state)
-            _check_epoch(state, batch)
-        if sequenced:
-            self._check_verified_sequence(state, batch)
-        if state is None or state.epoch == NO_PRODUCER_EPOCH:
+        if state is None:
+            if sequenced:
+                self._check_verified_sequence(state, batch)
             return None
-        if sequenced:
-            _check_sequence(state, batch)
+        if sequenced and (known := state.find(batch)) is not None:
+            return known
+        if self.in_doubt and batch.producer_id in self.in_doubt:
+            raise _in_doubt(state)
+        if batch.producer_epoch < state.epoch:
+            raise _old_epoch(state, batch)
+        if self.verifications.by_producer and sequenced:
+            self._check_verified_sequence(state, batch)
+        if state.epoch == NO_PRODUCER_EPOCH:
+            return None
+        if sequenced and not _follows(state, batch):
+            raise _out_of_order(state, batch)
         if state.txn_first_offset >= 0 and not batch.is_transactional:
             raise WireError(
                 ErrorCode.INVALID_TXN_STATE,
@@ -275,7 +286,8 @@ class ProducerStates:
         if batch.producer_id in self.in_doubt:
             raise _in_doubt(state)
         if transaction_version < _FIRST_TRANSACTION_VERSION_WITH_EPOCH_BUMP:
-            _check_epoch(state, batch)
+            if batch.producer_epoch < state.epoch:
+                raise _old_epoch(state, batch)
         elif batch.producer_epoch <= state.epoch:
             # A repeated marker is fine if there is no transaction that it could end by mistake.
             again = batch.producer_epoch == state.epoch
@@ -299,34 +311,29 @@ class ProducerStates:
 
         Batches without a producer id only move the end.
         """
-        completed = None
-        if batch.producer_id >= 0:
-            state = self._producers.get(batch.producer_id)
+        producer_id, delta, completed = batch.producer_id, batch.last_offset_delta, None
+        last_offset = batch.base_offset + delta
+        if producer_id >= 0:
+            state = self._producers.get(producer_id)
             if state is None:
-                state = self._producers[batch.producer_id] = ProducerState(batch.producer_id)
+                state = self._producers[producer_id] = ProducerState(producer_id)
             if batch.is_control:
                 completed = self._end_transaction(state, batch)
             else:
-                self._replay_data(state, batch)
+                first, epoch, timestamp = state.txn_first_offset, batch.producer_epoch, batch.max_timestamp
+                if batch.is_transactional and first < 0:
+                    first = batch.base_offset
+                    self.unstable.begin(first, producer_id)
+                sequence = NO_SEQUENCE if batch.base_sequence < 0 else (batch.base_sequence + delta) % _SEQUENCES
+                new = BatchMetadata(sequence, last_offset, delta, timestamp)
+                batches = state.batches[_EARLIER] + (new,) if state.epoch == epoch else (new,)
+                self._producers[producer_id] = ProducerState(
+                    producer_id, epoch, batches, timestamp, state.coordinator_epoch, first
+                )
             if batch.is_transactional:
-                self.verifications.drop(batch.producer_id)
-        self.end_offset = batch.base_offset + batch.last_offset_delta + 1
+                self.verifications.drop(producer_id)
+        self.end_offset = last_offset + 1
         return completed
-
-    def _replay_data(self, state: ProducerState, batch: RecordBatch) -> None:
-        producer_id, epoch, first = state.producer_id, batch.producer_epoch, state.txn_first_offset
-        if first < 0 and batch.is_transactional:
-            first = batch.base_offset
-            self.unstable.begin(first, producer_id)
-        timestamp, delta = batch.max_timestamp, batch.last_offset_delta
-        batches: tuple[BatchMetadata, ...] = (
-            BatchMetadata(batch.last_sequence, batch.base_offset + delta, delta, timestamp),
-        )
-        if state.epoch == epoch:
-            batches = state.batches[1 - BATCHES_KEPT :] + batches
-        self._producers[producer_id] = ProducerState(
-            producer_id, epoch, batches, timestamp, state.coordinator_epoch, first
-        )
 
     def _end_transaction(self, state: ProducerState, batch: RecordBatch) -> CompletedTransaction | None:
         record = next(batch.records(), None)
@@ -428,27 +435,25 @@ def _in_doubt(state: ProducerState) -> WireError:
     return WireError(ErrorCode.NOT_ENOUGH_REPLICAS, text)
 
 
-def _check_epoch(state: ProducerState, batch: RecordBatch) -> None:
-    if batch.producer_epoch < state.epoch:
-        raise WireError(
-            ErrorCode.INVALID_PRODUCER_EPOCH,
-            f"Epoch of producer {batch.producer_id} is {batch.producer_epoch},"
-            f" which is smaller than the last seen epoch {state.epoch}",
-        )
+def _old_epoch(state: ProducerState, batch: RecordBatch) -> WireError:
+    return WireError(
+        ErrorCode.INVALID_PRODUCER_EPOCH,
+        f"Epoch of producer {batch.producer_id} is {batch.producer_epoch},"
+        f" which is smaller than the last seen epoch {state.epoch}",
+    )
 
 
 def _follows(state: ProducerState, batch: RecordBatch) -> bool:
     """Whether this is the producer's next batch, which may begin a new epoch."""
-    if batch.producer_epoch != state.epoch:
+    if batch.producer_epoch != state.epoch or not state.batches:
         return batch.base_sequence == 0
-    return batch.base_sequence == (state.last_sequence + 1) % _SEQUENCES
+    return batch.base_sequence == (state.batches[-1].last_sequence + 1) % _SEQUENCES
 
 
-def _check_sequence(state: ProducerState, batch: RecordBatch) -> None:
-    if not _follows(state, batch):
-        raise WireError(
-            ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
-            f"Out of order sequence number for producer {batch.producer_id}: {batch.base_sequence} (incoming seq."
-            f" number), {state.last_sequence} (current end sequence number), epoch {batch.producer_epoch} after"
-            f" {state.epoch}",
-        )
+def _out_of_order(state: ProducerState, batch: RecordBatch) -> WireError:
+    return WireError(
+        ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+        f"Out of order sequence number for producer {batch.producer_id}: {batch.base_sequence} (incoming seq."
+        f" number), {state.last_sequence} (current end sequence number), epoch {batch.producer_epoch} after"
+        f" {state.epoch}",
+    )

@@ -35,22 +35,22 @@ class Verification:
 class Verifications:
     """The verifications of one log, by producer id."""
 
-    __slots__ = ("_by_producer",)
+    __slots__ = ("by_producer",)
 
     def __init__(self) -> None:
-        self._by_producer: dict[int, Verification] = {}
+        self.by_producer: dict[int, Verification] = {}
 
     def __len__(self) -> int:
-        return len(self._by_producer)
+        return len(self.by_producer)
 
     def get(self, producer_id: int) -> Verification | None:
-        return self._by_producer.get(producer_id)
+        return self.by_producer.get(producer_id)
 
     def begin(self, producer_id: int, epoch: int, sequence: int, *, bumps_epoch: bool, now_ms: int) -> Verification:
         """The producer's verification. A batch with this epoch and first sequence number joins it."""
-        known = self._by_producer.get(producer_id)
+        known = self.by_producer.get(producer_id)
         if known is None:
-            known = self._by_producer[producer_id] = Verification(
+            known = self.by_producer[producer_id] = Verification(
                 epoch, sequence, bumps_epoch=bumps_epoch, now_ms=now_ms
             )
         known.add(epoch, sequence)
@@ -58,18 +58,16 @@ class Verifications:
 
     def is_verified(self, producer_id: int, epoch: int) -> bool:
         """Whether the coordinator has confirmed this epoch, and no marker has arrived since."""
-        known = self._by_producer.get(producer_id)
+        known = self.by_producer.get(producer_id)
         return known is not None and known.verified_epoch == epoch
 
     def drop(self, producer_id: int) -> None:
         """The transaction has begun, or ended."""
-        self._by_producer.pop(producer_id, None)
+        self.by_producer.pop(producer_id, None)
 
     def expire(self, now_ms: int, expiration_ms: int) -> None:
         """Forget verifications that were abandoned."""
         for producer_id in [
-            producer_id
-            for producer_id, known in self._by_producer.items()
-            if now_ms - known.started_ms >= expiration_ms
+            producer_id for producer_id, known in self.by_producer.items() if now_ms - known.started_ms >= expiration_ms
         ]:
-            del self._by_producer[producer_id]
+            del self.by_producer[producer_id]

@@ -8,7 +8,6 @@ checked against its batch.
 
 from __future__ import annotations
 
-from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from copy import copy
@@ -18,7 +17,7 @@ from typing import Final
 
 from barnabas.protocol.records.batch import NO_TIMESTAMP, RecordBatch
 from barnabas.protocol.records.crc32c import crc32c
-from barnabas.storage.config import LogConfig
+from barnabas.storage.config import MAX_LONG, LogConfig
 from barnabas.storage.disk.disk import Disk, File
 from barnabas.storage.disk.file_kinds import (
     ABORTS_SUFFIX,
@@ -33,6 +32,7 @@ from barnabas.storage.disk.waiting import wait_for
 from barnabas.storage.disk.write_back import PORTION, begin_writing
 from barnabas.storage.producers.state import CompletedTransaction, ProducerStates
 from barnabas.storage.segments import scan
+from barnabas.storage.segments.append_bounds import AppendBounds
 from barnabas.storage.segments.gap_index import GapIndex
 from barnabas.storage.segments.index import CorruptIndex, FileIndex, OffsetIndex, TimeIndex
 from barnabas.storage.segments.scan import Header
@@ -59,6 +59,7 @@ class Segment:
         "_is_unsound",
         "_rescan",
         "base_offset",
+        "bounds",
         "checked",
         "created_ms",
         "damaged",
@@ -122,6 +123,8 @@ class Segment:
         """Up to here, the system was asked to write the log file to the disk."""
         self.tail: Tail | None = None
         """Only for the active segment."""
+        self.bounds: AppendBounds | None = None
+        """The last result of `append_bounds`, or None if the segment has outdated it."""
         _, offsets, times, transactions, gaps, _ = self.paths()
         self.offset_index = OffsetIndex(disk, offsets, base_offset, sizes.get(INDEX_SUFFIX))
         self.time_index = TimeIndex(disk, times, base_offset, sizes.get(TIME_INDEX_SUFFIX))
@@ -190,7 +193,7 @@ class Segment:
         start, size = self.writing_until, self.size - self.writing_until
         if size < PORTION:
             return None
-        self.writing_until = self.size
+        self.writing_until, self.bounds = self.size, None
         return partial(begin_writing, self.file(), start, size)
 
     def unsync(self) -> None:
@@ -216,7 +219,7 @@ class Segment:
 
     def moved_to(self, directory: str) -> None:
         """The log's folder has another name now."""
-        self.name, self._file = segment_name(directory, self.base_offset), None
+        self.name, self._file, self.bounds = segment_name(directory, self.base_offset), None, None
         for index, path in zip(self._indexes, self.paths()[1:-1], strict=True):
             index.renamed(path)
 
@@ -237,18 +240,23 @@ class Segment:
 
     # Writing
 
-    def must_roll(self, size: int, last_offset: int, max_timestamp: int, now_ms: int, config: LogConfig) -> bool:
-        """Whether a batch of `size` bytes needs a new segment."""
-        if self.size + size > config.segment_bytes or last_offset - self.base_offset > MAX_RELATIVE_OFFSET:
-            return True
-        if not self.size:
-            return False
-        first = self.first_timestamp
-        if first is None:
-            first = self.read_first_timestamp()
-        waited = max_timestamp - first if first >= 0 else now_ms - self.created_ms
-        if waited > config.max_segment_ms - (self.jitter_ms(config) if config.segment_jitter_ms else 0):
-            return True
+    def append_bounds(self, config: LogConfig) -> AppendBounds:
+        """How far it may grow with this configuration. This is the only place with the reasons for a roll."""
+        size, timestamp, clock_ms = config.segment_bytes, MAX_LONG, MAX_LONG
+        if self.size:
+            first, age = self.read_first_timestamp(), config.max_segment_ms - self.jitter_ms(config)
+            if first >= 0:
+                timestamp = min(first + age, MAX_LONG)
+            else:
+                clock_ms = min(self.created_ms + age, MAX_LONG)
+            if self._has_full_index(config):
+                size = 0
+        flushes = config.flush_messages < MAX_LONG or config.flush_ms < MAX_LONG
+        flush_size = 0 if flushes else self.writing_until + PORTION
+        offset = min(self.base_offset + MAX_RELATIVE_OFFSET, MAX_LONG)
+        return AppendBounds(config, size, offset, timestamp, clock_ms, flush_size)
+
+    def _has_full_index(self, config: LogConfig) -> bool:
         most = config.segment_index_bytes
         return self.offset_index.is_full(most) or self.time_index.is_full(most)
 
@@ -261,7 +269,7 @@ class Segment:
         """A batch was written at `self.size`: count it, and add it to the index if it is time."""
         position = self.size
         if not position:
-            self.first_timestamp = max_timestamp
+            self.first_timestamp, self.bounds = max_timestamp, None
         if self.max_timestamp is None or max_timestamp > self.max_timestamp:
             self.max_timestamp = max_timestamp
             self.max_timestamp_offset = last_offset
@@ -269,6 +277,8 @@ class Segment:
             self.offset_index.append(last_offset, position)
             self.time_index.append(self.max_timestamp, self.max_timestamp_offset)
             self._bytes_since_index = 0
+            if self.bounds is not None and self._has_full_index(self.bounds.config):
+                self.bounds = None
         self._bytes_since_index += size
         self.size = position = position + size
         self.synced = False
@@ -293,6 +303,7 @@ class Segment:
 
     def complete_time_index(self) -> None:
         """Add the largest timestamp to the end of the time index, because retention and searches by time use it."""
+        self.bounds = None
         latest = self.read_max_timestamp()
         if latest > self.time_index.last_timestamp:
             self.time_index.append(latest, self.max_timestamp_offset)
@@ -348,18 +359,6 @@ class Segment:
             return tail.end_before(offset)
         header = self.find(offset)
         return self.size if header is None else header.position
-
-    def locate(self, offset: int) -> tuple[int, int] | None:
-        """The position and size of the first batch that ends at `offset` or later, or None."""
-        tail = self.tail
-        if tail is not None and offset >= tail.offsets[0]:
-            index = bisect_right(tail.offsets, offset)
-            if index == len(tail.offsets):
-                return None
-            position = tail.positions[index - 1]
-            return position, tail.positions[index] - position
-        header = self.find(offset)
-        return None if header is None else (header.position, header.size)
 
     def read_timestamps(self) -> None:
         """Afterwards retention, the cleaner and appends get both timestamps without a read."""
@@ -542,7 +541,7 @@ class Segment:
         self.size = position
         self.offset_index.truncate_to_position(position)
         self.gap_index.truncate_to_position(position)
-        self.checked, self.damaged, self._is_unsound = (), (), False
+        self.checked, self.damaged, self._is_unsound, self.bounds = (), (), False, None
         self.time_index.truncate_to(end_offset)
         self.transaction_index.truncate_to(end_offset)
         self.max_timestamp = None

@@ -47,21 +47,25 @@ class SegmentList(list[Segment]):
     def locate(self, offset: int) -> Place | None:
         """The first batch that ends at `offset` or later."""
         for number in range(self.number_of(offset), len(self)):
-            found = self[number].locate(offset)
+            found = self[number].find(offset)
             if found is not None:
-                return Place(number, *found)
+                return Place(number, found.position, found.size)
         return None
+
+    def has_aborts_from(self, offset: int) -> bool:
+        """Whether a transaction was aborted in the segment with `offset`, or in a later one. Reads no file."""
+        for segment in reversed(self):
+            if segment.transaction_index:
+                return True
+            if segment.base_offset <= offset:
+                break
+        return False
 
     def aborted_transactions(self, offset: int, records: LogSlice, log_end_offset: int) -> list[AbortedTransaction]:
         """The aborted transactions that end at `offset` or later, and begin before the end of `records`, according to
         the index.
         """
         number = self.number_of(offset)
-        for segment in self[number:]:
-            if segment.transaction_index:
-                break
-        else:
-            return []
         while number + 1 < len(self) and self[number].log_path != records.file.path:
             number += 1
         upper_bound = self[number].upper_bound(records.offset + records.size)

@@ -7,6 +7,7 @@ from bisect import bisect_right
 from typing import Final
 
 _TAIL_BATCHES: Final = 1024
+_MOST_BATCHES: Final = 2 * _TAIL_BATCHES
 
 
 class Tail:
@@ -25,7 +26,7 @@ class Tail:
         """A batch was appended."""
         self.offsets.append(next_offset)
         self.positions.append(end_position)
-        if len(self.offsets) > 2 * _TAIL_BATCHES:
+        if len(self.offsets) > _MOST_BATCHES:
             del self.offsets[:_TAIL_BATCHES], self.positions[:_TAIL_BATCHES]
 
     def reset(self, offset: int, position: int) -> None:
@@ -38,3 +39,11 @@ class Tail:
         known one.
         """
         return self.positions[bisect_right(self.offsets, offset) - 1]
+
+    def span(self, offset: int, limit_offset: int) -> tuple[int, int, int] | None:
+        """The batches from the one with `offset` on that end below `limit_offset`: their position, the end of the first
+        one, and the end of all. None if there are none, or if `offset` is too old.
+        """
+        offsets, positions = self.offsets, self.positions
+        first, end = bisect_right(offsets, offset), bisect_right(offsets, limit_offset)
+        return (positions[first - 1], positions[first], positions[end - 1]) if 0 < first < end else None

@@ -34,11 +34,11 @@ async def test_timers_tell_that_the_process_stood_still_before_they_call_what_is
 ) -> None:
     timers, seen = Timers(), []
     nursery.start_soon(timers.run)
-    timers.call_at(59.9, lambda: seen.append(timers.woke_at))
+    timers.call_at(59.9, lambda: seen.append(timers.woke_at(trio.current_time())))
     await trio.testing.wait_all_tasks_blocked()
-    assert timers.woke_at == float("-inf")
+    assert timers.woke_at(trio.current_time()) == float("-inf")
     mock_clock.jump(PAUSE)
-    assert timers.woke_at == PAUSE, "whoever runs first may ask"
+    assert timers.woke_at(trio.current_time()) == PAUSE, "whoever runs first may ask"
     await trio.testing.wait_all_tasks_blocked()
     assert seen == [PAUSE]
 
@@ -52,14 +52,14 @@ async def test_a_process_that_only_waits_has_not_stood_still(
     await trio.sleep(10)
     timers.call_at(0, lambda: None)
     await trio.sleep(50)
-    assert timers.woke_at == float("-inf")
+    assert timers.woke_at(trio.current_time()) == float("-inf")
 
 
 async def test_a_machine_learns_of_it_before_it_decides_what_is_due(house: LedgerHarness) -> None:
     shard = await house.lead()
     house.put("a", 1)
     house.ask(lambda ledger, waiter: ledger.forget_at("a", house.now + 1, waiter))
-    woke = house.timers.woke_at = house.now + 1
+    woke = house.timers.woke = house.now + 1
     told: list[list[float]] = []
     decide = shard.machine.handle_deadline
     shard.machine.handle_deadline = lambda *now: (told.append(list(shard.machine.woke_at)), decide(*now))[1]  # type: ignore[method-assign]
@@ -215,7 +215,7 @@ class FakeCoordinators:
     """One shard; `LateRequests` sees as much of it."""
 
     def __init__(self, h: GroupHarness) -> None:
-        self.h, self.partition, self.woke_lately = h, 0, True
+        self.h, self.partition, self.woke_lately = h, 0, lambda: True
 
     def shards(self) -> list[FakeCoordinators]:
         return [self]

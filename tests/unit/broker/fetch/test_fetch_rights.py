@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from barnabas.broker.fetch.fetch_session import NO_SESSION, FetchSessionCache
-from barnabas.broker.handlers.records.fetch import open_context
+from barnabas.broker.handlers.records.fetch import open_context, read_params
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchRequest
 
@@ -17,7 +17,7 @@ def fetch(sessions, user, session_id, epoch, *, reads=True):
     topics = [FetchRequest.FetchTopic(topic=user, partitions=[FetchRequest.FetchPartition()])]
     body = FetchRequest(session_id=session_id, session_epoch=epoch, topics=topics)
     subject = SimpleNamespace(name=user, may_any=lambda *_: reads)
-    return open_context(sessions, body, 12, 0.0, subject).finish(0.0)
+    return open_context(sessions, body, read_params(body, 12, 1), 0.0, subject).finish(0.0)
 
 
 def test_a_session_does_not_exist_for_other_users() -> None:

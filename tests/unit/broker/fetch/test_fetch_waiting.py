@@ -48,6 +48,17 @@ def test_too_few_bytes_are_sent_when_the_time_runs_out(broker: BrokerHarness) ->
     assert values(fetched(request).values()) == [b"\0"]
 
 
+def test_the_rest_of_a_complete_segment_is_sent_at_once(broker):
+    broker.create_topic()
+    fill(broker, 1)
+    request = broker.fetch(("t", 0, 0), max_wait_ms=500, min_bytes=10_000)
+    broker.partition().log.roll(broker.now_ms)
+    fill(broker, 1)
+    broker.settle()
+    assert values(fetched(request).values()) == [b"\0"]
+    assert broker.fetch(("t", 0, 1), max_wait_ms=500, min_bytes=10_000).waits
+
+
 def test_who_may_not_wait_does_not(broker: BrokerHarness) -> None:
     broker.create_topic()
     assert not broker.fetch(("t", 0, 0), max_wait_ms=0).waits

@@ -196,7 +196,7 @@ def test_records_of_an_open_transaction_can_go(broker: BrokerHarness) -> None:
     broker.create_topic()
     records = batch(b"a", b"b", producer_id=5, producer_epoch=0, base_sequence=0, transactional=True)
     partition = broker.partition()
-    partition.append(partition.check_append(1), RecordBatch(records), broker.now, broker.now_ms)
+    partition.append_checked(partition.check_append(1), [RecordBatch(records)], broker.now, broker.now_ms)
     assert answers(delete(broker, ("t", 0, 1))) == [(ErrorCode.NONE, 1)]
     assert partition.last_stable_offset == 1
 

@@ -86,7 +86,7 @@ def test_the_cluster_itself_may_write_longer(space: Space, tmp_path: Path) -> No
     broker = BrokerHarness(tmp_path / "data", min_free_bytes=1000)
     disk = broker.logs.directories[0].disk
     space.free = 600
-    assert not broker.manager.disk_space.may_write(disk, 1, by_client=True)
-    assert broker.manager.disk_space.may_write(disk, 100)
+    assert not broker.manager.disk_space.may_write(disk, 1, broker.now, by_client=True)
+    assert broker.manager.disk_space.may_write(disk, 100, broker.now)
     space.free = 500
-    assert not broker.manager.disk_space.may_write(disk, 1)
+    assert not broker.manager.disk_space.may_write(disk, 1, broker.now)

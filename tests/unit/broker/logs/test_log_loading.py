@@ -21,6 +21,7 @@ from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.log_dirs.loading import LogLoad
 from barnabas.storage.log_dirs.log_manager import LogManager
 from barnabas.storage.log_dirs.stray_logs import set_aside_in
+from tests.support.nodes.appending import append_as_leader
 
 OLD, NEW, OTHER = b"o" * 16, b"n" * 16, b"x" * 16
 STRAY, DELETED = f"t-0.{OLD.hex()}-stray", f"t-0.{OLD.hex()}-delete"
@@ -56,7 +57,7 @@ class Node:
         """Make a log of topic `t`, with so many records."""
         log = self.logs.create("t", partition, topic_id, LogConfig(), 0)
         for _ in range(records):
-            log.append_as_leader(parse_batch(build_batch([(0, None, b"value")])), 0, 0)
+            append_as_leader(log, parse_batch(build_batch([(0, None, b"value")])), 0, 0)
 
     async def start(self, *, clean: bool = True) -> LogManager:
         if clean:

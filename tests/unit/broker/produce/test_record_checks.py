@@ -40,6 +40,14 @@ async def test_only_the_same_producer_waits_behind_it(topic, megabytes):
     assert produced(topic.produce(("t", 0, small), connection=one)).base_offset == 4
 
 
+async def test_an_old_client_may_write_to_a_topic_that_recompresses_with_zstd(broker):
+    broker.create_topic("t", compression_type="zstd")
+    request = broker.produce(("t", 0, bomb(Compression.GZIP, 1, 200_000, broker.now_ms)), version=3)
+    assert request.waits
+    await settle(broker)
+    assert produced(request).error_code == ErrorCode.NONE
+
+
 async def test_a_refusal_behind_it_names_its_records(topic):
     one = FakeConnection()
     topic.produce(("t", 0, bomb(Compression.ZSTD, 1, 200_000, topic.now_ms)), connection=one)

@@ -20,6 +20,7 @@ from barnabas.metadata.records import PartitionRecord, TopicRecord
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.records.batch import RecordBatch
 from barnabas.server.timers import Timers
+from tests.support.nodes.appending import append_as_leader
 from tests.support.nodes.broker_harness import NOW_MS, BrokerHarness, batch
 from tests.support.nodes.server_harness import ServerHarness
 
@@ -167,7 +168,7 @@ async def test_a_follower_that_diverged_is_cut(tmp_path: Path, autojump_clock: M
         await settle(both, until=lambda: both.end(both.follower) == 1)
         both.follower.manager.fetchers.stop(both.follower.partition("t0"))
         log = both.follower.partition("t0").log
-        log.append_as_leader(RecordBatch(batch(b"x", b"y", b"z")), 1, NOW_MS)
+        append_as_leader(log, RecordBatch(batch(b"x", b"y", b"z")), 1, NOW_MS)
         both.lead(epoch=2)
         both.leader.produce(("t0", 0, batch(b"b")))
         await settle(both, until=lambda: both.end(both.follower) == 2 and log.latest_epoch == 2)
@@ -284,7 +285,7 @@ async def test_a_follower_beyond_the_leaders_end_is_cut_there(tmp_path: Path, au
         both.lead()
         both.follower.manager.fetchers.stop(both.follower.partition("t0"))
         log = both.follower.partition("t0").log
-        log.append_as_leader(RecordBatch(batch(b"x", b"y")), 0, NOW_MS)
+        append_as_leader(log, RecordBatch(batch(b"x", b"y")), 0, NOW_MS)
         log.epochs.clear()
         both.lead(epoch=1)
         both.leader.produce(("t0", 0, batch(b"a")))

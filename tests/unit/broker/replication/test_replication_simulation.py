@@ -39,8 +39,10 @@ def test_leaders_that_move_faster_than_brokers_hear_of_it(seed: int) -> None:
 
 @pytest.mark.mutant
 def test_mutant_high_watermark_from_the_old_isr_during_an_expansion(monkeypatch: pytest.MonkeyPatch) -> None:
+    original = LeaderRole._set_isr
+
     def set_isr(self: LeaderRole, isr: Isr) -> None:
-        self.isr = isr
+        original(self, isr)
         self._maximal = isr.committed
 
     monkeypatch.setattr(LeaderRole, "_set_isr", set_isr)

@@ -332,6 +332,11 @@ def test_offsets_go_with_their_topic(h: GroupHarness) -> None:
     assert fetched(h, group="c") == {("t", 0): 5, ("t", 1): 6, ("u", 0): 7}
 
 
+def test_a_retention_may_be_as_long_as_its_field_allows(h):
+    h.ask(commit({"t": {0: 5}}, retention_ms=2**63 - 1), 4)
+    assert h.machine.offsets.get("g", "t", 0).value.expire_timestamp == 2**63 - 1
+
+
 def test_times_of_commits_are_those_of_the_coordinator(h: GroupHarness) -> None:
     h.advance(2)
     h.ask(commit({"t": {0: 5}}, retention_ms=1000), 4)

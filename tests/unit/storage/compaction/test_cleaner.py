@@ -15,6 +15,7 @@ from msgspec.structs import astuple
 from barnabas.protocol.records.batch import ControlType, control_type
 from barnabas.protocol.records.compression import Compression
 from barnabas.storage.producers.state import ProducerStates
+from tests.support.nodes.appending import append_as_leader, append_end
 from tests.support.nodes.compaction import (
     AMPLE,
     clean,
@@ -98,7 +99,7 @@ class Life:
         self.sequences[producer] = sequence + count
         if kind is TRANSACTIONAL:
             self.open.add(producer)
-        self.log.append_as_leader(batch, 0, 0)
+        append_as_leader(self.log, batch, 0, 0)
         self.originals.append(batch)
 
     def key(self) -> bytes:
@@ -112,7 +113,7 @@ class Life:
         producer = self.random.choice(TRANSACTIONAL)
         batch = marker_batch(producer, commit=self.random.random() < 0.5)
         self.open.discard(producer)
-        self.log.append_marker(batch, 0, 0, transaction_version=0)
+        append_end(self.log, batch, 0, 0, transaction_version=0)
         self.originals.append(batch)
 
     def roll(self) -> None:
@@ -257,7 +258,7 @@ def test_what_is_left_is_what_the_twin_says(making, new_disk, shape):
     for producer in sorted(life.open):
         life.open.discard(producer)
         batch = marker_batch(producer, commit=True)
-        life.log.append_marker(batch, 0, 0, transaction_version=0)
+        append_end(life.log, batch, 0, 0, transaction_version=0)
         life.originals.append(batch)
     for _ in range(4):
         life.roll()

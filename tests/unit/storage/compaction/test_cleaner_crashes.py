@@ -13,6 +13,7 @@ import pytest
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.log.segment_swap import finish_swaps
 from barnabas.storage.segments.transaction_index import AbortedTransaction
+from tests.support.nodes.appending import append_as_leader, append_end
 from tests.support.nodes.compaction import clean, keyed_batch, marker_batch, model_of, records_of
 
 if TYPE_CHECKING:
@@ -31,14 +32,14 @@ def write(log) -> set[int]:
     for number in range(BATCHES):
         epoch = 3 + number // 12
         records = [(b"k%d" % random.randrange(6), random.choice((None, b"v%d" % number))) for _ in range(2)]
-        log.append_as_leader(keyed_batch(records, timestamps=[number, number]), epoch, 0)
+        append_as_leader(log, keyed_batch(records, timestamps=[number, number]), epoch, 0)
         if number % 4 == 0:
             producer = 7 + number % 3
             batch = keyed_batch(records[:1], producer=producer, sequence=number // 12, transactional=True)
-            log.append_as_leader(batch, epoch, 0)
-            log.append_marker(marker_batch(producer, commit=producer == 7), epoch, 0, transaction_version=0)
+            append_as_leader(log, batch, epoch, 0)
+            append_end(log, marker_batch(producer, commit=producer == 7), epoch, 0, transaction_version=0)
     log.roll(0)
-    log.append_as_leader(keyed_batch([(b"active", b"1")]), epoch, 0)
+    append_as_leader(log, keyed_batch([(b"active", b"1")]), epoch, 0)
     log.flush(0)
     return {batch.base_offset for batch in model_of(log.read_batches(0)) if batch.aborted}
 
@@ -69,7 +70,7 @@ def clean_twice(log, seen: set[Contents] | None = None) -> None:
         if seen is not None:
             seen.update(map(contents, log.segments))
         log.roll(0)
-        log.append_as_leader(keyed_batch([(b"active", b"1")]), log.latest_epoch, 0)
+        append_as_leader(log, keyed_batch([(b"active", b"1")]), log.latest_epoch, 0)
 
 
 @dataclass

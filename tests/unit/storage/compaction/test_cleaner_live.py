@@ -16,6 +16,7 @@ from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.disk.waiting import finish
 from barnabas.storage.log.recovery import open_log
 from barnabas.storage.log.timestamps import earliest, search
+from tests.support.nodes.appending import append_as_leader
 from tests.support.nodes.compaction import AMPLE, clean, keyed_batch, records_of
 
 SETTINGS = {"cleanup_policy": ("compact", "delete"), "segment_bytes": 500, "index_interval_bytes": 100}
@@ -27,7 +28,7 @@ def fill(log, count=30):
     for number in range(count):
         records = [(b"k%d" % random.randrange(8), b"v%d" % number) for _ in range(random.randint(1, 3))]
         times = [100 * number + random.randint(0, 300) for _ in records]
-        log.append_as_leader(keyed_batch(records, timestamps=times), number // 10, 0)
+        append_as_leader(log, keyed_batch(records, timestamps=times), number // 10, 0)
     log.flush(0)
 
 
@@ -77,7 +78,7 @@ def each_step(make, new_disk, interrupt, check, **config):
 def test_a_log_grows_while_it_is_cleaned(make, new_disk):
     def append(log):
         for number in range(12):
-            log.append_as_leader(keyed_batch([(b"k%d" % (number % 3), b"new %d" % number)]), 3, 0)
+            append_as_leader(log, keyed_batch([(b"k%d" % (number % 3), b"new %d" % number)]), 3, 0)
 
     def check(log, expected, came, aborted):
         assert not aborted
@@ -115,7 +116,7 @@ def test_retention_takes_old_segments_while_it_is_cleaned(make, new_disk, segmen
 def test_truncation_ends_it(make, new_disk, back):
     def cut(log):
         log.truncate_to(log.log_end_offset - back, 0)
-        log.append_as_leader(keyed_batch([(b"after", b"1")]), 9, 0)
+        append_as_leader(log, keyed_batch([(b"after", b"1")]), 9, 0)
 
     def check(log, expected, came, aborted):
         assert came == aborted
@@ -160,7 +161,7 @@ def test_a_deleted_log_is_left_alone_and_so_is_a_new_one_of_its_name(make, new_d
         log.abandon()
         log.disk.rename("t-0", "t-0.delete")
         new.append(type(make)(log.disk).log(**SETTINGS))
-        new[-1].append_as_leader(keyed_batch([(b"new", b"log")]), 0, 0)
+        append_as_leader(new[-1], keyed_batch([(b"new", b"log")]), 0, 0)
         new[-1].flush(0)
 
     def check(log, expected, came, aborted):
@@ -210,9 +211,9 @@ def gaps(request, make):
     log = make.log(**SETTINGS)
     fill(log, 60)
     for key in range(4, 8):
-        log.append_as_leader(keyed_batch([(b"k%d" % key, b"end")], timestamps=[7000 + key]), 6, 0)
+        append_as_leader(log, keyed_batch([(b"k%d" % key, b"end")], timestamps=[7000 + key]), 6, 0)
     log.roll(0)
-    log.append_as_leader(keyed_batch([(b"k0", b"last")], timestamps=[9000]), 7, 0)
+    append_as_leader(log, keyed_batch([(b"k0", b"last")], timestamps=[9000]), 7, 0)
     cleaned = clean(log, now_ms=NOW_MS)
     clean(log, now_ms=NOW_MS, cleaned=cleaned.end_offset - 20)
     log.close(0)

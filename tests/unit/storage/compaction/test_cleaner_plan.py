@@ -6,6 +6,7 @@ import pytest
 
 from barnabas.storage.compaction.plan import group_segments, survey
 from barnabas.storage.config import MAX_LONG, LogConfig
+from tests.support.nodes.appending import append_as_leader
 from tests.support.nodes.compaction import keyed_batch
 
 DAY = 86_400_000
@@ -18,7 +19,7 @@ def filled(make):
     for number in range(35):
         if number and number % 10 == 0:
             log.roll(0)
-        log.append_as_leader(keyed_batch([(b"k", b"v")], timestamps=[1000 * number + 1]), 0, 0)
+        append_as_leader(log, keyed_batch([(b"k", b"v")], timestamps=[1000 * number + 1]), 0, 0)
     log.flush(0)
     return log
 
@@ -111,7 +112,7 @@ def test_without_a_limit_nothing_is_overdue(filled):
 def test_a_segment_gets_records_no_longer_than_they_may_stay_dirty(make):
     log = make.log(cleanup_policy=("compact",), max_compaction_lag_ms=100, segment_ms=1000)
     for timestamp in (0, 100, 101):
-        log.append_as_leader(keyed_batch([(b"k", b"v")], timestamps=[timestamp]), 0, timestamp)
+        append_as_leader(log, keyed_batch([(b"k", b"v")], timestamps=[timestamp]), 0, timestamp)
     assert [segment.base_offset for segment in log.segments] == [0, 2]
     assert LogConfig(max_compaction_lag_ms=100).max_segment_ms == LogConfig().segment_ms
     assert LogConfig(cleanup_policy=("compact", "delete"), max_compaction_lag_ms=MAX_LONG).max_segment_ms > DAY

@@ -14,6 +14,7 @@ from barnabas.storage.disk.waiting import finish
 from barnabas.storage.log import segment_swap
 from barnabas.storage.log.segment_swap import SegmentTooLarge
 from barnabas.storage.log.timestamps import search
+from tests.support.nodes.appending import append_as_leader, append_end
 from tests.support.nodes.compaction import clean, keyed_batch, marker_batch, records_of
 from tests.support.protocol.bombs import CODECS
 
@@ -28,7 +29,7 @@ def compacted(make):
 
 
 def append(log, *records, **options):
-    return log.append_as_leader(keyed_batch(records, **options), 0, 0).first_offset
+    return append_as_leader(log, keyed_batch(records, **options), 0, 0).first_offset
 
 
 def left(log):
@@ -72,7 +73,7 @@ def test_a_record_in_the_active_segment_replaces_none(compacted):
 def test_a_batch_of_which_all_stays_is_the_same_byte_for_byte(compacted):
     batches = [keyed_batch([(b"%d" % codec, b"v")], codec=codec) for codec in Compression]
     for batch in batches:
-        compacted.append_as_leader(batch, 4, 0)
+        append_as_leader(compacted, batch, 4, 0)
     roll_and_clean(compacted)
     assert [bytes(batch.view) for batch in compacted.read_batches(0, 5)] == [bytes(batch.view) for batch in batches]
 
@@ -88,7 +89,7 @@ def test_a_batch_of_which_some_stays_keeps_its_header_and_codec(compacted, codec
         epoch=3,
         sequence=40,
     )
-    compacted.append_as_leader(batch, 6, 0)
+    append_as_leader(compacted, batch, 6, 0)
     append(compacted, (b"b", b"5"))
     roll_and_clean(compacted)
     cleaned = next(compacted.read_batches(1))
@@ -104,7 +105,7 @@ def test_headers_of_records_stay(compacted):
     builder.append(1000, b"a", b"1", [("h", b"x"), ("h", None)])
     builder.append(1000, b"b", None, [("tomb", b"stone")])
     builder.append(1000, b"c", b"0", [])
-    compacted.append_as_leader(parse_batch(builder.build()), 0, 0)
+    append_as_leader(compacted, parse_batch(builder.build()), 0, 0)
     append(compacted, (b"c", b"1"))
     roll_and_clean(compacted, now_ms=NOW_MS)
     [batch] = compacted.read_batches(0, 3)
@@ -211,7 +212,7 @@ def test_the_last_batch_before_the_end_stays_too_as_what_lies_behind_may_be_cut_
 def test_a_marker_that_stays_for_its_producers_epoch_tells_it(compacted, make, new_disk):
     """Seed 309: a follower that got nothing but the marker, without its record, took no notice of the epoch."""
     append(compacted, (b"a", b"1"), producer=9, transactional=True)
-    compacted.append_marker(marker_batch(9, commit=False, epoch=1, timestamp=77), 0, 0, transaction_version=2)
+    append_end(compacted, marker_batch(9, commit=False, epoch=1, timestamp=77), 0, 0, transaction_version=2)
     cleaned = None
     for number in range(3):
         cleaned = roll_and_clean(compacted, now_ms=NOW_MS + number * HOUR, cleaned=cleaned).end_offset
@@ -226,7 +227,7 @@ def test_a_marker_that_stays_for_its_producers_epoch_tells_it(compacted, make, n
 def test_records_of_an_aborted_transaction_go_at_once_and_replace_none(compacted):
     append(compacted, (b"a", b"1"), (b"b", b"1"))
     append(compacted, (b"a", b"2"), (b"c", b"2"), producer=9, transactional=True)
-    compacted.append_marker(marker_batch(9, commit=False), 0, 0, transaction_version=0)
+    append_end(compacted, marker_batch(9, commit=False), 0, 0, transaction_version=0)
     roll_and_clean(compacted)
     assert left(compacted)[:-1] == [(0, b"a", b"1"), (1, b"b", b"1")]
 
@@ -245,9 +246,9 @@ def test_nothing_is_cleaned_beyond_the_last_stable_offset(compacted):
 @pytest.mark.parametrize("commit", [False, True])
 def test_a_marker_stays_until_its_transaction_is_gone_and_then_for_delete_retention_ms(compacted, commit):
     append(compacted, (b"a", b"1"), producer=9, transactional=True)
-    compacted.append_marker(marker_batch(9, commit=commit), 0, 0, transaction_version=0)
+    append_end(compacted, marker_batch(9, commit=commit), 0, 0, transaction_version=0)
     append(compacted, (b"a", b"2"), producer=9, sequence=1, transactional=True)
-    compacted.append_marker(marker_batch(9, commit=True), 0, 0, transaction_version=0)
+    append_end(compacted, marker_batch(9, commit=True), 0, 0, transaction_version=0)
     cleaned = roll_and_clean(compacted, now_ms=NOW_MS).end_offset
 
     def marker():

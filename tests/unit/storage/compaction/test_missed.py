@@ -9,6 +9,7 @@ from barnabas.storage.compaction.cleaner import Cleaning, CleaningAborted
 from barnabas.storage.compaction.missed import has_missed, inherited, may_patch
 from barnabas.storage.compaction.plan import survey
 from barnabas.storage.disk.disk import StorageError
+from tests.support.nodes.appending import append_as_leader, append_end
 from tests.support.nodes.compaction import AMPLE, clean, keyed_batch, marker_batch, records_of
 
 SETTINGS = {"cleanup_policy": ("compact",), "delete_retention_ms": 1000}
@@ -18,7 +19,7 @@ LATER_MS = 20_000
 def write(log, *records):
     """Each in a batch of its own, and then the segment ends."""
     for record in records:
-        log.append_as_leader(keyed_batch([record]), 0, 0)
+        append_as_leader(log, keyed_batch([record]), 0, 0)
     log.roll(0)
 
 
@@ -46,7 +47,7 @@ def test_only_an_expired_tombstone_counts(make):
 @pytest.mark.parametrize("commit", [True, False])
 def test_a_marker_counts(make, commit):
     log = make.log(**SETTINGS)
-    log.append_marker(marker_batch(7, commit=commit), 0, 0, transaction_version=0)
+    append_end(log, marker_batch(7, commit=commit), 0, 0, transaction_version=0)
     write(log, (b"a", b"1"))
     assert [clean(log, now_ms=now_ms) and log.removed_below for now_ms in (0, LATER_MS)] == [0, 1]
 
@@ -104,7 +105,7 @@ def test_a_follower_with_two_records(make, own, leaders, missed, afterwards):
 def test_only_the_same_leader_is_sure_to_have_the_marker_of_an_open_transaction(make):
     log = make.log(**SETTINGS)
     log.set_removed_below(9)
-    log.append_as_leader(keyed_batch([(b"a", b"1")], producer=7, transactional=True), 0, 0)
+    append_as_leader(log, keyed_batch([(b"a", b"1")], producer=7, transactional=True), 0, 0)
     assert [has_missed(log, 9, is_same_leader=each) for each in (True, False)] == [False, True]
 
 

@@ -11,6 +11,7 @@ from barnabas.storage.disk import write_back
 from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.log.recovery import open_log
 from barnabas.storage.segments import segment
+from tests.support.nodes.appending import append_as_leader
 
 
 @pytest.fixture
@@ -21,7 +22,7 @@ def log(tmp_path):
 
 
 def append(log, size):
-    log.append_as_leader(parse_batch(build_batch([(0, None, bytes(size))])), 0, 0)
+    append_as_leader(log, parse_batch(build_batch([(0, None, bytes(size))])), 0, 0)
 
 
 def test_each_part_is_written_once(log, monkeypatch):

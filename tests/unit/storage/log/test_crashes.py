@@ -9,6 +9,7 @@ import pytest
 from barnabas.protocol.records.batch import RecordBatch
 from barnabas.storage.log.partition_log import CheckpointEntries
 from barnabas.storage.producers.state import ProducerStates
+from tests.support.nodes.appending import append_as_leader
 from tests.support.small_snapshots import small_snapshots
 
 
@@ -42,7 +43,7 @@ class Life:
             sequence=sequence,
         )
         self.sequences[producer] = sequence + count
-        self.log.append_as_leader(batch, self.epoch, 0)
+        append_as_leader(self.log, batch, self.epoch, 0)
         self.batches.append(batch)
 
     def replicate(self) -> None:

@@ -8,6 +8,7 @@ import pytest
 
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.real_disk import RealDisk
+from tests.support.nodes.appending import append_as_leader
 
 SETTINGS = {"segment_bytes": 400, "index_interval_bytes": 60}
 
@@ -25,7 +26,7 @@ def work(make, log, step):
         case 2:
             log.flush(0)
         case 3:
-            log.append_as_leader(make.batch(b"p", producer=1, producer_epoch=log.log_end_offset), 1, 0)
+            append_as_leader(log, make.batch(b"p", producer=1, producer_epoch=log.log_end_offset), 1, 0)
         case 4:
             log.roll(0)
         case 5:
@@ -80,15 +81,15 @@ def test_a_failure_at_any_change_loses_nothing_that_was_flushed(making, new_disk
 
 def test_an_append_that_fails_leaves_the_log_as_it_was(make, memory_disk, contents):
     log = make.log()
-    log.append_as_leader(make.batch(b"long" * 20, producer=1), 3, 0)
+    append_as_leader(log, make.batch(b"long" * 20, producer=1), 3, 0)
     before = contents(log)
     memory_disk.fail_at, memory_disk.sticky = memory_disk.changes + 1, False
     with pytest.raises(StorageError):
-        log.append_as_leader(make.batch(b"much longer" * 20, producer=1, sequence=1), 4, 0)
+        append_as_leader(log, make.batch(b"much longer" * 20, producer=1, sequence=1), 4, 0)
     assert contents(log) == before
     assert (log.log_end_offset, log.latest_epoch, log.producers.get(1).last_sequence) == (1, 3, 0)
     assert len(memory_disk.names["t-0/00000000000000000000.log"].data) == log.size
-    log.append_as_leader(make.batch(b"s", producer=1, sequence=1), 4, 0)
+    append_as_leader(log, make.batch(b"s", producer=1, sequence=1), 4, 0)
     assert contents(make.log()) == [*before, (1, b"s")]
 
 

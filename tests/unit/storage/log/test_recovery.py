@@ -8,6 +8,7 @@ import pytest
 
 from barnabas.storage.disk.waiting import finish
 from barnabas.storage.log.timestamps import search
+from tests.support.nodes.appending import append_as_leader
 
 LOG = "t-0/00000000000000000000.log"
 
@@ -16,7 +17,7 @@ def test_a_cut_at_every_byte_of_the_last_batches_loses_only_what_was_cut(make, c
     log = make.log()
     ends = [0]
     for number in range(6):
-        log.append_as_leader(make.batch(b"a", b"b", producer=7, sequence=2 * number), number // 2, 0)
+        append_as_leader(log, make.batch(b"a", b"b", producer=7, sequence=2 * number), number // 2, 0)
         ends.append(log.active.size)
     whole = bytes(memory_disk.names[LOG].data)
     for size in range(ends[2], len(whole) + 1):
@@ -184,7 +185,7 @@ def test_a_bad_index_is_not_believed(make, memory_disk, contents, suffix, damage
 def test_producers_are_remembered_without_their_snapshots(make, memory_disk, clean, damage):
     log = make.log(segment_bytes=300)
     for number in range(20):
-        log.append_as_leader(make.batch(b"v" * 10, producer=number % 3, sequence=number // 3), 0, 0)
+        append_as_leader(log, make.batch(b"v" * 10, producer=number % 3, sequence=number // 3), 0, 0)
     before = {state.producer_id: state.batches for state in log.producers}
     log.close(0)
     for path in [name for name in memory_disk.names if name.endswith(".snapshot")]:
@@ -205,7 +206,7 @@ def test_producers_are_remembered_without_their_snapshots(make, memory_disk, cle
 def test_a_stale_snapshot_of_what_was_never_written_is_removed(make, memory_disk):
     log = make.log()
     for sequence in range(4):
-        log.append_as_leader(make.batch(b"v", producer=1, sequence=sequence), 0, 0)
+        append_as_leader(log, make.batch(b"v", producer=1, sequence=sequence), 0, 0)
     log.close(0)
     size = len(memory_disk.names[LOG].data)
     del memory_disk.names[LOG].data[size // 2 :]

@@ -11,6 +11,7 @@ from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.markers import LOCAL_START
 from barnabas.storage.disk.waiting import finish
 from barnabas.storage.producers.state import ProducerStates
+from tests.support.nodes.appending import append_as_leader
 
 EPOCHS = [(0, 0), (1, 2), (2, 4), (3, 6)]
 HOUR_MS = 3_600_000
@@ -19,7 +20,7 @@ HOUR_MS = 3_600_000
 def filled(make):
     """Four segments of two records, each in an epoch of its own. Producer 7 wrote only the first."""
     log = make.log()
-    log.append_as_leader(make.batch(b"v", producer=7), 0, 0)
+    append_as_leader(log, make.batch(b"v", producer=7), 0, 0)
     make.fill(log, 1)
     for epoch in (1, 2, 3):
         log.roll(0)

@@ -11,6 +11,7 @@ from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.protocol.records.compression import Compression
 from barnabas.storage.disk.waiting import finish
 from barnabas.storage.log.timestamps import earliest, search
+from tests.support.nodes.appending import append_as_leader
 from tests.support.nodes.compaction import keyed_batch, marker_batch
 
 SETTINGS = {"segment_bytes": 600, "index_interval_bytes": 120}
@@ -24,7 +25,7 @@ def log(make):
         builder = BatchBuilder(random.choice((Compression.NONE, Compression.LZ4)))
         for _ in range(random.randint(1, 4)):
             builder.append(-1 if number == 30 else number * 10 + random.randint(-80, 80) + 100, None, b"v")
-        log.append_as_leader(parse_batch(builder.build()), number // 20, 0)
+        append_as_leader(log, parse_batch(builder.build()), number // 20, 0)
     return log
 
 
@@ -59,7 +60,7 @@ def test_the_first_record_that_is_not_earlier(log, make, state):
 def test_of_equally_late_records_the_first_counts(make):
     log = make.log(**SETTINGS)
     for timestamps in ([5, 9], [9, 1], [9, 9], [3, 3]):
-        log.append_as_leader(make.batch(b"a", b"b", timestamps=timestamps), 7, 0)
+        append_as_leader(log, make.batch(b"a", b"b", timestamps=timestamps), 7, 0)
         log.roll(0)
     assert finish(search(log, None)) == (9, 1, 7)
 
@@ -69,8 +70,7 @@ def test_records_stamped_by_the_broker_have_the_batchs_time(make):
     builder = BatchBuilder(log_append_time_ms=500)
     for timestamp in (1, 2, 900):
         builder.append(timestamp, None, b"v")
-    result = log.append_as_leader(parse_batch(builder.build()), 0, 0)
-    assert result.log_append_time_ms == 500
+    append_as_leader(log, parse_batch(builder.build()), 0, 0)
     assert finish(search(log, 500)) == (500, 0, 0)
     assert finish(search(log, 501)) is None
 
@@ -80,7 +80,7 @@ def test_an_empty_log_has_no_times(make):
     assert finish(search(log, 0)) is None
     assert finish(search(log, None)) is None
     assert earliest(log) == (-1, 0, -1)
-    log.append_as_leader(make.batch(b"v", timestamps=[-1]), 3, 0)
+    append_as_leader(log, make.batch(b"v", timestamps=[-1]), 3, 0)
     assert finish(search(log, None)) == (-1, 0, 3)
     assert earliest(log) == (-1, 0, 3)
 

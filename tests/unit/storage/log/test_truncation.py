@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.storage.log.partition_log import CheckpointEntries
+from tests.support.nodes.appending import append_as_leader
 
 SETTINGS = {"segment_bytes": 300, "index_interval_bytes": 60}
 BATCHES = st.lists(st.tuples(st.integers(1, 4), st.integers(0, 5)), min_size=1, max_size=25)
@@ -44,11 +45,11 @@ def test_a_cut_leaves_the_batches_below_it(making, new_disk, shapes, cuts):
 
 def test_a_cut_within_a_batch_removes_it_whole(make, contents):
     log = make.log()
-    log.append_as_leader(make.batch(b"a", b"b"), 0, 0)
-    log.append_as_leader(make.batch(b"c", b"d", b"e"), 0, 0)
+    append_as_leader(log, make.batch(b"a", b"b"), 0, 0)
+    append_as_leader(log, make.batch(b"c", b"d", b"e"), 0, 0)
     assert log.truncate_to(3, 0) == 2
     assert [value for _, value in contents(log)] == [b"a", b"b"]
-    assert log.append_as_leader(make.batch(b"f"), 0, 0).first_offset == 2
+    assert append_as_leader(log, make.batch(b"f"), 0, 0).first_offset == 2
 
 
 def test_a_cut_at_the_end_only_forgets_epochs_without_batches(make):

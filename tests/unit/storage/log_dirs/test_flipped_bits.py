@@ -18,6 +18,7 @@ from barnabas.storage.log.timestamps import search
 from barnabas.storage.log_dirs.log_manager import LogManager
 from barnabas.storage.segments.checked_batches import USUAL_FOR_ONE
 from tests.simulation.world.disk import Platter, SimulatedDisk
+from tests.support.nodes.appending import append_as_leader
 
 CONFIG = LogConfig(cleanup_policy=("compact", "delete"), index_interval_bytes=100)
 KEY = ("t", 0)
@@ -147,7 +148,7 @@ def test_the_event_loop_checks_few_batches(monkeypatch):
     log = written()[1].get(*KEY)
     first = log.log_end_offset
     for time, size in [(50, 9000)] + [(50, 1)] * 3000 + [(51, 1)]:
-        log.append_as_leader(parse_batch(build_batch([(time, None, bytes(size), [])])), 9, 0)
+        append_as_leader(log, parse_batch(build_batch([(time, None, bytes(size), [])])), 9, 0)
     log.fresh_from = log.log_end_offset
     assert len(list(iter_batches(log.locate(first, 1 << 20, log.log_end_offset).try_read()))) == 1 + 99 * USUAL_FOR_ONE
     log.active.file().inode.data[log.active.size // 2] ^= 1  # a search that came by here would be refused

@@ -16,6 +16,7 @@ from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory, fo
 from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.disk.waiting import finish
 from barnabas.storage.log_dirs.log_manager import LogManager
+from tests.support.nodes.appending import append_as_leader
 
 CLUSTER = "MkU3OEVBNTcwNTJENDM2Qg"
 TOPIC_ID = bytes(range(16))
@@ -434,7 +435,7 @@ def test_closing_makes_all_durable(disks, make, logs):
     manager = opened(*disks)
     for partition in range(logs):
         log = create(manager, partition, directory_id=manager.directories[0].directory_id)
-        log.append_as_leader(make.batch(b"v", producer=1), 3, 0)
+        append_as_leader(log, make.batch(b"v", producer=1), 3, 0)
     manager.close(5, {}, 0)
     manager = opened(*[disk.crash() for disk in disks])
     assert manager.directories[0].clean

@@ -15,6 +15,7 @@ from barnabas.broker.logs.start_offsets import LogStarts
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.waiting import finish
 from barnabas.storage.producers.state import ProducerStates
+from tests.support.nodes.appending import append_as_leader
 from tests.support.nodes.one_log import Machine
 from tests.unit.storage.conftest import Making, MemoryFile
 
@@ -24,7 +25,7 @@ MANY = 600
 def crowded(make):
     log = make.log()
     for producer in range(MANY):
-        log.append_as_leader(make.batch(b"v", producer=producer), 0, 0)
+        append_as_leader(log, make.batch(b"v", producer=producer), 0, 0)
     return log
 
 
@@ -48,7 +49,7 @@ def test_the_flush_writes_the_snapshot_as_it_was_at_the_roll(make, memory_disk):
     log = crowded(make)
     expected = log.producers.to_snapshot()
     log.roll(0)
-    log.append_as_leader(make.batch(b"v", producer=1, sequence=1), 0, 0)
+    append_as_leader(log, make.batch(b"v", producer=1, sequence=1), 0, 0)
     flush = log.prepare_flush()
     assert snapshot_files(memory_disk) == []
     assert log.snapshots.read(MANY) == expected
@@ -60,7 +61,7 @@ def test_a_truncation_uses_a_snapshot_that_is_not_written_yet(make):
     log = crowded(make)
     log.roll(0)
     for sequence in (1, 2):
-        log.append_as_leader(make.batch(b"v", producer=1, sequence=sequence), 0, 0)
+        append_as_leader(log, make.batch(b"v", producer=1, sequence=sequence), 0, 0)
     log.truncate_to(MANY + 1, 0)
     assert (len(log.producers), log.producers.get(1).last_sequence) == (MANY, 1)
     assert ProducerStates.from_snapshot(log.snapshots.read(MANY), MANY).get(1).last_sequence == 0
@@ -72,7 +73,7 @@ def test_a_snapshot_of_truncated_records_never_appears(make, memory_disk, monkey
 
     def diverge():
         log.truncate_to(MANY - 1, 0)
-        log.append_as_leader(make.batch(b"v", producer=9999), 1, 0)
+        append_as_leader(log, make.batch(b"v", producer=9999), 1, 0)
         log.roll(0)
 
     while_writing(monkeypatch, diverge)
@@ -134,7 +135,7 @@ def test_the_snapshot_is_written_before_its_segments_are_deleted():
     machine = Machine("")
     log = machine.log
     for producer in range(MANY):
-        log.append_as_leader(Making(machine.disk).batch(b"v", producer=producer), 0, 0)
+        append_as_leader(log, Making(machine.disk).batch(b"v", producer=producer), 0, 0)
     machine.checkpoint()
 
     def advance_log_start(offset):
@@ -153,7 +154,7 @@ def test_producers_expire_in_steps_and_may_write_in_between(make):
     steps = log.producers.expire(2000, 1000)
     first = next(steps)
     assert 0 < first <= 64
-    log.append_as_leader(make.batch(b"v", timestamps=[2000], producer=MANY - 1, sequence=1), 0, 0)
+    append_as_leader(log, make.batch(b"v", timestamps=[2000], producer=MANY - 1, sequence=1), 0, 0)
     assert first + sum(steps) == MANY - 1
     assert [each.producer_id for each in log.producers] == [MANY - 1]
 

@@ -9,6 +9,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import parse_batch
 from barnabas.protocol.records.builder import build_end_txn_marker
 from barnabas.storage.producers.state import BatchMetadata, CorruptSnapshot, ProducerStates
+from tests.support.nodes.appending import append_as_leader
 
 LAST = 2**31 - 1
 
@@ -27,7 +28,7 @@ def append(make):
             sequence=sequence,
             transactional=transactional,
         )
-        return log.append_as_leader(batch, 0, 0)
+        return append_as_leader(log, batch, 0, 0)
 
     append.log = log
     return append
@@ -44,7 +45,7 @@ def test_a_repeated_batch_is_answered_with_the_first_ones_offsets(append):
     append(3, 2)
     size = append.log.size
     again = append(0, 3, timestamp=77)
-    assert (again.first_offset, again.last_offset, again.duplicate, again.log_append_time_ms) == (0, 2, True, 77)
+    assert (again.first_offset, again.last_offset, again.duplicate, again.timestamp) == (0, 2, True, 77)
     assert (append.log.log_end_offset, append.log.size) == (5, size)
 
 
@@ -127,9 +128,9 @@ def test_five_batches_are_known_after_a_restart(append, make, clean):
         append.log.close(0)
     log = make.log(clean=clean)
     for sequence in range(2, 7):
-        again = log.append_as_leader(make.batch(b"v", producer=7, sequence=sequence), 0, 0)
+        again = append_as_leader(log, make.batch(b"v", producer=7, sequence=sequence), 0, 0)
         assert (again.first_offset, again.duplicate) == (sequence, True)
-    assert log.append_as_leader(make.batch(b"v", producer=7, sequence=7), 0, 0).first_offset == 7
+    assert append_as_leader(log, make.batch(b"v", producer=7, sequence=7), 0, 0).first_offset == 7
 
 
 def test_a_follower_knows_what_its_leader_knew(append, make, new_disk, making):
@@ -142,13 +143,13 @@ def test_a_follower_knows_what_its_leader_knew(append, make, new_disk, making):
 
 def test_offsets_outlive_the_segments_they_were_in(make):
     log = make.log(segment_bytes=200)
-    log.append_as_leader(make.batch(b"v", producer=7, sequence=0), 0, 0)
+    append_as_leader(log, make.batch(b"v", producer=7, sequence=0), 0, 0)
     make.fill(log, 10)
     log.advance_log_start(8).run()
     log.close(0)
     log = make.log(clean=True, segment_bytes=200, log_start_offset=8)
     assert log.segments[0].base_offset > 1
-    assert log.append_as_leader(make.batch(b"v", producer=7, sequence=0), 0, 0) == (0, 0, True, 1000, 0)
+    assert append_as_leader(log, make.batch(b"v", producer=7, sequence=0), 0, 0) == (0, 0, True, 1000)
 
 
 def test_truncation_forgets_what_was_cut(append):
@@ -177,7 +178,7 @@ def test_a_transaction_is_open_until_its_marker(append, make):
     assert append.log.producers.unstable.first == 1
     assert error_of(append, 2) == ErrorCode.INVALID_TXN_STATE
     marker = build_end_txn_marker(True, producer_id=7, producer_epoch=0, coordinator_epoch=4, timestamp=5)
-    append.log.append_as_leader(parse_batch(marker), 0, 0, sequenced=False)
+    append_as_leader(append.log, parse_batch(marker), 0, 0, sequenced=False)
     assert append.log.producers.unstable.first_open == 2
     assert append.log.producers.get(7).coordinator_epoch == 4
     assert append(2).first_offset == 4
@@ -187,7 +188,7 @@ def test_a_transaction_is_open_until_its_marker(append, make):
 def test_a_marker_with_a_newer_epoch_fences(append):
     append(0, transactional=True)
     marker = build_end_txn_marker(False, producer_id=7, producer_epoch=1, coordinator_epoch=0, timestamp=5)
-    append.log.append_as_leader(parse_batch(marker), 0, 0, sequenced=False)
+    append_as_leader(append.log, parse_batch(marker), 0, 0, sequenced=False)
     assert error_of(append, 1, transactional=True) == ErrorCode.INVALID_PRODUCER_EPOCH
     assert append(0, epoch=1).first_offset == 2
 

@@ -13,6 +13,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import ControlType, RecordBatch, control_type, iter_batches, parse_batch
 from barnabas.protocol.records.builder import build_end_txn_marker
 from barnabas.storage.segments.transaction_index import AbortedTransaction
+from tests.support.nodes.appending import append_as_leader, append_end
 
 PRODUCERS = 3
 SETTINGS = {"segment_bytes": 900, "index_interval_bytes": 100}
@@ -28,7 +29,7 @@ def append_marker(log, producer, *, commit, epoch=0, coordinator_epoch=0, versio
             timestamp=timestamp,
         )
     )
-    return log.append_marker(batch, 0, 0, transaction_version=version)
+    return append_end(log, batch, 0, 0, transaction_version=version)
 
 
 def last_stable_offset(log, high_watermark):
@@ -99,7 +100,7 @@ class Driver:
             sequence=0 if state is None else state.last_sequence + 1,
             transactional=producer > 0,
         )
-        self.log.append_as_leader(batch, 0, 0)
+        append_as_leader(self.log, batch, 0, 0)
 
     def end(self) -> None:
         append_marker(self.log, self.random.randint(1, PRODUCERS - 1), commit=self.random.random() < 0.5)
@@ -163,8 +164,8 @@ def test_read_committed_sees_what_was_committed_and_nothing_else(new_disk, makin
 
 
 def write(make, log, producer, sequence, *values, epoch=0):
-    return log.append_as_leader(
-        make.batch(*values, producer=producer, producer_epoch=epoch, sequence=sequence, transactional=True), 0, 0
+    return append_as_leader(
+        log, make.batch(*values, producer=producer, producer_epoch=epoch, sequence=sequence, transactional=True), 0, 0
     )
 
 

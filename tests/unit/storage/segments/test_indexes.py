@@ -7,6 +7,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from barnabas.storage.segments.index import OffsetIndex, TimeIndex
+from tests.support.nodes.appending import append_as_leader
 
 BASE = 1000
 STEPS = st.lists(
@@ -105,6 +106,6 @@ def test_an_entry_is_written_when_more_than_an_interval_of_bytes_has_passed(make
 def test_the_last_entry_of_a_sealed_segment_is_its_largest_time(make):
     log = make.log(index_interval_bytes=10_000)
     for timestamp in (5, 90, 7):
-        log.append_as_leader(make.batch(b"v", timestamps=[timestamp]), 0, 0)
+        append_as_leader(log, make.batch(b"v", timestamps=[timestamp]), 0, 0)
     log.roll(0)
     assert log.segments[0].time_index.read_last() == (90, 1)

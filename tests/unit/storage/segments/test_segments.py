@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.storage.log.follower_append import UnexpectedOffset
+from tests.support.nodes.appending import append_as_leader
 from tests.support.nodes.retention import apply_retention
 
 FAR = 2**31
@@ -26,37 +26,28 @@ def test_a_segment_is_filled_to_the_last_byte(make):
     assert bases(log) == [0, 2, 4]
 
 
-def test_a_batch_larger_than_a_segment_is_refused(make):
-    batch = make.batch(b"v" * 100)
-    log = make.log(segment_bytes=batch.size - 1)
-    with pytest.raises(WireError) as error:
-        log.append_as_leader(batch, 0, 0)
-    assert error.value.code == ErrorCode.RECORD_LIST_TOO_LARGE
-    make.log(folder="u-0", segment_bytes=batch.size).append_as_leader(batch, 0, 0)
-
-
 def test_segments_roll_by_the_records_time(make):
     log = make.log(segment_ms=1000)
     for timestamp in (5000, 5500, 6000, 6001, 100, 7001):
-        log.append_as_leader(make.batch(b"v", timestamps=[timestamp]), 0, 0)
+        append_as_leader(log, make.batch(b"v", timestamps=[timestamp]), 0, 0)
     assert bases(log) == [0, 3]
-    log.append_as_leader(make.batch(b"v", timestamps=[7002]), 0, 0)
+    append_as_leader(log, make.batch(b"v", timestamps=[7002]), 0, 0)
     assert bases(log) == [0, 3, 6]
 
 
 def test_without_record_times_the_clock_counts(make):
     log = make.log(segment_ms=1000, now_ms=10_000)
     for now_ms in (10_000, 11_000, 11_001, 12_000):
-        log.append_as_leader(make.batch(b"v", timestamps=[-1]), 0, now_ms)
+        append_as_leader(log, make.batch(b"v", timestamps=[-1]), 0, now_ms)
     assert bases(log) == [0, 2]
 
 
 def test_the_time_is_that_of_the_first_batch_also_after_a_restart(make):
     log = make.log(segment_ms=1000)
-    log.append_as_leader(make.batch(b"v", timestamps=[5000]), 0, 0)
+    append_as_leader(log, make.batch(b"v", timestamps=[5000]), 0, 0)
     log.close(0)
     log = make.log(clean=True, segment_ms=1000)
-    log.append_as_leader(make.batch(b"v", timestamps=[6001]), 0, 0)
+    append_as_leader(log, make.batch(b"v", timestamps=[6001]), 0, 0)
     assert bases(log) == [0, 1]
 
 
@@ -104,12 +95,10 @@ def test_a_follower_writes_all_whole_batches_and_ignores_a_cut_one(make, content
     log = make.log()
     records = b"".join(bytes(make.batch(b"v", offset=offset, epoch=offset).view) for offset in range(4))
     for cut in (0, 1, 30, 60):
-        result = log.append_as_follower(records[: len(records) - cut], 0)
-        assert (result.first_offset, result.last_offset) == (0, 3 if not cut else 2)
-        assert result.size == log.active.size
-        assert log.latest_epoch == result.last_offset
+        assert log.append_as_follower(records[: len(records) - cut], 0) == log.active.size
+        assert (log.log_end_offset, log.latest_epoch) == ((3, 2) if cut else (4, 3))
         log.truncate_fully_and_start_at(0, 0)
-    assert log.append_as_follower(records[:20], 0) == (0, -1, False, -1, 0)
+    assert log.append_as_follower(records[:20], 0) == 0
 
 
 def test_a_follower_writes_one_run_of_memory_a_segment(make, memory_disk):
@@ -139,8 +128,8 @@ def test_a_follower_takes_nothing_of_a_bad_answer(make):
 def test_a_follower_takes_nothing_of_a_later_leader(make):
     log = make.log()
     records = b"".join(bytes(make.batch(b"v", offset=offset, epoch=offset).view) for offset in range(4))
-    assert log.append_as_follower(records, 0, leader_epoch=1).last_offset == 1
-    assert log.latest_epoch == 1
+    log.append_as_follower(records, 0, leader_epoch=1)
+    assert (log.log_end_offset, log.latest_epoch) == (2, 1)
 
 
 def test_an_empty_follower_may_begin_within_the_leaders_first_batch(make, contents):

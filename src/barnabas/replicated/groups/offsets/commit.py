@@ -6,7 +6,7 @@ any generation commits to a group that does not exist, this creates a group that
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import Final
@@ -27,7 +27,9 @@ from barnabas.replicated.records import Record
 _FIRST_VERSION_WITH_GROUP_NOT_FOUND: Final = 9
 _FIRST_TXN_VERSION_WITH_EPOCHS: Final = 6
 _DEFAULT_RETENTION: Final = -1
-_NO_ERROR: Final = ErrorCode.NONE
+_LAST_MS: Final = (1 << 63) - 1
+_TopicAnswer = OffsetCommitResponse.OffsetCommitResponseTopic
+_Answer = OffsetCommitResponse.OffsetCommitResponsePartition
 
 
 def check_commit(request: OffsetCommitRequest, group: Group | None, version: int) -> CheckPartition | None:
@@ -52,40 +54,33 @@ def commit(
     """Write an offset for each partition, unless its metadata is too large."""
     group_id, now_ms, max_size = request.group_id, draft.now_ms, config.max_metadata_size
     retention = request.retention_time_ms
-    expire_ms = -1 if retention == _DEFAULT_RETENTION else now_ms + retention
+    expire_ms = -1 if retention == _DEFAULT_RETENTION else min(now_ms + retention, _LAST_MS)
     records, response = draft.records, OffsetCommitResponse()
     for topic in request.topics:
-        answer = OffsetCommitResponse.OffsetCommitResponseTopic(name=topic.name, topic_id=topic.topic_id)
+        name, topic_id = topic.name, topic.topic_id
+        answer, known = _TopicAnswer(name=name, topic_id=topic_id), topics.by_id.get(topic_id)
         response.topics.append(answer)
-        known = _partitions_of(topics, topic.topic_id)
         for partition in topic.partitions:
-            index, metadata, error = partition.partition_index, partition.committed_metadata or "", _NO_ERROR
+            index, metadata = partition.partition_index, partition.committed_metadata or ""
             if len(metadata) > max_size:
-                error = ErrorCode.OFFSET_METADATA_TOO_LARGE
-            else:
-                if check is not None:
-                    check(topic.name, topic.topic_id, index)
-                value = OffsetCommitValue(
-                    offset=partition.committed_offset,
-                    leader_epoch=partition.committed_leader_epoch,
-                    metadata=metadata,
-                    commit_timestamp=now_ms,
-                    expire_timestamp=expire_ms,
-                    cut_epoch=_cut_epoch(known.get(index)),
-                    topic_id=topic.topic_id,
-                )
-                records.append(Record(OffsetCommitKey(group=group_id, topic=topic.name, partition=index), value))
-            answer.partitions.append(
-                OffsetCommitResponse.OffsetCommitResponsePartition(partition_index=index, error_code=error)
+                answer.partitions.append(_Answer(partition_index=index, error_code=ErrorCode.OFFSET_METADATA_TOO_LARGE))
+                continue
+            if check is not None:
+                check(name, topic_id, index)
+            value = OffsetCommitValue(
+                offset=partition.committed_offset,
+                leader_epoch=partition.committed_leader_epoch,
+                metadata=metadata,
+                commit_timestamp=now_ms,
+                expire_timestamp=expire_ms,
+                topic_id=topic_id,
+                cut_epoch=0 if known is None else _cut_epoch(known.partitions.get(index)),
             )
+            records.append(Record(OffsetCommitKey(group=group_id, topic=name, partition=index), value))
+            answer.partitions.append(_Answer(partition_index=index))
     draft.tell(OffsetsCommitted(group_id, len(records)))
     draft.answer(waiter, response)
     return draft.decision()
-
-
-def _partitions_of(topics: TopicsImage, topic_id: bytes) -> Mapping[int, PartitionImage]:
-    topic = topics.by_id.get(topic_id)
-    return {} if topic is None else topic.partitions
 
 
 def _cut_epoch(partition: PartitionImage | None) -> int:

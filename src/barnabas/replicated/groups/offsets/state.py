@@ -14,16 +14,17 @@ offsets. It also keeps the groups that have offsets in each topic.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Final, NamedTuple, TypeAlias
+from typing import Any, Final, TypeAlias
 
-from barnabas.protocol.messages.offset_commit_key import OffsetCommitKey
+import msgspec
+
 from barnabas.protocol.messages.offset_commit_value import OffsetCommitValue
 from barnabas.replicated.records import NO_PRODUCER, Record, TransactionEnd
 
 _NEVER: Final = 1 << 62
 
 
-class Committed(NamedTuple):
+class Committed(msgspec.Struct, frozen=True, gc=False):
     """A committed offset with its metadata, and the position of its record, which gives the order of commits."""
 
     value: OffsetCommitValue
@@ -139,12 +140,11 @@ class Offsets:
 
     def replay(self, record: Record, log_offset: int) -> None:
         """Replay the record of an offset (its key is an OffsetCommitKey)."""
-        key, value = record.key, record.value
-        assert isinstance(key, OffsetCommitKey)
+        key: Any = record.key
+        value: Any = record.value
         if value is None:
             self._remove(key.group, key.topic, key.partition)
             return
-        assert isinstance(value, OffsetCommitValue)
         if record.producer_id == NO_PRODUCER:
             self._put(key.group, key.topic, key.partition, Committed(value, log_offset))
             return

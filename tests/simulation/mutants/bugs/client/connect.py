@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
 from functools import partial
 from typing import Final
 
@@ -57,7 +56,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "services: a transaction's markers are not synced",
-        (Patch(write_txn_markers, "synced_if_alone", lambda *_: nullcontext()),),
+        (wrapped(write_txn_markers, "append", lambda append, *arguments, **_: append(*arguments, False)),),
         0,
         promise="a service does not start",
         alone=_in_transactions,

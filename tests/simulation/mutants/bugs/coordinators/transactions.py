@@ -29,7 +29,7 @@ def _keep_the_epoch(
     return replace(after, producer_epoch=max(known.producer_epoch, 0))
 
 
-def _no_aborted(*_: object) -> list[Any]:
+def _no_aborted(*_: object, **__: object) -> list[Any]:
     return []
 
 

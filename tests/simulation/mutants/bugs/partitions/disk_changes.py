@@ -62,7 +62,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a replica from another broker takes the room that producers need",
-        (Patch(DiskSpace, "may_copy", DiskSpace.may_write),),
+        (Patch(DiskSpace, "may_copy", lambda space, disk, size: space.may_write(disk, size, space._clock())),),
         promise="takes no records, because its disk is full",
         seed=1,
         alone=full_targets.between_brokers,

@@ -6,9 +6,10 @@ import errno
 from collections.abc import Callable
 from typing import Any, Final
 
-from barnabas.broker.handlers.records.joint_write import JointWrite
+from barnabas.broker.handlers.records.produce import ProduceHandler
 from barnabas.broker.partitions.refused_batches import RefusedBatches
 from barnabas.broker.produce.record_checks import RecordChecks
+from barnabas.protocol.errors import WireError
 from barnabas.server.requests.response_order import Pipeline
 from barnabas.storage.log.partition_log import PartitionLog
 from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
@@ -24,10 +25,12 @@ def _run_short_in_joint_writes(original, file, buffers, position):
     original(file, buffers, position)
 
 
-def _acknowledge_after_failing(original, joint, *arguments):
-    original(joint, *arguments)
-    if joint.error is not None and len(joint.batches) > 1:
-        joint.error = None
+def _acknowledge_after_failing(original, handler, first, partition, role, batches, *arguments):
+    try:
+        original(handler, first, partition, role, batches, *arguments)
+    except WireError:
+        if len(batches) == 1:
+            raise
 
 
 def _write_only_the_first(original, log, data, batches):
@@ -65,7 +68,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a joint write that failed is acknowledged",
-        (wrapped(JointWrite, "write", _acknowledge_after_failing),),
+        (wrapped(ProduceHandler, "_write", _acknowledge_after_failing),),
         promise="lost: .* was acknowledged",
         seed=1,
         seconds=1.5,
