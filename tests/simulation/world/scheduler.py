@@ -20,6 +20,7 @@ import trio
 from trio._core import _run as trio_core
 
 from barnabas.client.dead_letters.policy import leaves
+from tests.simulation.invariants import decisions
 
 _LONG: Final = 3600.0
 _OBJECTS_BETWEEN_COLLECTIONS: Final = 50_000
@@ -161,7 +162,7 @@ def run(seed: int, main: Callable[[], Awaitable[Any]], title: object = None) -> 
     trio_core._r = _OwnShuffle(seed)
     trio_core._ALLOW_DETERMINISTIC_SCHEDULING = True
     try:
-        with rare_collections():
+        with rare_collections(), decisions.compared():
             return trio.run(main, clock=JumpingClock())
     except ExceptionGroup as group:
         failures = list(leaves(group))
