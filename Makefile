@@ -156,7 +156,7 @@ bench: $(VENV)/installed-check ## compare the speed with that of a warm Apache K
 
 figures: ## measure the manual's comparisons on this commit, and write them; takes four to seven hours
 	$(MAKE) bench ONLY=published RUNS=3 MINUTES=120 JSON=.barnabas/figures.json PUBLISH=1
-	$(MAKE) bench ONLY="loads java" SECURE=1 NODES=1 RUNS=3 MINUTES=60 JSON=.barnabas/figures-secure.json PUBLISH=1
+	$(MAKE) bench ONLY="loads java" SECURE=1 RUNS=3 MINUTES=60 JSON=.barnabas/figures-secure.json PUBLISH=1
 	$(MAKE) bench ONLY="events large-node churn" JSON=.barnabas/figures-events.json PUBLISH=1
 
 docs: $(VENV)/installed-docs ## write the manual's generated pages, and build its site into build/site

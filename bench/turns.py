@@ -20,6 +20,8 @@ TURN_SECONDS = 1.5
 LOAD_ROUNDS, FREE_ROUNDS = 6, 2
 LOAD_TURN_SECONDS, LEAD_IN_SECONDS = 0.4, 0.1
 """A shared machine changes its speed from second to second. With short turns, all contenders see each change."""
+NEW_JVM_SECONDS = 60.0
+"""The least warm-up for a JVM's first load. After 20 s it may pass as steady at nearly twice its warm cost."""
 MOST_WITHOUT_JIT = 8.0
 """A server in Python that is not steady after this many seconds is only seeing the machine's noise."""
 
@@ -44,10 +46,10 @@ def paused_clusters(contenders: Sequence[Contender], nodes: int) -> Iterator[lis
         yield clusters
 
 
-def warm(driver: Driver, most_seconds: float) -> WarmUp:
+def warm(driver: Driver, most_seconds: float, least_seconds: float = 0.0) -> WarmUp:
     """Run the driver's load until its cluster is steady."""
     driver.lead_in(0)
-    least = driver.cluster.contender.least_warm_seconds
+    least = max(driver.cluster.contender.least_warm_seconds, least_seconds)
     most = most_seconds if least else min(most_seconds, MOST_WITHOUT_JIT)
     warmed = warm_up(partial(driver.window, WINDOW_SECONDS), least, most, paced=driver.load.paced)
     state = "steady" if warmed.steady else "NOT steady"
@@ -61,7 +63,8 @@ def _warm_for_turns(driver: Driver, most_seconds: float) -> WarmUp:
         driver.lead_in(0)
         with driver.apart():
             if driver.cluster.contender.has_jit:
-                warmed = warm(driver, most_seconds)
+                warmed = warm(driver, most_seconds, NEW_JVM_SECONDS - driver.cluster.warmed_seconds)
+                driver.cluster.warmed_seconds += warmed.seconds
             else:
                 windows = [driver.window(WINDOW_SECONDS) for _ in range(2)]
                 warmed = WarmUp(sum(each.seconds for each in windows), True, windows)

@@ -49,7 +49,7 @@ def publish(results: Results, pages: tuple[Path, ...] = PAGES, parts: Path = PAR
     of_parts = {*_BLOCK.findall(texts[parts])} - {SETTING_OF_PARTS}
     signed = {name: f"{table}\n\n{blocks['setting']}" for name, table in blocks.items()}
     new = {name: signed[name] for name in (*ALONE, *of_parts) if name in blocks}
-    if of_parts - {"secure"} <= {*blocks}:
+    if of_parts - {"secure", "secure-3"} <= {*blocks}:
         new |= {name: blocks[name] for name in of_parts if name in blocks} | {SETTING_OF_PARTS: blocks["setting"]}
     if not results.secure and together <= {*blocks}:
         new |= {name: blocks[name] for name in together}

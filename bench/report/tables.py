@@ -242,7 +242,7 @@ def blocks(results: Results) -> dict[str, str]:
     for nodes in SHAPES:
         found[f"loads-{nodes}"] = _joined(table(results, nodes) for table in (cpu, rates, latencies))
     if results.secure:
-        found["secure"] = cpu(results, 1)
+        found |= {"secure": cpu(results, 1), "secure-3": cpu(results, 3)}
     found |= {table: figures(results, table) for table in results.figures}
     return {name: text for name, text in found.items() if text}
 

@@ -58,6 +58,8 @@ class Cluster:
     """The monotonic time at which the first process started. Formatting comes before it."""
     cores: int = 1
     """The brokers of each node."""
+    warmed_seconds: float = 0.0
+    """How long it has warmed up so far, under all loads together."""
 
     @property
     def name(self) -> str:
