@@ -102,13 +102,22 @@ def mirroring_of(node: Node) -> Any:
     return parts_of(node).mirroring
 
 
+def _place_of(log, offset):
+    """The number of the segment with this offset, and the batch's position. New batches need no index."""
+    tail = log.active.tail
+    if tail is not None and offset >= tail.offsets[0]:
+        return len(log.segments) - 1, tail.end_before(offset)
+    place = log._segments.locate(offset)
+    return place and (place.number, place.position)
+
+
 def stored_batches(log: Any, offset: int, end: int | None = None) -> Iterator[Any]:
     """Like `read_batches`, but unchecked, so that the node does not learn of damage from an invariant."""
     if not hasattr(log, "checked_batches"):  # an earlier release
         yield from log.read_batches(offset, end)
-    elif log.segments and (place := log._segments.locate(offset)) is not None:
-        end, position = log.log_end_offset if end is None else end, place.position
-        for segment in log.segments[place.number :]:
+    elif log.segments and (place := _place_of(log, offset)) is not None:
+        end, (number, position) = log.log_end_offset if end is None else end, place
+        for segment in log.segments[number:]:
             for batch in segment.batches(position):
                 if batch.base_offset >= end:
                     return

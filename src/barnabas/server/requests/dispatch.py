@@ -123,10 +123,10 @@ class Request(Slot, Generic[M]):
                 return
         if (quotas := connection.quotas) is not None and quotas.is_on:
             parts = throttled(self, quotas, message, parts)
-        now, statistics = connection.clock(), self.api.statistics
-        connection.complete(self, parts, now)
+        connection.complete(self, parts)
+        statistics = self.api.statistics
         statistics.bytes_out += self.size
-        statistics.latency.observe(now - self.received_at)
+        statistics.latency.observe(connection.clock() - self.received_at)
 
     def admit_same_api(self) -> None:
         """Let the connection's next request start before this one has its reply, if both are of the same API.
@@ -298,8 +298,7 @@ class ApiTable:
             if api_key == ApiKey.API_VERSIONS:
                 slot = Slot(len(frame))
                 connection.open(slot)
-                parts = framing.encode_response(correlation_id, self._known_api_versions(), 0)
-                connection.complete(slot, parts, connection.clock())
+                connection.complete(slot, framing.encode_response(correlation_id, self._known_api_versions(), 0))
                 return
             raise RemoteProtocolError(
                 f"{api.name} v{version}, which is not served (only v{api.min_version} to v{api.max_version})"
@@ -399,7 +398,7 @@ def _take_bare(connection: Connection, login: Login, frame: memoryview) -> None:
         connection.logged_in(user)
     slot = Slot(len(frame))
     connection.open(slot)
-    connection.complete(slot, [len(reply).to_bytes(4, "big") + reply], connection.clock())
+    connection.complete(slot, [len(reply).to_bytes(4, "big") + reply])
 
 
 async def _close_later(connection: Connection, seconds: float, reason: str) -> None:

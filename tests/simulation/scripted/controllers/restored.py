@@ -410,6 +410,7 @@ class LastCopy(Restored):
     topics: ClassVar = {"safe": TOPICS["safe"]}
     note_seconds = 0.3
     replicas_by_hand = 2
+    stale_crash = True
 
     async def play(self) -> None:
         cluster = self._cluster
@@ -435,7 +436,7 @@ class LastCopy(Restored):
             copies = self._copied()
             self.acknowledged["safe", 0]["first"] = 0
             for node in stale:
-                await node.kill()
+                await (node.kill() if self.stale_crash else node.stop())
             if self._by_command:
                 await admin.alter_configs(TOPIC, {"safe": {"min.insync.replicas": "1"}})
             sent = await producer.send("safe", b"alone", partition=0, timestamp=START_MS)
@@ -453,6 +454,12 @@ class LastCopy(Restored):
             for node in nodes:
                 node.start()
             await trio.sleep(8.0)
+
+
+class LastCopyAfterStop(LastCopy):
+    """The stale brokers stop in order. So they do not wait for the last one, to compare their logs with its own."""
+
+    stale_crash = False
 
 
 _KINDS: Final = {0: LoneReturn, 5: LoneReturn, 6: Unnoticed, 7: Unnoticed, 3: LastCopy, 4: LastCopy}

@@ -65,13 +65,13 @@ MUTANTS: Final = (
         "services: a transaction's state is not synced",
         (Patch(partition_writer, "TRANSACTIONS_TOPIC", ""),),
         2,
-        promise="a service does not start|does not go on",
+        promise="confirmed work is lost",
         alone=_in_transactions,
     ),
     _bug(
         "connect: a source's offsets are not part of its transaction",
         (wrapped(TopicStore, "send", _writes_outside),),
-        2,
+        3,
         promise="stream .* has .* where .* belongs",
     ),
     _bug(

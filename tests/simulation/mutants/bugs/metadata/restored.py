@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 
 from barnabas.broker.replicas import restored_metadata
@@ -10,7 +11,7 @@ from barnabas.broker.replicas.restored_metadata import RestoredMetadata
 from barnabas.broker.restore.leader_claims import judge
 from barnabas.operations.backup.archive import Backup
 from tests.simulation.mutants.mutant import Mutant, Patch
-from tests.simulation.scripted.controllers.restored import run_restored
+from tests.simulation.scripted.controllers.restored import LastCopyAfterStop, run_restored
 
 
 def _doubt_nothing(self: RestoredMetadata) -> frozenset[Any]:
@@ -44,7 +45,7 @@ MUTANTS: Final = (
         (Patch(ReplicaManager, "is_noted", lambda *_: True),),
         promise="was acknowledged at",
         seed=4,
-        alone=run_restored,
+        alone=partial(run_restored, kind=LastCopyAfterStop),
     ),
     Mutant(
         "a second restore believes the claims of the first",

@@ -46,7 +46,7 @@ MUTANTS: Final = (
     Mutant(
         "syncs do nothing, though acknowledged means synced",
         (Patch(Flush, "run", nothing),),
-        promise="leads the quorum in epoch .* though .* is committed",
+        promise="is in sync with .*, but ends at",
         seed=11,
         kinds=POWER,
         synced=True,
