@@ -164,7 +164,7 @@ class PreparedAppend(msgspec.Struct, eq=False):
         for batch in self.batches:
             in_transaction = batch.is_transactional or partition.topic == TRANSACTIONS_TOPIC
             append(self.replicas, partition, self.role, (batch,), self.now, self.now_ms, in_transaction)
-        assert partition.log.log_end_offset == self.ends[-1] + 1, f"appended {self.batches}, not up to {self.ends}"
+        assert self.batches[-1].last_offset == self.ends[-1], f"appended {self.batches}, not up to {self.ends}"
 
 
 def _fitting(run: list[Encoded], room: int) -> Iterator[list[Encoded]]:

@@ -189,7 +189,7 @@ class Shard(Generic[M]):
         False if the decision has failed already.
         """
         pending, environment, runtime = _Pending(waiter), self._environment, self._runtime
-        if self.state is not ACTIVE:
+        if self.state is not ACTIVE or not runtime.leading:  # a failed append resigns before the shard closes
             pending.fail(_not_coordinator())
             return False
         try:

@@ -138,7 +138,7 @@ class PendingFetch:
             self._urgent
             or self._bytes >= self._params.min_bytes
             or self._lost == len(self._context.session.partitions)
-            or (self._bytes and any(map(_ends_with_its_segment, looks)))
+            or (self._bytes and any(self._has_whole_segment(look) for look in looks))
         ):
             self._answer(looks)
         elif self._is_late:
@@ -183,6 +183,14 @@ class PendingFetch:
                 self._host.wait(self, left)
                 return
         self._answer(looks)
+
+    def _has_whole_segment(self, look: _Look) -> bool:
+        """An answer has the records of only one segment, so waiting adds none to those of a complete one."""
+        partition = look.partition
+        if partition is None or look.records is None or partition.error:
+            return False
+        limit = partition.last_stable_offset if self._params.read_committed else partition.high_watermark
+        return look.asked.fetch_offset < partition.log.active.base_offset <= limit
 
     def _watch_all(self, looks: list[_Look]) -> None:
         """Watch also the partitions with too few records, because more may come."""
@@ -461,14 +469,6 @@ class PendingFetch:
         reply, self._reply = self._reply, None
         if reply is not None:
             reply(response)
-
-
-def _ends_with_its_segment(look: _Look) -> bool:
-    """An answer has the records of only one segment, so waiting adds none to those of a complete one."""
-    partition = look.partition
-    if partition is None or look.records is None or partition.error:
-        return False
-    return look.asked.fetch_offset < partition.log.active.base_offset <= partition.high_watermark
 
 
 def _may_be_cut(records: LogSlice, room: int) -> bool:

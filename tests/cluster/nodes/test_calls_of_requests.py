@@ -99,8 +99,8 @@ def commit(calls, requests, consumer):
 @pytest.mark.parametrize(
     ("settings", "most"),
     [
-        pytest.param({}, {one_record: 60, twelve_partitions: 420, fetch: 85, commit: 118}, id="plain"),
-        pytest.param(ACLS, {one_record: 69, twelve_partitions: 429, fetch: 98, commit: 130}, id="with ACLs"),
+        pytest.param({}, {one_record: 61, twelve_partitions: 421, fetch: 86, commit: 122}, id="plain"),
+        pytest.param(ACLS, {one_record: 70, twelve_partitions: 430, fetch: 99, commit: 134}, id="with ACLs"),
     ],
 )
 def test_a_small_request_makes_few_calls(settings, most):

@@ -352,7 +352,7 @@ class Connection:
 
     # -- out -----------------------------------------------------------------------------------------------------
 
-    def complete(self, slot: Slot, parts: list[Part], now: float) -> None:
+    def complete(self, slot: Slot, parts: list[Part]) -> None:
         """Send the reply to an open request when its turn comes. No parts means that no reply is sent."""
         pipeline = self._pipeline
         if self._frames.frames or not pipeline.complete_alone(slot, parts):
@@ -364,7 +364,7 @@ class Connection:
         except (OSError, MemoryError) as error:
             self._outbox.add(FailedSender(self._lost, error))
             return
-        self.active_at = now
+        self.active_at = self.clock()
         if count < slot.size:
             pipeline.keep_rest(slot, count)
             self._write_later()
