@@ -419,7 +419,7 @@ class PendingFetch:
             partition_index=look.asked.index,
             error_code=look.error,
             high_watermark=high_watermark,
-            last_stable_offset=high_watermark if log.producers.unstable.first is None else partition.last_stable_offset,
+            last_stable_offset=partition.last_stable_offset,
             log_start_offset=log.log_start_offset,
             diverging_epoch=_NOT_DIVERGING,
             current_leader=_NO_LEADER,

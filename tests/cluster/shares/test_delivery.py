@@ -17,7 +17,6 @@ from barnabas.storage.disk.real_disk import RealFile
 from tests.cluster.shares.queues import new_queue
 from tests.support.clusters.in_process import until
 from tests.support.clusters.share_requests import ACCEPT, REJECT, RELEASE, acquired, parts
-from tests.support.nodes.appending import append_end
 
 
 def offsets(response):
@@ -27,11 +26,8 @@ def offsets(response):
 
 def append(queue, data):
     """Write to the log directly."""
-    partition, batch = queue.parts().replicas.find("jobs", 0), RecordBatch(data)
-    if batch.is_control:
-        append_end(partition, partition.leader, batch, 0, 0, transaction_version=1)
-    else:
-        partition.append(partition.leader, batch, 0, 0, sequenced=False)
+    partition = queue.parts().replicas.find("jobs", 0)
+    partition.append_checked(partition.leader, [RecordBatch(data)], 0, 0)
 
 
 @pytest.mark.parametrize("size", [1, 20_000])
