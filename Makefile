@@ -3,8 +3,12 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 LOCK := constraints.txt
-SOURCES := src broker client controller protocol tests bench deploy docgen examples setup.py
-BUILT_FROM := pyproject.toml setup.py $(wildcard protocol/*.c protocol/records/*.[ch]) constraints.txt
+SOURCES := src broker client controller protocol tests bench cygen deploy docgen examples setup.py
+BUILT_FROM := pyproject.toml setup.py $(wildcard protocol/*.c protocol/records/*.[ch] cygen/*.*) constraints.txt
+# The data path is compiled again after an edit of its modules.
+BUILT_FROM += $(if $(wildcard $(VENV)/installed),$(addprefix src/barnabas/,$(shell $(BIN)/python -P -c \
+	'import barnabas.compiled as it; print(*it.edited_sources())')))
+BINARIES := protocol/*.so protocol/records/*.so src/barnabas/*.so
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint $(LOCK)
 # uv is several times as fast, but ignores the settings of pip. .ci/run chooses it with WITH_UV=1.
 INSTALL = $(PIP)$(if $(WITH_UV), uv && $(BIN)/uv pip install --quiet --python $(BIN)/python --constraint $(LOCK))
@@ -183,7 +187,7 @@ kubernetes-programs: .barnabas/kubernetes/bin/kube-apiserver ## install a contro
 
 clean: ## delete the environment, all that was built or fetched, and the data of `make run`
 	rm -rf $(VENV) .barnabas .cache build dist *.egg-info src/*.egg-info .mypy_cache .ruff_cache .hypothesis .import_linter_cache
-	rm -f protocol/*.so protocol/records/*.so
+	rm -f $(BINARIES)
 	find . -name __pycache__ -prune -exec rm -rf {} +
 
 $(VENV)/bin/python:
@@ -203,7 +207,7 @@ $(VENV)/installed-all: $(BUILT_FROM) | $(VENV)/bin/python
 # Tests import only a small part of these packages, and Python compiles that part when they do.
 # The compiled module is optional, so an old one would hide an error in its source.
 $(VENV)/installed-dev $(VENV)/installed-check: $(VENV)/installed-%: $(BUILT_FROM) | $(VENV)/bin/python
-	rm -f protocol/*.so protocol/records/*.so
+	rm -f $(BINARIES)
 	$(INSTALL) --no-compile --editable '.[$*]'
 	$(COMPILE)
 	touch $@ $(VENV)/installed-dev $(VENV)/installed $(VENV)/installed-all

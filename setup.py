@@ -1,10 +1,14 @@
-"""Finds the packages, and builds the compiled module. All other settings are in pyproject.toml."""
+"""Finds the packages, and builds the compiled module and data path. All other settings are in pyproject.toml."""
 
 import os
+import sys
 import sysconfig
 from pathlib import Path
 
 from setuptools import Extension, find_namespace_packages, setup
+
+sys.path.insert(0, os.getcwd())  # pip leaves it out
+from cygen.extension import BuildExtensions, DataPath
 
 # src/barnabas links to these folders, for type checkers, editors and editable installs. A zip archive or a checkout on
 # Windows turns the links into text files. The build then takes the folders themselves.
@@ -21,18 +25,24 @@ has_stable_abi = not sysconfig.get_config_var("Py_GIL_DISABLED")
 # Without a compiler, the module's twin in Python does the work. But a release's wheel must have the module.
 is_release = os.environ.get("CIBUILDWHEEL") == "1"
 
+extensions = [
+    Extension(
+        f"barnabas.{part.replace('/', '.')}",
+        [f"{part}.c"],
+        depends=["protocol/records/_reader.h"],
+        py_limited_api=True,
+        optional=not is_release,
+    )
+    for part in ("protocol/_codec", "protocol/records/_compiled", "protocol/records/_key_table")
+]
+if has_stable_abi and os.name == "posix":  # only nodes use it
+    folders = {"barnabas": Path("src/barnabas"), **{f"barnabas.{folder}": Path(folder) for folder in AT_THE_TOP}}
+    extensions.append(DataPath(folders, optional=not is_release))
+
 setup(
     packages=sorted(packages),
     package_dir={"": "src", **unlinked},
-    ext_modules=[
-        Extension(
-            f"barnabas.{part.replace('/', '.')}",
-            [f"{part}.c"],
-            depends=["protocol/records/_reader.h"],
-            py_limited_api=True,
-            optional=not is_release,
-        )
-        for part in ("protocol/_codec", "protocol/records/_compiled", "protocol/records/_key_table")
-    ],
+    ext_modules=extensions,
+    cmdclass={"build_ext": BuildExtensions},
     options={"bdist_wheel": {"py_limited_api": "cp311"}} if has_stable_abi else {},
 )

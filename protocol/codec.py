@@ -14,6 +14,7 @@ import struct
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, TypeVar
 
+from barnabas.compiled import compiled
 from barnabas.protocol.decoder import compile_decoder
 from barnabas.protocol.encoder import compile_encoder
 from barnabas.protocol.errors import LocalProtocolError, MalformedMessage
@@ -46,6 +47,7 @@ _decoders: Final = _OnFirstUse(compile_decoder)
 _encoders: Final = _OnFirstUse(compile_encoder)
 
 
+@compiled
 def decode(cls: type[M], version: int, data: Buffer, offset: int = 0) -> tuple[M, int]:
     """Read a message of `cls` that starts at byte `offset` of `data`: the message and the offset after it.
 
@@ -63,6 +65,7 @@ def decode(cls: type[M], version: int, data: Buffer, offset: int = 0) -> tuple[M
     return message, end
 
 
+@compiled
 def encode(message: Message, version: int) -> bytes:
     """The bytes of `message` at `version`. Raises LocalProtocolError for a value or version that does not fit."""
     if COMPILED_CODEC and (data := _codec.encode(_tables[type(message), version], message)) is not None:
@@ -74,6 +77,7 @@ def encode(message: Message, version: int) -> bytes:
     return b"".join(parts)  # type: ignore[arg-type]
 
 
+@compiled
 def encode_frame(message: Message, version: int, header: bytes) -> list[Part]:
     """A length, `header` and `message`, in parts. Each `records` field that is not empty is a part, uncopied."""
     if COMPILED_CODEC and (frame := _codec.frame(_tables[type(message), version], message, header)):

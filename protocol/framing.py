@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from barnabas.compiled import compiled
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.codec import encode_frame
 from barnabas.protocol.decoder import skip_tags
@@ -49,6 +50,7 @@ class RequestHeader(msgspec.Struct, gc=False):
         return f"{ApiKey(self.api_key).name} v{self.api_version} #{self.correlation_id} from {self.client_id!r}"
 
 
+@compiled
 def decode_request_header(frame: Buffer) -> tuple[RequestHeader, int]:
     """The header of a request and the offset of its body. A request for an unknown API is malformed.
 
@@ -101,6 +103,7 @@ def encode_request(correlation_id: int, client_id: str | None, message: RequestM
     return encode_frame(message, version, header)
 
 
+@compiled
 def encode_response(correlation_id: int, message: ResponseMessage, version: int) -> list[Part]:
     """The whole frame of a response, its length included, in parts. See `codec.encode_frame`."""
     header = _INT32.pack(correlation_id)

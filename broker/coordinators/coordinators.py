@@ -18,6 +18,7 @@ from barnabas.broker.coordinators.loading import LoadStatistics, ShardLoader
 from barnabas.broker.coordinators.partition_writer import PartitionEnd
 from barnabas.broker.coordinators.shard import M, Shard, ShardEnvironment, ShardState
 from barnabas.broker.partitions.purgatory import TimedPurgatory
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.compression import Compression
 from barnabas.replicated.answers import Decision
@@ -56,6 +57,7 @@ class CoordinatorKind(msgspec.Struct, Generic[M], frozen=True):
     compression: Compression = Compression.NONE
 
 
+@compiled
 class Coordinators(Generic[M]):
     """See the module's text."""
 
@@ -96,6 +98,7 @@ class Coordinators(Generic[M]):
         """The partition of the topic to which a group or transactional id belongs."""
         return partition_of(key, self._num_partitions)
 
+    @compiled
     def shard(self, key: str) -> Shard[M]:
         """The shard that coordinates this key, if it can serve.
 
@@ -107,6 +110,7 @@ class Coordinators(Generic[M]):
             raise WireError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         return shard
 
+    @compiled
     def shard_at(self, partition: int) -> Shard[M]:
         """The shard of a partition of the topic. Raises like `shard`."""
         hosted = self._hosted.get(partition)
@@ -118,6 +122,7 @@ class Coordinators(Generic[M]):
         """The active shards on this broker."""
         return (shard for shard in self._all() if shard.state is ShardState.ACTIVE)
 
+    @compiled
     def woke_lately(self) -> bool:
         """Whether this broker has stalled, and clients have not had time to make contact again."""
         now = self._environment.clock()

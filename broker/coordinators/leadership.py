@@ -21,6 +21,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Generic
 
 from barnabas.broker.coordinators.shard import ACTIVE, M, Shard, ShardState
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.runtime.logging import get_logger
@@ -38,6 +39,7 @@ _FIRST_RETRY_SECONDS: Final = 1.0
 _LAST_RETRY_SECONDS: Final = 60.0
 
 
+@compiled
 class LedPartition(Generic[M]):
     """One replica of the coordinators' topic on this broker. `shard` is None while this broker does not lead it."""
 
@@ -68,6 +70,7 @@ class LedPartition(Generic[M]):
         self._retry_after = _FIRST_RETRY_SECONDS
         partition.on_change = self.look
 
+    @compiled
     def look(self) -> None:
         """See the module's text."""
         role = None if self.partition.error else self.partition.leader
@@ -88,6 +91,7 @@ class LedPartition(Generic[M]):
         elif shard.state is ShardState.LOADING and self._is_loaded(role.high_watermark):
             self._activate(shard, role.high_watermark)
 
+    @compiled
     def find(self) -> Shard[M]:
         """The shard, if it can serve. Otherwise WireError."""
         shard = self.shard

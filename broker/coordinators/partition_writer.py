@@ -18,6 +18,7 @@ import msgspec
 from barnabas.broker.partitions.acknowledgements import ACKS_ALL
 from barnabas.broker.replicas.appends import append
 from barnabas.broker.topics.internal_topics import TRANSACTIONS_TOPIC
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, WireError
 from barnabas.protocol.records.batch import BATCH_OVERHEAD, NO_SEQUENCE, EndTxnMarker, RecordBatch
 from barnabas.protocol.records.builder import build_end_txn_marker, build_from_columns
@@ -37,6 +38,7 @@ _RECORD_OVERHEAD: Final = 32
 """The most bytes that a record needs besides its key and value."""
 
 
+@compiled
 class PartitionEnd:
     """See the module's text. Appends in `leader_epoch` only."""
 
@@ -54,6 +56,7 @@ class PartitionEnd:
         self._replicas = replicas
         self._compression = compression
 
+    @compiled
     def prepare(self, records: Sequence[CoordinatorRecord], *, atomic: bool) -> PreparedAppend:
         """See `barnabas.replicated.runtime.Log`.
 
@@ -77,6 +80,7 @@ class PartitionEnd:
             raise replicas.disk_space.refusal(partition.log.disk)
         return PreparedAppend(replicas, partition, role, batches, ends, now, now_ms)
 
+    @compiled
     def _build(self, records: Sequence[CoordinatorRecord], now_ms: int, atomic: bool) -> list[RecordBatch]:
         """The checked batches, in order."""
         batches: list[RecordBatch] = []
@@ -88,6 +92,7 @@ class PartitionEnd:
                 batches += self._batches(run, now_ms, atomic)
         return batches
 
+    @compiled
     def _batches(self, run: list[Record], now_ms: int, atomic: bool) -> list[RecordBatch]:
         """The batches of records that have the same producer."""
         rules, first, encoded = self._partition.rules, run[0], [self._codec.encode(record) for record in run]
@@ -129,6 +134,7 @@ class PartitionEnd:
         self._partition.log.producers.check_marker(batch, end, record.transaction_version)
         return batch
 
+    @compiled
     def _check_size(self, batch: RecordBatch) -> None:
         partition = self._partition
         rules = partition.rules
@@ -146,6 +152,7 @@ class PartitionEnd:
             )
 
 
+@compiled
 class PreparedAppend(msgspec.Struct, eq=False):
     """Batches that were checked and are not in the log yet. Their offsets continue the log's."""
 
@@ -158,6 +165,7 @@ class PreparedAppend(msgspec.Struct, eq=False):
     now: float
     now_ms: int
 
+    @compiled
     def append(self) -> None:
         """Write the batches. WireError(KAFKA_STORAGE_ERROR) if the disk fails. Then the replica is offline."""
         partition = self.partition

@@ -36,6 +36,7 @@ from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeVar
 
 import msgspec
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.replicated.answers import Decision, Waiter, as_coordinator_error
 from barnabas.replicated.records import CoordinatorRecord
@@ -116,6 +117,7 @@ class ShardEnvironment(msgspec.Struct, frozen=True):
     write_timeout: float
 
 
+@compiled
 class Shard(Generic[M]):
     """See the module's text."""
 
@@ -181,6 +183,7 @@ class Shard(Generic[M]):
 
     # Serving
 
+    @compiled
     def submit(self, decide: Callable[[M, float, int], Decision], waiter: Waiter | None = None) -> bool:
         """Decide, append and replay. The answers are sent once everything is committed.
 
@@ -219,6 +222,7 @@ class Shard(Generic[M]):
                 pending.fail(_not_coordinator())
         return not pending.failed
 
+    @compiled
     def committed(self, high_watermark: int) -> None:
         """The partition's high watermark has moved: send the answers that waited for it."""
         self._high_watermark = high_watermark
@@ -254,6 +258,7 @@ class Shard(Generic[M]):
 
     # Deadlines
 
+    @compiled
     def _next_deadline(self) -> float:
         try:
             return self.machine.next_deadline() if self.state is ACTIVE else inf
@@ -265,11 +270,13 @@ class Shard(Generic[M]):
         return self.submit(lambda machine, now, now_ms: machine.handle_deadline(now, now_ms))
 
 
+@compiled
 class _Pending:
     """A decision that is under way, with its waiters. It waits in the purgatory until it is committed."""
 
     __slots__ = ("_waiter", "answers", "deadline", "done", "failed")
 
+    @compiled
     def __init__(self, waiter: Waiter | None) -> None:
         self._waiter = waiter
         self.answers: list[Answer] | None = None
@@ -278,6 +285,7 @@ class _Pending:
         self.failed = False
         self.deadline = 0.0
 
+    @compiled
     def finish(self, result: list[Answer] | WireError) -> None:
         """The decision was committed, or was not made, or its commit will never be known."""
         if isinstance(result, WireError):

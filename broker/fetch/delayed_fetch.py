@@ -36,6 +36,7 @@ from barnabas.broker.partitions.remote_logs import (
     is_remote,
     remote_logs_or_error,
 )
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.runtime.logging import get_logger
@@ -63,7 +64,8 @@ _UNKNOWN_TOPIC: Final = (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_
 _log: Final = get_logger("barnabas.broker.fetch")
 
 
-class _Look(msgspec.Struct, gc=False):
+@compiled
+class _Look(msgspec.Struct, eq=False, gc=False):
     """The result of checking one partition."""
 
     asked: SessionPartition
@@ -78,6 +80,7 @@ class _Look(msgspec.Struct, gc=False):
     preferred_replica: int = -1
 
 
+@compiled
 class PendingFetch:
     """See the module's text. `reply` is called once, with an answer that has its records."""
 
@@ -101,6 +104,7 @@ class PendingFetch:
         "done",
     )
 
+    @compiled
     def __init__(
         self,
         host: FetchHost[PendingFetch],
@@ -119,6 +123,7 @@ class PendingFetch:
 
     # Waiting
 
+    @compiled
     def start(self) -> None:
         """Answer if there is enough, otherwise wait."""
         session = self._context.session
@@ -128,6 +133,7 @@ class PendingFetch:
             session.look_at_all()
         self._decide()
 
+    @compiled
     def _decide(self) -> None:
         if self.done or self._loads:
             return
@@ -138,7 +144,7 @@ class PendingFetch:
             self._urgent
             or self._bytes >= self._params.min_bytes
             or self._lost == len(self._context.session.partitions)
-            or (self._bytes and any(self._has_whole_segment(look) for look in looks))
+            or (self._bytes and any(map(self._has_whole_segment, looks)))
         ):
             self._answer(looks)
         elif self._is_late:
@@ -153,11 +159,13 @@ class PendingFetch:
         self._loads = []
         self._decide()
 
+    @compiled
     def wake(self) -> None:
         if not self._queued and not self.done:
             self._queued = True
             self._host.look_again(self)
 
+    @compiled
     def look_again(self) -> None:
         """After `wake`: answer if there is enough now."""
         self._queued = False
@@ -192,6 +200,7 @@ class PendingFetch:
         limit = partition.last_stable_offset if self._params.read_committed else partition.high_watermark
         return look.asked.fetch_offset < partition.log.active.base_offset <= limit
 
+    @compiled
     def _watch_all(self, looks: list[_Look]) -> None:
         """Watch also the partitions with too few records, because more may come."""
         for look in looks:
@@ -200,6 +209,7 @@ class PendingFetch:
 
     # Checking
 
+    @compiled
     def _look(self) -> list[_Look]:
         """Check the changed partitions, within the size limits."""
         params, looks = self._params, []
@@ -264,6 +274,7 @@ class PendingFetch:
             return ErrorCode.NOT_LEADER_OR_FOLLOWER
         return error
 
+    @compiled
     def _look_at(self, partition: Partition, asked: SessionPartition, look: _Look, max_bytes: int, first: bool) -> None:
         params, log, offset = self._params, partition.log, asked.fetch_offset
         partition.check(asked.current_leader_epoch, leader_only=params.leader_only)
@@ -303,6 +314,7 @@ class PendingFetch:
                 look.error = ErrorCode.NOT_LEADER_OR_FOLLOWER  # reported when the wait ends, so that clients pause
             partition.readers.watch(asked, params.from_follower)
 
+    @compiled
     def _look_for_follower(self, partition: Partition, look: _Look, max_bytes: int, first: bool) -> int:
         """Note the follower's position, and apply its throttle. Returns the end of the log that `look` has seen."""
         params, asked, log = self._params, look.asked, partition.log
@@ -346,6 +358,7 @@ class PendingFetch:
             look.records, look.aborted = records, records.aborted
             self._urgent = True  # the end of a range may be less than `min_bytes`, and waiting would add nothing
 
+    @compiled
     def _limit(self, partition: Partition) -> Throttle | None:
         """The throttle for the records that this follower gets, or None. In-sync replicas are never throttled."""
         role, replica_id = partition.leader, self._params.replica_id
@@ -371,6 +384,7 @@ class PendingFetch:
 
     # Answering
 
+    @compiled
     def _answer(self, looks: list[_Look]) -> None:
         self.done = True
         context, session = self._context, self._context.session
@@ -412,6 +426,7 @@ class PendingFetch:
         else:
             self._finish(response)
 
+    @compiled
     def _describe(self, partition: Partition, look: _Look) -> PartitionData:
         """The partition's answer, without its records."""
         log, high_watermark = partition.log, (partition.leader or partition.follower).high_watermark
@@ -437,6 +452,7 @@ class PendingFetch:
             data.aborted_transactions = _aborted(look.aborted) if look.aborted and look.records is not None else []
         return data
 
+    @compiled
     def _count(self, partition: Partition, size: int) -> None:
         """This many bytes of records are sent."""
         if not self._params.from_follower:
@@ -448,6 +464,7 @@ class PendingFetch:
         if (throttle := self._limit(partition)) is not None:
             throttle.transferred(size, self._host.clock())
 
+    @compiled
     def _take(self, data: PartitionData, records: LogSlice) -> bool:
         """Add the records to the answer if this does not have to wait for the disk. An error here is reported too."""
         try:
@@ -465,6 +482,7 @@ class PendingFetch:
             data.records = _NOTHING
             return True
 
+    @compiled
     def _finish(self, response: FetchResponse) -> None:
         reply, self._reply = self._reply, None
         if reply is not None:
@@ -494,6 +512,7 @@ def _aborted(transactions: list[AbortedTransaction]) -> list[FetchResponse.Abort
     ]
 
 
+@compiled
 def _topic_answer(topic: TopicKey) -> FetchResponse.FetchableTopicResponse:
     if isinstance(topic, str):
         return FetchResponse.FetchableTopicResponse(topic=topic)

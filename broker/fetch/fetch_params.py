@@ -7,9 +7,11 @@ from collections.abc import Callable
 import msgspec
 
 from barnabas.broker.fetch.fetch_session import TopicKey
+from barnabas.compiled import compiled
 
 
-class FetchParams(msgspec.Struct, kw_only=True):
+@compiled
+class FetchParams(msgspec.Struct, eq=False, kw_only=True):
     """The values of a request that concern all of its partitions."""
 
     version: int

@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 import msgspec
 from pyroaring import BitMap
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 
 if TYPE_CHECKING:
@@ -43,6 +44,7 @@ PartitionKey = tuple[TopicKey, int]
 """Topic and partition index, as the session's version of the protocol names them."""
 
 
+@compiled
 def next_epoch(epoch: int) -> int:
     """The next session epoch. It wraps around to 1, and -1 stays."""
     if epoch < 0:
@@ -84,6 +86,7 @@ class Told(Protocol):
     log_start_offset: int
 
 
+@compiled
 class SessionPartition(msgspec.Struct, eq=False):
     """One partition of one session: what the client asked for, and the last answer."""
 
@@ -105,6 +108,7 @@ class SessionPartition(msgspec.Struct, eq=False):
     named: bool = True
     """Whether the latest request named this partition, and no fetch has checked it since."""
 
+    @compiled
     def update(self, wanted: WantedPartition) -> None:
         """Adopt the request's parameters."""
         if self.session.privileged:
@@ -121,6 +125,7 @@ class SessionPartition(msgspec.Struct, eq=False):
         self.log_start_offset = wanted.log_start_offset
         self.named = True
 
+    @compiled
     def changed_now(self) -> None:
         """The partition has changed. A waiting fetch must check it."""
         session = self.session
@@ -134,6 +139,7 @@ class SessionPartition(msgspec.Struct, eq=False):
         if self.session.partitions.get((self.topic, self.index)) is self:
             self.changed_now()
 
+    @compiled
     def high_watermark_moved(self) -> None:
         """Consumers wait for this. A follower does not: it learns the new high watermark with its next answer."""
         session = self.session
@@ -142,6 +148,7 @@ class SessionPartition(msgspec.Struct, eq=False):
         if session.waiter is not None and not session.privileged:
             session.waiter.wake()
 
+    @compiled
     def let_go(self) -> None:
         """Stop the partition from reporting changes."""
         if self.partition is not None:
@@ -152,6 +159,7 @@ class SessionPartition(msgspec.Struct, eq=False):
         return f"<{self.topic!r}-{self.index} from {self.fetch_offset}>"
 
 
+@compiled
 class FetchSession(msgspec.Struct, eq=False, kw_only=True):
     """The partitions of one session, or of one fetch without a session. See the module's text."""
 
@@ -161,7 +169,7 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
     owner: str | None = None
     """The user who opened it. None if permissions are not checked."""
     id: int = NO_SESSION
-    epoch: int = next_epoch(INITIAL_EPOCH)
+    epoch: int = INITIAL_EPOCH + 1
     fetcher_epoch: int = -1
     """The broker epoch of the follower."""
     acls: object = None
@@ -178,6 +186,7 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
     def __str__(self) -> str:
         return f"session {self.id} epoch {self.epoch}: {len(self.news)} of {len(self.partitions)} partitions have news"
 
+    @compiled
     def want(self, topic: TopicKey, wanted: WantedPartition) -> None:
         """A request names this partition: add it, or update its position. The next fetch always checks it."""
         partition = self.partitions.get((topic, wanted.partition))
@@ -202,12 +211,14 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
             partition.named = True
             self.news.add(partition.place)
 
+    @compiled
     def to_look_at(self) -> list[SessionPartition]:
         """The partitions to check, the longest waiting first. The set may change while the caller iterates."""
         if len(self.news) == 1:  # an iterator over a bitmap is costly to make
             return [self._by_place[self.news.min()]]
         return [*map(self._by_place.__getitem__, self.news)]
 
+    @compiled
     def tell(
         self,
         partition: SessionPartition,
@@ -225,7 +236,7 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
         behind the others.
         """
         error = bool(told.error_code)
-        include = (
+        belongs = (
             urgent
             or error
             or records_size > 0
@@ -241,19 +252,22 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
                 self._move_to_end(partition)
         elif quiet and not error and not urgent:
             self.news.discard(partition.place)
-        return include
+        return belongs
 
+    @compiled
     def let_go(self) -> None:
         """The session has ended: stop all partitions from reporting changes."""
         for partition in self.partitions.values():
             partition.let_go()
         self.news.clear()
 
+    @compiled
     def clear(self) -> None:
         """Its partitions refer to it, so only the garbage collector could free them otherwise."""
         self.partitions.clear()
         self._by_place.clear()
 
+    @compiled
     def _move_to_end(self, partition: SessionPartition) -> None:
         del self._by_place[partition.place]
         self.news.discard(partition.place)
@@ -261,6 +275,7 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
         self._by_place[partition.place] = partition
         self.news.add(partition.place)
 
+    @compiled
     def _new_place(self) -> int:
         if self._next_place > _MAX_PLACE:
             self._number_anew()
@@ -285,6 +300,7 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
         self._next_place = len(in_order)
 
 
+@compiled
 class FetchContext(msgspec.Struct, eq=False):
     """The session of one fetch request, and what its answer must say about the session."""
 
@@ -294,6 +310,7 @@ class FetchContext(msgspec.Struct, eq=False):
     is_incremental: bool = False
     """Whether partitions without changes are left out of the answer."""
 
+    @compiled
     def check_epoch(self) -> None:
         """INVALID_FETCH_SESSION_EPOCH if another fetch has used the session since.
 
@@ -302,6 +319,7 @@ class FetchContext(msgspec.Struct, eq=False):
         if self.is_incremental and self.session.epoch != next_epoch(self.request_epoch):
             raise WireError(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
 
+    @compiled
     def finish(self, now: float) -> int:
         """The answer is complete: keep the session if there is room. Returns the session id for the answer."""
         session = self.session
@@ -313,6 +331,7 @@ class FetchContext(msgspec.Struct, eq=False):
         return session.id
 
 
+@compiled
 class FetchSessionCache:
     """The sessions of this broker, at most `max_sessions`. Times are in seconds.
 
@@ -334,6 +353,7 @@ class FetchSessionCache:
     def __len__(self) -> int:
         return len(self._sessions)
 
+    @compiled
     def open(
         self,
         session_id: int,
@@ -398,6 +418,7 @@ class FetchSessionCache:
             self.partitions_count -= session.cached_size
             session.let_go()
 
+    @compiled
     def _touch(self, session: FetchSession, now: float) -> None:
         session.last_used_at = now
         self._sessions[session.id] = self._sessions.pop(session.id)
@@ -427,6 +448,7 @@ def _worth(session: FetchSession) -> tuple[bool, int, int]:
     return session.privileged, session.cached_size, session.id
 
 
+@compiled
 def _update(
     session: FetchSession,
     wanted: Iterable[tuple[TopicKey, Iterable[WantedPartition]]],

@@ -12,12 +12,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from barnabas.compiled import compiled
 from barnabas.protocol.api_keys import ApiKey
 
 if TYPE_CHECKING:
     from barnabas.server.requests.connection import Connection
 
 
+@compiled
 class AbandonedMembers:
     """See the module's text."""
 
@@ -25,6 +27,7 @@ class AbandonedMembers:
         self._committers: Final[dict[Connection, tuple[str, str] | None]] = {}
         """The group and member of each connection's last commit. None once a member has done anything else there."""
 
+    @compiled
     def find(self, connection: Connection, body: Any) -> str | None:
         """Note a request of a group's member. Returns the id that its client seems to have given up, if any."""
         is_new = connection not in self._committers

@@ -23,6 +23,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, TypeVar
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
@@ -50,6 +51,7 @@ def roomiest(rooms: Mapping[T, float], share: float) -> list[T]:
     return [disk for disk, room in rooms.items() if room >= most * share]
 
 
+@compiled
 class Room:
     """The free space on one disk, as last measured. A core; sizes are in bytes, times in seconds."""
 
@@ -67,6 +69,7 @@ class Room:
         """Whether to ask the disk again: the last answer is old, or says that this much does not fit."""
         return now >= self._look_at or self.free < self._look_below or not self.fits(size, by_client=by_client)
 
+    @compiled
     def take(self, size: int, now: float) -> bool:
         """Count this much as written, if any writer may write it without asking the disk. Returns whether it may."""
         free = self.free - size
@@ -99,6 +102,7 @@ class Room:
         self.free -= size
 
 
+@compiled
 class DiskSpace:
     """The shell: measures disks when needed, and logs each problem once."""
 
@@ -114,6 +118,7 @@ class DiskSpace:
         self._min_free = min_free
         self._rooms.clear()
 
+    @compiled
     def may_write(self, disk: Disk, size: int, now: float, by_client: bool = False) -> bool:
         """Whether this many bytes may be written now. If so, they are counted as written."""
         room = self._rooms.get(disk.directory)

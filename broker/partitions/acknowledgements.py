@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Final
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode
 
 if TYPE_CHECKING:
@@ -18,6 +19,7 @@ ACKS_ALL: Final = -1
 _NO_ERROR: Final = ErrorCode.NONE
 
 
+@compiled
 def error_after_append(role: LeaderRole | None) -> ErrorCode:
     """The error for acks=all after the high watermark has passed the records."""
     if role is None or role.has_enough_after_append():
@@ -25,6 +27,7 @@ def error_after_append(role: LeaderRole | None) -> ErrorCode:
     return ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
 
 
+@compiled
 class Acknowledgements:
     """See the module."""
 
@@ -35,12 +38,14 @@ class Acknowledgements:
         self._unsynced: Final[deque[AwaitedOffset]] = deque()
         self._held: list[tuple[AwaitedOffset, int]] | None = None
 
+    @compiled
     def is_due(self, role: LeaderRole | None, offset: int, acks: int) -> bool:
         """Whether a produce with these acks may be acknowledged now, if its batch ends before `offset`."""
         if role is None or self._held is not None:
             return False
         return offset <= (role.high_watermark if acks == ACKS_ALL else role.acked_end_offset)
 
+    @compiled
     def add(self, part: AwaitedOffset, acks: int) -> None:
         if self._held is not None:
             self._held.append((part, acks))
@@ -68,6 +73,7 @@ class Acknowledgements:
             if self.is_due(role, part.offset, acks):
                 part.settle(error_after_append(role) if acks == ACKS_ALL else ErrorCode.NONE)
 
+    @compiled
     def settle_replicated(self, role: LeaderRole) -> None:
         waiting, high_watermark, error = self.unreplicated, role.high_watermark, error_after_append(role)
         while waiting and waiting[0].offset <= high_watermark:

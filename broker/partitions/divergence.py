@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 
 if TYPE_CHECKING:
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 _NO_EPOCH: Final = -1
 
 
+@compiled
 def diverging_epoch(log: PartitionLog, last_fetched_epoch: int, fetch_offset: int) -> tuple[int, int] | None:
     """The last common point with the reader's log: (epoch, end offset here). None if the logs do not differ.
 

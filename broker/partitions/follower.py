@@ -9,10 +9,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from barnabas.compiled import compiled
+
 if TYPE_CHECKING:
     from barnabas.broker.partitions.leader import PartitionState
 
 
+@compiled
 class FollowerRole:
     """See the module's text. The leader also sets the log start offset, but the log stores it."""
 
@@ -45,6 +48,7 @@ class FollowerRole:
         self.isr = state.isr
         return new_epoch
 
+    @compiled
     def learn_high_watermark(self, leader_high_watermark: int, end_offset: int) -> bool:
         """The leader reported its high watermark. This log ends at `end_offset`. Returns whether this replica's high
         watermark moved.

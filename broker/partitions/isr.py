@@ -25,12 +25,15 @@ from typing import Final
 
 import msgspec
 
+from barnabas.compiled import compiled
+
 NEVER: Final = float("-inf")
 """A time before all others. The clocks of cores may start at 0."""
 
 UNKNOWN_OFFSET: Final = -1
 
 
+@compiled
 class FollowerProgress:
     """The leader's knowledge of one other replica. Times are in seconds. Offsets are -1 while they are unknown."""
 
@@ -74,6 +77,7 @@ class FollowerProgress:
             self.last_fetch_at = now if in_sync else NEVER
         self.last_caught_up_at = now if in_sync else NEVER
 
+    @compiled
     def fetched(
         self, offset: int, log_start_offset: int, broker_epoch: int, leader_end_offset: int, now: float
     ) -> None:

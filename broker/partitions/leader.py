@@ -23,6 +23,7 @@ from collections.abc import Iterable
 from typing import Final, Protocol
 
 from barnabas.broker.partitions.isr import FollowerProgress, Isr, IsrChange
+from barnabas.compiled import compiled
 from barnabas.metadata.full_replicas import can_spare
 from barnabas.protocol.errors import ErrorCode
 
@@ -85,6 +86,7 @@ _SUPERSEDED = frozenset(
 )
 
 
+@compiled
 class LeaderRole:
     """See the module's text.
 
@@ -199,6 +201,7 @@ class LeaderRole:
 
     # Appends, syncs and fetches
 
+    @compiled
     def appended(self, end_offset: int, now: float, *, durable: bool) -> bool:
         """The log has grown. Returns whether the high watermark moved. It may, if this broker is the whole ISR and does
         not wait for a sync.
@@ -220,6 +223,7 @@ class LeaderRole:
         self.acked_end_offset = min(end_offset, self.end_offset)
         return self.advance(now)
 
+    @compiled
     def follower_fetched(
         self, broker_id: int, offset: int, log_start_offset: int, broker_epoch: int, now: float
     ) -> tuple[bool, IsrChange | None]:
@@ -234,11 +238,13 @@ class LeaderRole:
         change = None if broker_id in self.isr.committed else self._maybe_expand(follower)
         return (moved_end and self.advance(now)), change
 
+    @compiled
     def is_stale_fetcher(self, broker_id: int, broker_epoch: int) -> bool:
         """Whether the fetch comes from a previous process of that broker, and must not count."""
         current = self._brokers.isr_eligible_epoch(broker_id)
         return broker_epoch != ANY_BROKER_EPOCH and current is not None and current > broker_epoch
 
+    @compiled
     def advance(self, now: float) -> bool:
         """Move the high watermark as far as possible. Returns whether it moved."""
         if self.is_under_min_isr:
@@ -314,6 +320,7 @@ class LeaderRole:
         """Whether any follower is missing from the ISR, including those that a reassignment is adding."""
         return len(self.isr.committed) <= len(self.followers)
 
+    @compiled
     def has_enough_after_append(self) -> bool:
         """Whether acks=all may be acknowledged for a record below the high watermark."""
         return len(self._maximal) >= self.effective_min_isr

@@ -29,6 +29,7 @@ from barnabas.broker.partitions.leader import BrokerStates, LeaderRole, Partitio
 from barnabas.broker.partitions.mirrored import write_refusal
 from barnabas.broker.partitions.readers import Readers
 from barnabas.broker.produce.delayed_produce import settle_reached
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.storage.log.validator import ProduceRules
 
@@ -45,6 +46,7 @@ if TYPE_CHECKING:
 NO_EPOCH: Final = -1
 
 
+@compiled
 class Partition:
     """See the module's text. Times are in seconds, except `now_ms`, the wall clock in ms for the log."""
 
@@ -153,11 +155,13 @@ class Partition:
         return self.follower.partition_epoch if self.leader is None else self.leader.partition_epoch
 
     @property
+    @compiled
     def high_watermark(self) -> int:
         """The end of the records that consumers can read."""
         return self.follower.high_watermark if self.leader is None else self.leader.high_watermark
 
     @property
+    @compiled
     def last_stable_offset(self) -> int:
         """The end of the records that read_committed consumers can read."""
         high_watermark, unstable = (self.leader or self.follower).high_watermark, self.log.producers.unstable
@@ -277,6 +281,7 @@ class Partition:
         if self.on_change is not None:
             self.on_change()
 
+    @compiled
     def check(self, current_leader_epoch: int, *, leader_only: bool) -> None:
         """Raise the WireError for a request that this replica may not serve.
 
@@ -297,6 +302,7 @@ class Partition:
 
     # Producing
 
+    @compiled
     def check_append(self, acks: int) -> LeaderRole:
         """The role for this append. WireError if a produce with these acks must be refused."""
         role = self.leader
@@ -314,6 +320,7 @@ class Partition:
             )
         return role
 
+    @compiled
     def append_checked(self, role: LeaderRole, batches: Sequence[RecordBatch], now: float, now_ms: int) -> None:
         """Append several batches, and wake the waiters once. Raises like `PartitionLog.append_checked`."""
         log = self.log
@@ -339,12 +346,14 @@ class Partition:
             if self.log.log_end_offset > end_offset:
                 self._appended(role, now)
 
+    @compiled
     def _appended(self, role: LeaderRole, now: float) -> None:
         if role.appended(self.log.log_end_offset, now, durable=not self.syncs):
             self._high_watermark_moved()
         if self.readers.at_end:
             self.readers.log_grew()
 
+    @compiled
     def await_acknowledgement(self, part: AwaitedOffset, acks: int) -> None:
         """Complete this part of a produce once its offset is acknowledged, or never will be."""
         if self.error:
@@ -374,6 +383,7 @@ class Partition:
 
     # Replication, as the leader
 
+    @compiled
     def follower_fetched(
         self,
         replica_id: int,
@@ -423,6 +433,7 @@ class Partition:
 
     # Replication, as a follower
 
+    @compiled
     def append_as_follower(self, records: memoryview | None, leader_high_watermark: int, now_ms: int) -> int:
         """Append the leader's records, if any. Returns and raises like `PartitionLog.append_as_follower`."""
         size = self.log.append_as_follower(records, now_ms, leader_epoch=self.follower.leader_epoch) if records else 0
@@ -506,6 +517,7 @@ class Partition:
         role = self.leader
         return settle_reached(self._waiting_for_starts, -1 if role is None else role.low_watermark)
 
+    @compiled
     def _high_watermark_moved(self) -> None:
         role, unstable = self.leader, self.log.producers.unstable
         if unstable.first is not None:

@@ -15,6 +15,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, Protocol
 
+from barnabas.compiled import compiled
+
 if TYPE_CHECKING:
     from barnabas.server.timers import TimerSource
 
@@ -32,6 +34,7 @@ class Waiting(Protocol):
         ...
 
 
+@compiled
 class _Queue:
     """The requests with one limit, in the order in which they came."""
 
@@ -41,11 +44,12 @@ class _Queue:
         self.waiting: deque[Waiting] = deque()
         self.sweep_above = _SWEEP_ABOVE
 
+    @compiled
     def add(self, waiting: Waiting) -> None:
         if self.waiting and self.waiting[0].done:
             self.waiting.popleft()
         if len(self.waiting) >= self.sweep_above:
-            self.waiting = deque(other for other in self.waiting if not other.done)
+            self.waiting = deque([other for other in self.waiting if not other.done])
             self.sweep_above = max(_SWEEP_ABOVE, 2 * len(self.waiting))
         self.waiting.append(waiting)
 
@@ -59,6 +63,7 @@ class _Queue:
         return None
 
 
+@compiled
 class Purgatory:
     """Waiting requests by their time limit. Times are seconds."""
 
@@ -71,6 +76,7 @@ class Purgatory:
         """The number of waiting requests. It counts them, so it is only for metrics and tests."""
         return sum(not waiting.done for queue in self._queues.values() for waiting in queue.waiting)
 
+    @compiled
     def add(self, waiting: Waiting, limit: float, now: float) -> bool:
         """Let a request wait for `limit` seconds from now.
 
@@ -101,6 +107,7 @@ class Purgatory:
         return expired
 
 
+@compiled
 class TimedPurgatory:
     """The purgatory with its timers."""
 
@@ -114,6 +121,7 @@ class TimedPurgatory:
     def __len__(self) -> int:
         return len(self._purgatory)
 
+    @compiled
     def add(self, waiting: Waiting, limit: float) -> None:
         """Let a request wait for `limit` seconds from now. Then its `expire` is called, unless it is `done`."""
         if self._purgatory.add(waiting, limit, self._clock()):

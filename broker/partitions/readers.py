@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from barnabas.compiled import compiled
+
 
 class Watcher(Protocol):
     """A reader of a partition (`fetch_session.SessionPartition`)."""
@@ -20,6 +22,7 @@ class Watcher(Protocol):
     def high_watermark_moved(self) -> None: ...
 
 
+@compiled
 class Readers:
     """See the module's text."""
 
@@ -32,22 +35,26 @@ class Readers:
     def __len__(self) -> int:
         return len(self.at_high_watermark | self.at_end)
 
+    @compiled
     def watch(self, watcher: Watcher, from_follower: bool) -> None:
         """Call this reader once at the next change that it can see."""
         self.at_high_watermark[watcher] = None
         if from_follower:
             self.at_end[watcher] = None
 
+    @compiled
     def unwatch(self, watcher: Watcher) -> None:
         """Do not call it any more."""
         self.at_high_watermark.pop(watcher, None)
         self.at_end.pop(watcher, None)
 
+    @compiled
     def log_grew(self) -> None:
         watchers, self.at_end = self.at_end, {}
         for watcher in watchers:
             watcher.changed_now()
 
+    @compiled
     def high_watermark_moved(self) -> None:
         watchers, self.at_high_watermark = self.at_high_watermark, {}
         for watcher in watchers:

@@ -8,7 +8,10 @@ from __future__ import annotations
 
 from operator import attrgetter
 
+from barnabas.compiled import compiled
 
+
+@compiled
 class TopicStatistics:
     """Client activity on this broker's partitions of one topic; sizes in bytes."""
 

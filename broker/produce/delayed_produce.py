@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Final, Protocol
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode
 
 
@@ -23,17 +24,20 @@ class PartAnswer(Protocol):
     error_code: int
 
 
+@compiled
 class AwaitedOffset:
     """One partition's part of a produce. It is acknowledged when everything before `offset` is."""
 
     __slots__ = ("answer", "offset", "pending", "settled")
 
+    @compiled
     def __init__(self, pending: PendingProduce, offset: int, answer: PartAnswer) -> None:
         self.pending: Final = pending
         self.offset: Final = offset
         self.answer: Final = answer
         self.settled = False
 
+    @compiled
     def settle(self, error: ErrorCode) -> None:
         """Set the result of this part. Later calls do nothing."""
         if not self.settled:
@@ -53,11 +57,13 @@ def settle_reached(waiting: deque[AwaitedOffset], reached: int) -> bool:
     return bool(waiting)
 
 
+@compiled
 class PendingProduce:
     """See the module's text. `finish` is called once, when every part has its answer."""
 
     __slots__ = ("_finish", "_parts", "_unsettled", "deadline", "done")
 
+    @compiled
     def __init__(self, finish: Callable[[], None]) -> None:
         self._finish: Callable[[], None] | None = finish
         self._parts: list[AwaitedOffset] = []
@@ -65,6 +71,7 @@ class PendingProduce:
         self.done = False
         self.deadline = 0.0
 
+    @compiled
     def await_offset(self, offset: int, answer: PartAnswer) -> AwaitedOffset:
         """Add a part, which its partition will complete. All parts are added before the first can complete."""
         part = AwaitedOffset(self, offset, answer)
@@ -77,12 +84,14 @@ class PendingProduce:
         for part in self._parts:
             part.settle(ErrorCode.REQUEST_TIMED_OUT)
 
+    @compiled
     def settled_one(self) -> None:
         """One more part has its answer."""
         self._unsettled -= 1
         if self._unsettled == 0:
             self.close()
 
+    @compiled
     def close(self) -> None:
         """Reply, and release everything that the reply does not need."""
         finish = self._finish

@@ -23,6 +23,7 @@ from typing import Final, TypeAlias
 
 import trio
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.records.batch import COMPRESSION_MASK, RecordBatch
 from barnabas.protocol.records.compression import COMPRESSOR, DECOMPRESSORS
@@ -41,6 +42,7 @@ _TURN_BYTES: Final = 4 * 1024 * 1024 if COMPILED else 256 * 1024
 _LIBRARIES: Final = {int(codec): name for codec, name in DECOMPRESSORS.items()}
 
 
+@compiled
 class RecordChecks:
     """See the module's text. `spawn` runs an async function in the background."""
 
@@ -51,6 +53,7 @@ class RecordChecks:
         self._one_at_a_time: Final = trio.StrictFIFOLock()
         self._lanes: Final[dict[Hashable, deque[tuple[Callable[..., RecordBatch], Then]]]] = {}
 
+    @compiled
     def at_once(self, lane: Hashable, batch: RecordBatch, rules: ProduceRules, now_ms: int) -> RecordBatch | None:
         """The result of `validate_batch`, or None if the batch must go to `later`."""
         budget = 0

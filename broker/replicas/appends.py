@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.storage.disk.disk import StorageError
 
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.records.batch import RecordBatch
 
 
+@compiled
 def append(
     manager: ReplicaManager,
     partition: Partition,

@@ -39,6 +39,7 @@ from barnabas.broker.partitions.used_buckets import UsedBuckets
 from barnabas.broker.replicas.backlog import Backlog
 from barnabas.broker.replicas.rewinds import Rewinds
 from barnabas.broker.restore.agreed_offsets import CertainEnds
+from barnabas.compiled import compiled
 from barnabas.metadata.full_replicas import full_replicas
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.runtime.logging import get_logger
@@ -117,6 +118,7 @@ class DirectoryAssignments(Protocol):
     def assign(self, partition: PartitionKey, directory_id: bytes) -> None: ...
 
 
+@compiled
 class ReplicaManager:
     """See the module's text. Implements `FetchHost`, `BrokerStates` and `AlterPartitionReceiver`."""
 
@@ -229,6 +231,7 @@ class ReplicaManager:
 
     # Finding replicas
 
+    @compiled
     def find(self, topic: TopicKey, index: int) -> Partition:
         """The replica of this partition, by topic id or name. WireError if this broker has none.
 
@@ -402,20 +405,24 @@ class ReplicaManager:
 
     # Waiting requests
 
+    @compiled
     def wait_for_acknowledgement(self, produce: Waiting, limit: float) -> None:
         """Call the produce's `expire` after `limit` seconds, unless it is done."""
         self._produces.add(produce, limit)
 
+    @compiled
     def wait(self, fetch: PendingFetch, limit: float) -> None:
         """See `FetchHost`."""
         self._fetches.add(fetch, limit)
 
+    @compiled
     def look_again(self, fetch: PendingFetch) -> None:
         """See `FetchHost`. All fetches that were woken meanwhile are checked together."""
         if not self._to_look_again:
             self.background.soon(self._look_again)
         self._to_look_again.append(fetch)
 
+    @compiled
     def _look_again(self) -> None:
         fetches, self._to_look_again = self._to_look_again, []
         for fetch in fetches:

@@ -33,6 +33,7 @@ from typing import Final
 import msgspec
 
 from barnabas.broker.fetch.fetch_session import INITIAL_EPOCH, NO_SESSION, next_epoch
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 
@@ -101,6 +102,7 @@ class Failed(msgspec.Struct, frozen=True):
 Outcome = Fetched | Diverged | OutOfRange | MovedToBucket | Failed
 
 
+@compiled
 class FetchedPartition:
     """The position of one partition. Offsets and epochs are -1 while they are unknown."""
 
@@ -133,6 +135,7 @@ class FetchedPartition:
         self.backoff = 0.0
         self.delayed_until: float | None = None
 
+    @compiled
     def is_answered_by(self, request_number: int) -> bool:
         """Whether the answer to this request is about the current position.
 
@@ -141,6 +144,7 @@ class FetchedPartition:
         return self.sent == (self.leader_epoch, self.offset) and self.sent_in <= request_number
 
 
+@compiled
 class ReplicaFetcher:
     """See the module's text. Times are seconds."""
 
@@ -172,17 +176,20 @@ class ReplicaFetcher:
         return f"session {self._session_id} epoch {self._session_epoch}: {changed}"
 
     @property
+    @compiled
     def in_flight(self) -> int:
         """The number of requests that are under way."""
         return len(self._in_flight)
 
     @property
+    @compiled
     def changed(self) -> Collection[Key]:
         """The partitions whose positions the next request reports. This broker must have everything below them
         by then.
         """
         return self._changed.keys()
 
+    @compiled
     def end_delays(self, now: float) -> None:
         """Resume fetching the partitions whose delay has expired."""
         while self._delayed and (until := self.next_deadline()) is not None and until <= now:
@@ -211,6 +218,7 @@ class ReplicaFetcher:
         if partition is not None:
             self._leave_session(partition)
 
+    @compiled
     def advanced(self, key: Key, offset: int, last_fetched_epoch: int, log_start_offset: int) -> None:
         """The partition's log now ends at `offset`, and the epoch of its last batch is `last_fetched_epoch`."""
         partition = self._partitions.get(key)
@@ -245,6 +253,7 @@ class ReplicaFetcher:
             heappush(self._delayed, (until, key))
             self._leave_session(partition)
 
+    @compiled
     def _set_position(
         self, partition: FetchedPartition, offset: int, last_fetched_epoch: int, log_start_offset: int
     ) -> None:
@@ -263,6 +272,7 @@ class ReplicaFetcher:
 
     # Requests
 
+    @compiled
     def next_deadline(self) -> float | None:
         """The end of the next delay, or None if no partition is delayed."""
         while self._delayed:
@@ -273,6 +283,7 @@ class ReplicaFetcher:
             heappop(self._delayed)
         return None
 
+    @compiled
     def next_fetch(self, broker_epoch: int, now: float) -> FetchRequest | None:
         """The next request. None if one is under way, or if there is nothing to fetch."""
         return None if self._in_flight else self._make_request(broker_epoch, now)
@@ -284,6 +295,7 @@ class ReplicaFetcher:
             return None
         return self._make_request(broker_epoch, now)
 
+    @compiled
     def _make_request(self, broker_epoch: int, now: float) -> FetchRequest | None:
         self.end_delays(now)
         is_full = self._session_epoch == INITIAL_EPOCH
@@ -311,6 +323,7 @@ class ReplicaFetcher:
             self._session_epoch = next_epoch(self._session_epoch)
         return request
 
+    @compiled
     def _topics_of(self, wanted: list[FetchedPartition]) -> list[FetchRequest.FetchTopic]:
         """Without a session the leader serves partitions in this order, so a topic may appear more than once."""
         topics: list[FetchRequest.FetchTopic] = []
@@ -352,6 +365,7 @@ class ReplicaFetcher:
         self._in_flight.clear()
         self._start_over(NO_SESSION)
 
+    @compiled
     def handle_response(self, response: FetchResponse, now: float) -> list[Outcome]:
         """Handle the answer to the oldest request that is under way. Apply the outcomes in order."""
         request_number, request_epoch = self._in_flight.popleft()
@@ -379,6 +393,7 @@ class ReplicaFetcher:
         for partition in self._partitions.values():
             partition.in_session = False
 
+    @compiled
     def _outcome(
         self, topic_id: bytes, answer: FetchResponse.PartitionData, request_number: int, now: float
     ) -> Outcome | None:

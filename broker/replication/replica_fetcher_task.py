@@ -45,6 +45,7 @@ from barnabas.broker.replication.replica_fetcher import (
     ReplicaFetcher,
 )
 from barnabas.client.network.connection import ClientConnection, ConnectionLost
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.runtime.logging import get_logger
@@ -145,6 +146,7 @@ class ReplicaFetchers:
         del self._by_leader[fetcher.leader_id, fetcher.in_sync]
 
 
+@compiled
 class LeaderFetcher:
     """Fetches from one leader, and ends when nothing is left to fetch."""
 
@@ -272,6 +274,7 @@ class LeaderFetcher:
                 may_nudge = not (delay.cancelled_caught and core.in_flight) or self._nudge()
         raise self._failure
 
+    @compiled
     def _answered(self, answer: ResponseMessage | ConnectionLost) -> None:
         self._answers.append(answer)
         if self._connection is not None and self._failure is None and not isinstance(answer, ConnectionLost):
@@ -284,6 +287,7 @@ class LeaderFetcher:
                     return
         self._changed.set()
 
+    @compiled
     def _go_on(self, connection: ClientConnection) -> None:
         """Handle the answers and send the next fetch, as far as that needs no waiting."""
         while self._answers and not self._chores:
@@ -302,6 +306,7 @@ class LeaderFetcher:
         elif (request := self._core.next_fetch(self._fetchers.broker_epoch(), self._manager.clock())) is not None:
             connection.send(request).then(self._answered)
 
+    @compiled
     def _unsynced(self) -> list[Partition]:
         """The partitions whose positions the next fetch reports, but whose logs are not synced yet."""
         found = []
@@ -336,12 +341,13 @@ class LeaderFetcher:
 
     # Answers
 
+    @compiled
     def _handle(self, response: FetchResponse, connection: ClientConnection) -> None:
         core, now_ms = self._core, self._manager.wall_clock_ms()
         now = self._heard_at = self._manager.clock()
         self._fetchers.heard(self.leader_id, now)
         outcomes = core.handle_response(response, now)
-        if self._troubles and outcomes and not any(isinstance(outcome, Failed) for outcome in outcomes):
+        if self._troubles and outcomes and Failed not in map(type, outcomes):
             self._troubles.clear()
         for outcome in outcomes:
             partition = self._partitions.get(outcome.key)
@@ -379,6 +385,7 @@ class LeaderFetcher:
             self._troubles.add((event, reason))
             log.info(event, leader=self.leader_id, reason=reason)
 
+    @compiled
     def _carry_out(self, partition: Partition, outcome: Fetched, now_ms: int) -> None:
         """Append, and note the new end of the log."""
         replica_log, records = partition.log, outcome.records

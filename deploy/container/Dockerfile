@@ -12,7 +12,7 @@ ARG EXTRAS=security,tiered,operator,console,connect,sql,bridge
 RUN python3 -m venv /opt/barnabas \
     && /opt/barnabas/bin/pip install --no-cache-dir --constraint /src/constraints.txt "/src[${EXTRAS}]" \
     # pip succeeds even if the compiled module does not build.
-    && /opt/barnabas/bin/python -P -c "from barnabas.protocol import _codec; from barnabas.protocol.records import _compiled, _key_table" \
+    && /opt/barnabas/bin/python -P -c "from barnabas import _data_path; from barnabas.protocol import _codec; from barnabas.protocol.records import _compiled, _key_table" \
     && /opt/barnabas/bin/pip uninstall -y pip
 
 FROM ${BASE}

@@ -24,15 +24,17 @@ static bool need_end(Reader *reader) {
     return more > 0 ? damaged("the batch has bytes after its last record") : more == 0;
 }
 
-static PyObject *check(PyObject *Py_UNUSED(module), PyObject *arguments) {
+static PyObject *check(PyObject *Py_UNUSED(module), PyObject *const *arguments, Py_ssize_t given) {
+    /* Every produced batch comes here, and PyArg_ParseTuple would take longer than the check of one record. */
+    if (given != 7) return PyErr_Format(PyExc_TypeError, "check takes 7 arguments, not %zd", given);
     Reader reader = {0};
-    PyObject *more, *result = NULL;
-    Py_ssize_t count;
-    long long base_timestamp, earliest, latest, max_timestamp = NO_TIMESTAMP, max_length = 0;
-    int needs_keys;
-    if (!PyArg_ParseTuple(arguments, "y*OnLLLp", &reader.piece, &more, &count, &base_timestamp, &earliest, &latest,
-                          &needs_keys))
-        return NULL;
+    PyObject *more = arguments[1], *result = NULL;
+    long long numbers[4], max_timestamp = NO_TIMESTAMP, max_length = 0;
+    for (int i = 0; i < 4; i++)
+        if ((numbers[i] = PyLong_AsLongLong(arguments[2 + i])) == -1 && PyErr_Occurred()) return NULL;
+    long long count = numbers[0], base_timestamp = numbers[1], earliest = numbers[2], latest = numbers[3];
+    int needs_keys = PyObject_IsTrue(arguments[6]);
+    if (needs_keys < 0 || PyObject_GetBuffer(arguments[0], &reader.piece, PyBUF_SIMPLE) < 0) return NULL;
     bool in_order = true;
     PyObject *keyless = PyList_New(0), *untimely = PyList_New(0);
     if (!keyless || !untimely || !(reader.more = PyObject_GetIter(more))) goto done;
@@ -443,7 +445,7 @@ static PyObject *latest_batch(PyObject *Py_UNUSED(module), PyObject *arguments) 
 }
 
 static PyMethodDef functions[] = {
-    {"check", check, METH_VARARGS, NULL},
+    {"check", (PyCFunction)(void (*)(void))check, METH_FASTCALL, NULL},
     {"decode", decode, METH_VARARGS, NULL},
     {"decode_frozen", decode_frozen, METH_VARARGS, NULL},
     {"outline", outline, METH_VARARGS, NULL},

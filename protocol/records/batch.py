@@ -20,6 +20,7 @@ from enum import IntEnum
 from itertools import chain
 from typing import TYPE_CHECKING, NamedTuple, TypeVar, TypeVarTuple
 
+from barnabas.compiled import compiled
 from barnabas.protocol.records import loops
 from barnabas.protocol.records.compression import (
     Compression,
@@ -163,6 +164,7 @@ class Record:
         return f"Record({self.offset} @{self.timestamp} {key!r}={value!r} {self.headers!r})"
 
 
+@compiled
 class RecordBatch:
     """A view of one batch in the caller's memory. The header is decoded, but the records are not."""
 
@@ -209,6 +211,7 @@ class RecordBatch:
     is_control: bool
     has_producer_id: bool
 
+    @compiled
     def __init__(self, buffer: Buffer, position: int = 0) -> None:
         view = buffer if type(buffer) is memoryview else memoryview(buffer)
         room = len(view) - position
@@ -240,11 +243,13 @@ class RecordBatch:
         self.has_producer_id = self.producer_id > NO_PRODUCER_ID
 
     @property
+    @compiled
     def last_offset(self) -> int:
         """The offset of the last record, kept even where compaction took that record away."""
         return self.base_offset + self.last_offset_delta
 
     @property
+    @compiled
     def next_offset(self) -> int:
         """The offset after the last record's."""
         return self.base_offset + self.last_offset_delta + 1
@@ -277,6 +282,7 @@ class RecordBatch:
         """Whether the CRC matches the bytes."""
         return crc32c(self.view[ATTRIBUTES_OFFSET:]) == self.crc
 
+    @compiled
     def assign(self, base_offset: int, leader_epoch: int) -> int:
         """Set the base offset and leader epoch, in this object and in its buffer, which must be writable. Returns the
         `next_offset`.
@@ -448,6 +454,7 @@ def patch(buffer: bytearray | memoryview, position: int, base_offset: int, leade
     _LEADER_EPOCH.pack_into(buffer, position + LEADER_EPOCH_OFFSET, leader_epoch)
 
 
+@compiled
 def checksum(batch: bytearray | memoryview) -> int:
     """The CRC-32C that a whole batch should carry: of its bytes from the attributes on."""
     return crc32c(memoryview(batch)[ATTRIBUTES_OFFSET:])
@@ -512,6 +519,7 @@ def _view(data: bytes | None) -> memoryview | None:
     return None if data is None else memoryview(data)
 
 
+@compiled
 def transactional_batches(topics: list[ProduceRequest.TopicProduceData]) -> list[memoryview]:
     """The batches of a Produce request that say that they belong to a transaction. They are not checked yet."""
     found = []

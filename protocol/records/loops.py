@@ -9,8 +9,9 @@ Each C file is built on its own. This module also says whether the other parts o
 from __future__ import annotations
 
 from importlib.util import find_spec
-from os import environ
 from typing import Final
+
+from barnabas.compiled import obstacle, wants_pure_python
 
 __all__ = [
     "COMPILED",
@@ -33,7 +34,7 @@ __all__ = [
 
 
 def _why_not_compiled() -> str | None:
-    if environ.get("BARNABAS_PURE_PYTHON", "") not in ("", "0"):
+    if wants_pure_python():
         return "BARNABAS_PURE_PYTHON is set"
     if find_spec("barnabas.protocol.records._compiled") is None:
         return "it was installed without a C compiler or Python's headers"
@@ -79,4 +80,7 @@ def describe() -> str:
     """Says which of the two runs, for `barnabas --version`."""
     if COMPILED and not (COMPILED_CODEC and COMPILED_KEY_TABLE):
         return "with only a part of the compiled module: install it again"
-    return "with the compiled module" if COMPILED else f"without the compiled module: {WHY_NOT_COMPILED}"
+    if not COMPILED:
+        return f"without the compiled module: {WHY_NOT_COMPILED}"
+    nodes = f"interpret their data path, because {reason}" if (reason := obstacle()) else "run the compiled data path"
+    return f"with the compiled module; nodes {nodes}"

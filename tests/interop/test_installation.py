@@ -97,7 +97,7 @@ def check(kind, repository, folder, compiler):
 def test_it_runs_a_cluster_with_the_compiled_module(kind, repository, tmp_path):
     validation, version = check(kind, repository, tmp_path, "cc")
     assert validation == "full"
-    assert "(with the compiled module)" in version
+    assert "(with the compiled module; nodes run the compiled data path)" in version
 
 
 @pytest.mark.costly

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode
 
 if TYPE_CHECKING:
@@ -30,6 +31,7 @@ class Refused(NamedTuple):
 T = TypeVar("T", bound=Topic)
 
 
+@compiled
 def without_missing(wanted: list[T], topics: TopicsImage, *, by_id: bool) -> tuple[list[T], list[Refused]]:
     """The existing topics and partitions, with both name and id, and the refused ones."""
     known: list[T] = []

@@ -7,6 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from barnabas.broker.parts import BrokerParts
+from barnabas.compiled import compiled
 from barnabas.metadata.features import GROUP_VERSION
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -44,6 +45,7 @@ def caller_of(request: Request) -> Caller:
     return Caller(client, host, request.version, lambda topic: may((AclOperation.DESCRIBE, AclResource.TOPIC, topic)))
 
 
+@compiled
 def submit(coordinators: GroupCoordinators, group_id: str, decide: Decide, waiter: Waiter) -> None:
     """Let the group's coordinator decide. The waiter gets an error if it is not on this broker."""
     try:

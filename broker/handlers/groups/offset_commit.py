@@ -15,6 +15,7 @@ import msgspec
 from barnabas.broker.handlers.groups.committed_topics import indexes, merged, without_missing
 from barnabas.broker.handlers.groups.group_requests import submit
 from barnabas.broker.parts import BrokerParts
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from barnabas.server.requests.dispatch import Handler
@@ -39,6 +40,7 @@ def make_handler(parts: BrokerParts) -> Handler:
     return parts.late_requests.noting(OffsetCommitHandler(parts.groups, parts.cache).handle)
 
 
+@compiled
 class OffsetCommitHandler:
     """See the module's text."""
 
@@ -46,6 +48,7 @@ class OffsetCommitHandler:
         self._coordinators: Final = coordinators
         self._cache: Final = cache
 
+    @compiled
     def handle(self, request: Request[OffsetCommitRequest]) -> None:
         """Answer once the offsets are committed to the log."""
         body, version = request.body, request.header.api_version
@@ -59,6 +62,7 @@ class OffsetCommitHandler:
             commit.reply(OffsetCommitResponse())
 
 
+@compiled
 class _Commit(msgspec.Struct, eq=False):
     """The waiter for one request. The coordinator does not keep it, so it gets only one answer."""
 
@@ -66,9 +70,11 @@ class _Commit(msgspec.Struct, eq=False):
     version: int
     missing: list[Refused]
 
+    @compiled
     def decide(self, machine: GroupCoordinator, now: float, now_ms: int) -> Decision:
         return machine.handle_offset_commit(self.request.body, self.version, self, now, now_ms)
 
+    @compiled
     def reply(self, response: OffsetCommitResponse) -> None:
         if self.missing:
             response.topics = merged([_failed(*topic) for topic in self.missing], response.topics)

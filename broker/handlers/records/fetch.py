@@ -19,6 +19,7 @@ from barnabas.broker.fetch.fetch_session import INITIAL_EPOCH, FetchContext, Fet
 from barnabas.broker.metadata.leader_hints import LeaderHints
 from barnabas.broker.metadata.relay import MetadataLogReader
 from barnabas.broker.parts import BrokerParts
+from barnabas.compiled import compiled
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
@@ -54,6 +55,7 @@ def make_handler(parts: BrokerParts) -> Handler:
     ).handle
 
 
+@compiled
 class FetchHandler:
     """See the module's text."""
 
@@ -75,6 +77,7 @@ class FetchHandler:
         self._heard: Final = heard
         self._max_bytes: Final = max_bytes
 
+    @compiled
     def handle(self, request: Request[FetchRequest]) -> None:
         """Answer now, when there is enough data, or when the wait times out."""
         manager, body = self._manager, request.body
@@ -95,6 +98,7 @@ class FetchHandler:
         request.admit_same_api()  # the session's next request ends this one's wait
         PendingFetch(manager, context, params, partial(self._reply, request, params.from_follower)).start()
 
+    @compiled
     def _check_rights(self, request: Request[FetchRequest], context: FetchContext, params: FetchParams) -> None:
         """Permissions are checked again whenever a topic's records are, because they may be revoked during the wait."""
         subject, session = request.subject, context.session
@@ -106,6 +110,7 @@ class FetchHandler:
                 session.look_at_all()
         params.may_read = partial(_may_read, request, subject)
 
+    @compiled
     def _reply(self, request: Request[FetchRequest], from_follower: bool, response: FetchResponse) -> None:
         hints: LeaderHints | None = None
         for topic in response.responses:
@@ -124,6 +129,7 @@ class FetchHandler:
         request.reply(response)
 
 
+@compiled
 def _may_read(request: Request[FetchRequest], subject: Subject, key: TopicKey) -> bool:
     readable = subject.allowed_topics(_READ)
     if key in readable:
@@ -136,6 +142,7 @@ def _may_read(request: Request[FetchRequest], subject: Subject, key: TopicKey) -
     return is_allowed
 
 
+@compiled
 def open_context(
     sessions: FetchSessionCache, body: FetchRequest, params: FetchParams, now: float, subject: Subject | None = None
 ) -> FetchContext:
@@ -161,6 +168,7 @@ def open_context(
     )
 
 
+@compiled
 def read_params(body: FetchRequest, version: int, max_bytes: int) -> FetchParams:
     """The values that concern all partitions. `max_bytes` limits the answer, whatever the request says."""
     if version >= _FIRST_VERSION_WITH_REPLICA_STATE:

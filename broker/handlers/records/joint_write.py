@@ -11,6 +11,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
+from barnabas.compiled import compiled
+
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.protocol.records.batch import RecordBatch
@@ -18,11 +20,13 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
+@compiled
 class JointWrite(Generic[T]):
     """Batches that wait for their write. Each has an origin, which tells the caller where its answer belongs."""
 
     __slots__ = ("batches", "origins", "partition", "size")
 
+    @compiled
     def __init__(self, partition: Partition, first: RecordBatch, origin: T) -> None:
         """`first` has passed `ProducerStates.check`."""
         self.partition: Final = partition
@@ -30,6 +34,7 @@ class JointWrite(Generic[T]):
         self.origins: Final = [origin]
         self.size = first.size
 
+    @compiled
     def join(self, batch: RecordBatch, origin: T) -> bool:
         """Add a validated batch if it directly follows the last one. Returns whether it does."""
         if not self.partition.log.producers.may_follow(self.batches[-1], batch):

@@ -35,6 +35,7 @@ from barnabas.broker.produce.delayed_produce import AwaitedOffset, PendingProduc
 from barnabas.broker.produce.record_checks import RecordChecks
 from barnabas.broker.replicas.appends import append
 from barnabas.broker.transactions.verification import Operation, as_produce_error
+from barnabas.compiled import compiled
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
@@ -78,6 +79,7 @@ _PASSED_NOTHING, _PASSED_RECORDS, _PASSED_SCHEMAS = range(3)
 """How far a batch that has waited has come in its checks."""
 
 
+@compiled
 class _Produce(msgspec.Struct, eq=False):
     """One request, until all its batches are appended or refused."""
 
@@ -106,6 +108,7 @@ def make_handler(parts: BrokerParts) -> Handler:
     ).handle
 
 
+@compiled
 class ProduceHandler:
     """See the module's text."""
 
@@ -128,6 +131,7 @@ class ProduceHandler:
         self._refused: Final = RefusedBatches()
         self._unwritten: Final[dict[Partition, JointWrite[_Origin]]] = {}
 
+    @compiled
     def handle(self, request: Request[ProduceRequest]) -> None:
         """Append the batches of the request. The reply may come later."""
         body, version, manager = request.body, request.header.api_version, self._manager
@@ -164,6 +168,7 @@ class ProduceHandler:
                 request.connection.defer(self._write_all)
         self._one_is_through(produce)
 
+    @compiled
     def _check(
         self,
         produce: _Produce,
@@ -232,6 +237,7 @@ class ProduceHandler:
 
     # Writing
 
+    @compiled
     def _append(
         self,
         produce: _Produce,
@@ -251,6 +257,7 @@ class ProduceHandler:
             self._unwritten[partition] = JointWrite(partition, batch, (produce, topic, answer))
             produce.open += 1
 
+    @compiled
     def _write(
         self,
         first: _Produce,
@@ -275,6 +282,7 @@ class ProduceHandler:
             first.request.body.sync_if_alone or batches[0].is_transactional,
         )
 
+    @compiled
     def _write_all(self) -> None:
         """Write the batches that wait, and go on with their requests."""
         unwritten = self._unwritten
@@ -287,6 +295,7 @@ class ProduceHandler:
         finally:
             unwritten.clear()  # an exception closes the connection, which all of these batches came from
 
+    @compiled
     def _write_joint(self, joint: JointWrite[_Origin], now: float, now_ms: int) -> None:
         partition, batches = joint.partition, joint.batches
         start, error = partition.log.log_end_offset, None
@@ -423,6 +432,7 @@ class ProduceHandler:
                 raise
             return None
 
+    @compiled
     def _one_is_through(self, produce: _Produce) -> None:
         """The request itself, or one of its batches, is no longer `open`."""
         if produce.open > 1:
@@ -434,6 +444,7 @@ class ProduceHandler:
         else:
             produce.request.reply(produce.response)
 
+    @compiled
     def _reply_when_acknowledged(self, produce: _Produce) -> None:
         request, response, acks = produce.request, produce.response, produce.acks
         pending: PendingProduce | None = None
@@ -456,6 +467,7 @@ class ProduceHandler:
         if not pending.done:
             self._manager.wait_for_acknowledgement(pending, limit if limit > 0 else 0)
 
+    @compiled
     def _reply(self, request: Request[ProduceRequest], response: ProduceResponse) -> None:
         """Send the answer. With acks=0 there is none, but after an error the connection closes, so that the producer
         notices.
@@ -476,6 +488,7 @@ class ProduceHandler:
             self._name_leaders(request, response)
         request.reply(response)
 
+    @compiled
     def _name_leaders(self, request: Request[ProduceRequest], response: ProduceResponse) -> None:
         hints: LeaderHints | None = None
         for topic in response.responses:
@@ -496,6 +509,7 @@ def _wait(produce: _Produce) -> None:
     produce.writes_at_once = False
 
 
+@compiled
 def _answer_written(produce: _Produce, partition: Partition, batch: RecordBatch, answer: Answer) -> None:
     counts = partition.statistics
     counts.produces += 1
@@ -530,6 +544,7 @@ _WITHOUT_LOG_START: Final = frozenset(
 )
 
 
+@compiled
 def _without_repeats(topics: list[TopicData], version: int) -> list[TopicData]:
     """One entry for each topic and partition. If a partition is named twice, the last one counts, as in Kafka."""
     first: dict[TopicKey, TopicData] = {}

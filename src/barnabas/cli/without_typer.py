@@ -14,6 +14,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NoReturn
 
+from barnabas import compiled
 from barnabas.cli.ending import run_to_end
 from barnabas.cli.failures import EXIT_FAILED
 from barnabas.cli.terminal.wrapping import say
@@ -73,6 +74,7 @@ def main(arguments: Sequence[str]) -> NoReturn:
 
 def _dev(overrides: tuple[str, ...], layout: str, restart: bool, fresh: bool) -> int:
     gc.disable()  # until `preload`: imports make little garbage, and looking for it takes a sixth of their time
+    compiled.enable()
     from barnabas.local.layout import Layout  # noqa: PLC0415 - 25 ms of every other command
     from barnabas.local.run import run as run_cluster  # noqa: PLC0415 - 0.3 s of every other command
 
@@ -90,6 +92,7 @@ def _dev(overrides: tuple[str, ...], layout: str, restart: bool, fresh: bool) ->
 
 
 def _node(overrides: Sequence[str], role: Role | None, config: str | None) -> int:
+    compiled.enable()
     from barnabas.local.node import run_node  # noqa: PLC0415 - 0.3 s of every other command
 
     return run_node(role, None if config is None else Path(config), overrides)

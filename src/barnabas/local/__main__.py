@@ -9,15 +9,18 @@ import sys
 from collections.abc import Sequence
 from typing import cast
 
+from barnabas import compiled
 from barnabas.local import handover
 from barnabas.local.errors import CertificateError, LayoutError, NodeDidNotStart
-from barnabas.local.layout import Layout
-from barnabas.local.run import Owner, run
-from barnabas.runtime.settings.settings import SettingsError
 
 
 def main(arguments: Sequence[str]) -> None:
     """Run the cluster. The arguments are `Layout.to_json()` and an `Owner`."""
+    compiled.enable()
+    from barnabas.local.layout import Layout  # noqa: PLC0415 - after `enable`
+    from barnabas.local.run import Owner, run  # noqa: PLC0415 - the same
+    from barnabas.runtime.settings.settings import SettingsError  # noqa: PLC0415 - the same
+
     layout, owner = arguments
     try:
         run(Layout.from_json(layout, handover.take_overrides()), restart=False, owner=cast("Owner", owner))

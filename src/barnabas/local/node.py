@@ -13,6 +13,7 @@ from typing import Final, TypeAlias
 
 import trio
 
+from barnabas import compiled
 from barnabas.broker.process import BrokerHandle, run_broker
 from barnabas.controller.process import ControllerHandle, run_controller
 from barnabas.local.both_roles import run_both_roles
@@ -143,6 +144,7 @@ async def _main(
     when_ready: Callable[[], None] | None,
     process: NodeProcess,
 ) -> None:
+    log.info("node starting", data_path=compiled.form())
     polling.install()
     process.may_end_at_once = lambda: True
     node: Handle | None = None

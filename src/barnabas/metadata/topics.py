@@ -17,6 +17,7 @@ from typing import TypeVar
 import msgspec
 from pyroaring import BitMap
 
+from barnabas.compiled import compiled
 from barnabas.metadata.log_cuts import Cut
 from barnabas.metadata.maps import Map
 from barnabas.metadata.records import (
@@ -270,6 +271,7 @@ class TopicsImage:
     def __iter__(self) -> Iterator[Topic]:
         return iter(self.by_id.values())
 
+    @compiled
     def by_name(self, name: str) -> Topic | None:
         """The topic of this name."""
         topic_id = self.ids.get(name)

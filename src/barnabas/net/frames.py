@@ -18,6 +18,7 @@ from collections import deque
 from struct import Struct
 from typing import Final
 
+from barnabas.compiled import compiled
 from barnabas.net.transport import Transport
 from barnabas.protocol.errors import RemoteProtocolError
 
@@ -55,6 +56,7 @@ class NoMemoryForFrame(OSError):
         self.size: Final = size
 
 
+@compiled
 class FrameReader:
     """Bytes in, frames out. A frame is a writable memoryview of a buffer of its own, without the length."""
 
@@ -75,6 +77,7 @@ class FrameReader:
         self.spare: memoryview | None = None
         """Memory for the next large frame that fits. The pages of a new buffer cost more than filling them does."""
 
+    @compiled
     def feed(self, data: memoryview) -> None:
         """Add bytes that were received elsewhere. Only while `target` is None. FrameTooLarge for a bad length."""
         if self._head:
@@ -95,6 +98,7 @@ class FrameReader:
         if position < end:
             self._head = bytes(data[position:])
 
+    @compiled
     def filled(self, count: int) -> None:
         """`count` bytes were received into `target`."""
         assert self.target is not None
@@ -105,6 +109,7 @@ class FrameReader:
         else:
             self.target = self.target[count:]
 
+    @compiled
     def receive_nowait(self, transport: Transport) -> int:
         """Read what the transport has now, with one call. Returns the number of bytes, or 0 at the end of the stream.
 

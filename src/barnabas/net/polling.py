@@ -19,6 +19,8 @@ from typing import Any, Final, Protocol
 
 import trio
 
+from barnabas.compiled import compiled
+
 _TRIED: Final = ("0.30.", "0.31.", "0.32.", "0.33.", "0.34.", "0.35.")
 _EVENTS_AT_ONCE: Final = 256
 _LONGEST_WAIT: Final = 3600.0
@@ -48,6 +50,7 @@ class Turns(Protocol):
     def end(self) -> None: ...
 
 
+@compiled
 class _Reader:
     __slots__ = ("error", "is_released", "readable", "task")
 
@@ -58,6 +61,7 @@ class _Reader:
         self.is_released = False
 
 
+@compiled
 class Poller:
     """See the module's text."""
 
@@ -107,6 +111,7 @@ class Poller:
             del self._readers[fd]
             self._own.unregister(fd)
 
+    @compiled
     def poll(self, timeout: float, most: int) -> list[tuple[int, int]]:
         """trio's wait for its events."""
         runner, readers, afterwards, turns = self._runner, self._readers, self.afterwards, self.turns

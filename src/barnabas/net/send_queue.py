@@ -7,12 +7,14 @@ from collections.abc import Iterable, Sequence
 from itertools import islice
 from typing import Final
 
+from barnabas.compiled import compiled
 from barnabas.net.transport import rest_of
 from barnabas.protocol.types import Part
 
 _AT_ONCE: Final = 256
 
 
+@compiled
 class SendQueue:
     """A queue of buffers and file ranges. `size` is the number of bytes left."""
 
@@ -22,6 +24,7 @@ class SendQueue:
         self._parts: deque[Part] = deque()
         self.size = 0
 
+    @compiled
     def extend(self, parts: Iterable[Part]) -> None:
         for part in parts:
             length = len(part)
@@ -29,11 +32,13 @@ class SendQueue:
                 self._parts.append(part)
                 self.size += length
 
+    @compiled
     def head(self) -> Sequence[Part]:
         """The next parts to give to `Transport.send_nowait`."""
         parts = self._parts
         return list(parts if len(parts) <= _AT_ONCE else islice(parts, _AT_ONCE))
 
+    @compiled
     def sent(self, count: int) -> None:
         """The first `count` bytes are gone."""
         self.size -= count

@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, Final, cast
 
+from barnabas.compiled import compiled
 from barnabas.net.addresses import host_port_text
 from barnabas.net.portions import SharedPortion
 from barnabas.net.transport import BACKLOG, Listener, Network, TlsError, Transport
@@ -44,6 +45,7 @@ class SaidNothing(ConnectionAbortedError):
     """The other side connected and left, as load balancers do to see whether a port is open."""
 
 
+@compiled
 class TlsTransport:
     """One connection, encrypted after its `handshake`. `TlsNetwork.connect` does the handshake."""
 
@@ -121,6 +123,7 @@ class TlsTransport:
 
     # -- in ------------------------------------------------------------------------------------------------------
 
+    @compiled
     def recv_into_nowait(self, view: memoryview) -> int:
         filled, size, is_drained = 0, len(view), False
         incoming, read = self._incoming, self._inner.read
@@ -150,6 +153,7 @@ class TlsTransport:
                 break
         return filled
 
+    @compiled
     def _receive(self) -> int:
         view = _scratch.view
         count = self.below.recv_into_nowait(view)
@@ -168,6 +172,7 @@ class TlsTransport:
 
     # -- out -----------------------------------------------------------------------------------------------------
 
+    @compiled
     def send_nowait(self, parts: Sequence[Part]) -> int:
         if self._unsent and not self._flush_nowait():
             return 0
@@ -184,6 +189,7 @@ class TlsTransport:
             taken += len(piece)
         return taken
 
+    @compiled
     def _flush_nowait(self) -> bool:
         """Pass on the encrypted bytes. Returns whether all were taken."""
         unsent = self._unsent = self._unsent + self._outgoing.read()
@@ -262,6 +268,7 @@ _HUNG_UP: Final = (
 )
 
 
+@compiled
 def _pieces(parts: Sequence[Part], skip: int) -> Iterable[Buffer]:
     """The bytes after the first `skip`, in pieces of `_PIECE` bytes and a last one with the rest."""
     buffers: Any = parts

@@ -16,6 +16,7 @@ from typing import Any, Final, Protocol
 
 import trio
 
+from barnabas.compiled import compiled
 from barnabas.net import polling
 from barnabas.net.addresses import host_port_text
 from barnabas.net.descriptors import most_for_connections
@@ -147,6 +148,7 @@ def rest_of(part: Part, skip: int) -> Part:
     return memoryview(part)[skip:]
 
 
+@compiled
 class SocketTransport:
     """A connected, non-blocking TCP socket."""
 
@@ -162,6 +164,7 @@ class SocketTransport:
         name = sock.getsockname()
         self.local: tuple[str, int] = (name[0], name[1])
 
+    @compiled
     def recv_into_nowait(self, view: memoryview) -> int:
         return self._socket.recv_into(view)
 
@@ -172,6 +175,7 @@ class SocketTransport:
             except BlockingIOError:
                 await self.wait_readable()
 
+    @compiled
     def send_nowait(self, parts: Sequence[Part]) -> int:
         buffers: Any = parts
         for part in parts:

@@ -17,6 +17,7 @@ from typing import Any, Final, TypeAlias, final
 
 import msgspec
 
+from barnabas.compiled import compiled
 from barnabas.protocol import codec
 from barnabas.protocol.errors import LocalProtocolError, MalformedMessage
 from barnabas.protocol.message import Message
@@ -66,6 +67,7 @@ class TransactionEnd(msgspec.Struct, frozen=True):
 CoordinatorRecord: TypeAlias = Record | TransactionEnd
 
 
+@compiled
 class RecordCodec:
     """Keys and values of one topic's records, as bytes. `types` gives the message names without Key and Value."""
 
@@ -74,6 +76,7 @@ class RecordCodec:
         self._prefixes: Final = {f"{name}Key": _INT16.pack(number) for number, name in types.items()}
         self._classes: dict[int, tuple[type[Message], type[Message]]] = {}
 
+    @compiled
     def encode(self, record: Record) -> tuple[bytes, bytes | None]:
         """The key and the value of a record. LocalProtocolError if the record does not belong to this topic."""
         key, value = record.key, record.value

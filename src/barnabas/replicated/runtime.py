@@ -28,6 +28,7 @@ from typing import Any, Generic, Protocol, TypeVar
 
 import msgspec
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import LocalProtocolError, WireError, without_frames
 
 R = TypeVar("R")
@@ -92,6 +93,7 @@ class Log(Protocol[R_contra]):
         ...
 
 
+@compiled
 class Runtime(Generic[R]):
     """See the module. A pure core: it calls the machine, the log and the callbacks, and waits for nothing."""
 
@@ -105,6 +107,7 @@ class Runtime(Generic[R]):
         self._waiting: deque[tuple[int, Callable[[Any], None], Any]] = deque()
 
     @property
+    @compiled
     def leading(self) -> bool:
         """Whether this node makes decisions."""
         return self._epoch is not None
@@ -156,6 +159,7 @@ class Runtime(Generic[R]):
         else:
             self.carry_out(result, done)
 
+    @compiled
     def carry_out(self, result: Result[R, T], done: Callable[[T | WireError], None]) -> bool:
         """Like `submit`, for a decision that this leader has just made. Returns whether it still leads."""
         records, epoch = result.records, self._epoch
@@ -184,6 +188,7 @@ class Runtime(Generic[R]):
             done(result.reply)
         return self._epoch is not None
 
+    @compiled
     def commit(self, offset: int) -> None:
         """The log is committed up to this offset: send the replies that waited for it.
 

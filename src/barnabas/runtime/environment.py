@@ -11,6 +11,7 @@ import msgspec
 import trio
 
 from barnabas import system
+from barnabas.compiled import compiled
 from barnabas.net.transport import Network, TcpNetwork
 from barnabas.runtime.late_imports import import_late
 from barnabas.runtime.logging import get_logger
@@ -87,6 +88,7 @@ class WatchedThreads:
             await ended.wait()
 
 
+@compiled
 def wall_clock_ms() -> int:
     """The machine's time, in milliseconds since 1970."""
     return time.time_ns() // 1_000_000

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING, Final
 
+from barnabas.compiled import compiled
 from barnabas.net.portions import Portion
 
 if TYPE_CHECKING:
@@ -21,6 +22,7 @@ _RETRY_SECONDS: Final = 0.1
 _TURN_SECONDS: Final = 0.001
 
 
+@compiled
 class DueDecisions:
     """Call `look` whenever the next deadline may have changed. Times are in seconds."""
 
@@ -44,6 +46,7 @@ class DueDecisions:
         self._not_before = -inf
         self._is_deciding = False
 
+    @compiled
     def look(self) -> None:
         """Make sure that the timer is not later than the next deadline. It may be earlier, so it need not be set again
         for each heartbeat that postpones a deadline.

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import msgspec
 
+from barnabas.compiled import compiled
 from barnabas.metadata.authorizer import Authorizer
 from barnabas.protocol.acls import CLUSTER_NAME, AclOperation, AclResource
 
@@ -37,6 +38,7 @@ class Rights(msgspec.Struct, frozen=True):
     are_known: Callable[[], bool] = lambda: True
 
 
+@compiled
 class Subject:
     """A principal at a host."""
 
@@ -53,6 +55,7 @@ class Subject:
         self._offset = -1
         self._topics: dict[AclOperation, set[bytes | str]] = {}
 
+    @compiled
     def allowed_topics(self, operation: AclOperation) -> set[bytes | str]:
         """The ids and names of the topics for which this was allowed. The caller adds those that it has checked."""
         image = self._image()
@@ -69,6 +72,7 @@ class Subject:
         if image.acls is not self._acls:
             self._acls, self._remembered = image.acls, {}
 
+    @compiled
     def may(self, action: Action) -> bool:
         """Whether the action is allowed now."""
         image = self._image()

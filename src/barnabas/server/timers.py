@@ -14,6 +14,7 @@ from typing import Final, Protocol
 
 import trio
 
+from barnabas.compiled import compiled
 from barnabas.net.portions import Portion
 
 WATCH_SECONDS: Final = 2.0
@@ -56,6 +57,7 @@ class TimerSource(Protocol):
     def call_at(self, deadline: float, call: Callable[[], None]) -> Timer: ...
 
 
+@compiled
 class Timers:
     """All timers of a process. `run` must be running for the calls to be made. Calls for the same time are made in the
     order in which they were set.
@@ -76,6 +78,7 @@ class Timers:
         """The number of timers that are still to be called."""
         return len(self._heap) - self._cancelled
 
+    @compiled
     def woke_at(self, now: float) -> float:
         """The time at which this process last resumed after a stall. Minus infinity if it has never stalled.
 

@@ -29,6 +29,7 @@ class _Becomes(BaseException):
 
 def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    importlib.import_module("barnabas.compiled").enable()
     for module in ("barnabas.cli.main", "barnabas.local.run", "cryptography.x509"):
         importlib.import_module(module)
     importlib.import_module("barnabas.local.node").preload()

@@ -238,4 +238,5 @@ def contenders(directory, sources, settings, allowed):
         nodes = [Contender(name, directory, sources, settings, stack) for name in FORMS]
         for node in nodes:
             eventually(node.is_ready, f"{node.name} is ready")
+            assert ('"data_path":"compiled"' in node.output.read_text().replace(" ", "")) == (node.name == "installed")
         yield Contenders(nodes, memoryview(mmap.mmap(file.fileno(), 8)).cast("q"), allowed)

@@ -11,9 +11,12 @@ from heapq import heappop, heappush, heapreplace
 from math import inf
 from typing import Generic, TypeVar
 
+from barnabas.compiled import compiled
+
 K = TypeVar("K", bound=Hashable)
 
 
+@compiled
 class Deadlines(Generic[K]):
     """Deadlines by key, in seconds on a single clock. Pure."""
 
@@ -42,6 +45,7 @@ class Deadlines(Generic[K]):
         """Remove the key's deadline, if it has one."""
         self._times.pop(key, None)
 
+    @compiled
     def next(self) -> float:
         """The first deadline; infinity if there is none."""
         heap = self._heap

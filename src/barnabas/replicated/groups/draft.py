@@ -7,6 +7,7 @@ from typing import Any
 
 import msgspec
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import WireError
 from barnabas.replicated.answers import Answer, Decision, Waiter
 from barnabas.replicated.groups.events import GroupEvent, GroupListener, nobody_listens
@@ -29,14 +30,17 @@ class Draft(msgspec.Struct, eq=False):
     """Whether the records may take several batches, because a crash between them does no harm."""
     answers: list[Answer] = msgspec.field(default_factory=list)
 
+    @compiled
     def answer(self, waiter: Waiter, response: Any) -> None:
         """Send this answer once the decision is committed."""
         self.answers.append((waiter, response))
 
+    @compiled
     def tell(self, event: GroupEvent) -> None:
         """Pass on this event once the decision is committed. If it never is, the event is dropped."""
         self.answers.append((_Listening(self.listener), event))
 
+    @compiled
     def decision(self, *, atomic: bool = True) -> Decision:
         """The finished decision. `atomic`: all records or none, see `Result`."""
         return Result(self.records, self.answers, atomic and not self.may_be_split)

@@ -18,6 +18,7 @@ from collections.abc import Callable, Mapping, Sequence
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from barnabas.protocol.messages.delete_groups import DeleteGroupsResponse
@@ -72,6 +73,7 @@ _MORE_EXPIRY_SECONDS: Final = 1.0
 """The pause before more offsets expire. It keeps a log that refuses appends from making the broker busy."""
 
 
+@compiled
 class GroupCoordinator:
     """See the module's text. `new_member_id` makes a member id from a prefix. `tell` gets the events."""
 
@@ -213,6 +215,7 @@ class GroupCoordinator:
 
     # Offsets
 
+    @compiled
     def handle_offset_commit(
         self, request: OffsetCommitRequest, version: int, waiter: Waiter, now: float, now_ms: int
     ) -> Decision:
@@ -283,6 +286,7 @@ class GroupCoordinator:
 
     # Time, and the cluster's metadata
 
+    @compiled
     def next_deadline(self) -> float:
         """See `CoordinatorMachine`."""
         deadline = self._deadlines.next()
@@ -335,6 +339,7 @@ class GroupCoordinator:
 
     # Replay, loading and closing
 
+    @compiled
     def replay(self, records: Sequence[CoordinatorRecord], last_offset: int, epoch: int) -> None:
         """See `Machine`. If compaction has removed records, the offsets are too high, but their order is right."""
         log_offset = last_offset - len(records)
@@ -374,6 +379,7 @@ class GroupCoordinator:
                 self._rebalances.forget(group, member_id)
         self._rebalances.written(group)
 
+    @compiled
     def commit(self, offset: int) -> None:
         """See `Machine`. Nothing here depends on commits."""
 

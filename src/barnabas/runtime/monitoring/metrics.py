@@ -16,6 +16,7 @@ from importlib import import_module
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 
+from barnabas.compiled import compiled
 from barnabas.net.portions import in_portions
 from barnabas.runtime.environment import in_thread
 
@@ -46,6 +47,7 @@ _LINES_AT_ONCE: Final = 1000
 T = TypeVar("T")
 
 
+@compiled
 class Histogram:
     """Counts of durations in the buckets of `LATENCY_BOUNDS`. `observe` costs a fraction of a microsecond."""
 
@@ -55,6 +57,7 @@ class Histogram:
         self.buckets: Final = [0] * (len(LATENCY_BOUNDS) + 1)
         self.total = 0.0
 
+    @compiled
     def observe(self, seconds: float) -> None:
         self.buckets[bisect_left(LATENCY_BOUNDS, seconds)] += 1
         self.total += seconds
@@ -64,6 +67,7 @@ class Histogram:
         return sum(self.buckets)
 
 
+@compiled
 class ApiStatistics:
     """The counts of one API: answered requests by latency in seconds. Latency runs from the frame's arrival until the
     reply is passed on.

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from inspect import iscoroutinefunction
 from typing import Any, Final, Literal, cast
 
+from barnabas.compiled import compiled
 from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError
@@ -17,6 +18,7 @@ from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.server.rights import Rights, Subject, on_cluster
 
 
+@compiled
 class PermissionGuard:
     """Wraps handlers so that they get only the parts of a request that the sender may do. The rest is refused."""
 
@@ -42,6 +44,7 @@ class PermissionGuard:
 
         return handle_soon if iscoroutinefunction(handler) else handle
 
+    @compiled
     def _admits(self, request: Request[Any], checks: Sequence[Callable[[Request], bool]], is_for_nodes: bool) -> bool:
         """Attach the sender's rights to the request, and check them. A forwarded request's sender is not the
         connection's user.

@@ -15,6 +15,7 @@ from copy import copy
 from functools import partial
 from typing import Any, Final, Protocol, TypeAlias
 
+from barnabas.compiled import compiled
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.error_replies import error_reply, part_reply
 from barnabas.protocol.errors import ErrorCode
@@ -227,12 +228,14 @@ def sort_out(
     return allowed, {code: [*distinct.values()] for code, distinct in refused.items()}
 
 
+@compiled
 def subject_of(request: Request) -> Subject:
     """The sender's rights. Every request that reaches a need has them."""
     assert request.subject is not None
     return request.subject
 
 
+@compiled
 def asks(request: Request, action: Action) -> bool:
     """Whether the sender may perform the action. A refusal is logged, because the client asked explicitly."""
     subject = subject_of(request)

@@ -17,6 +17,7 @@ from typing import Final
 
 import msgspec
 
+from barnabas.compiled import compiled
 from barnabas.metadata.quotas import (
     CLIENT_ID,
     CONNECTION_CREATION_RATE,
@@ -32,6 +33,8 @@ from barnabas.metadata.quotas import (
 from barnabas.server.quotas.token_bucket import ForgetfulBucket, TokenBucket
 
 _FORGET_ABOVE: Final = 100
+_AS_GOOD_AS_UNLIMITED: Final = 2.0**62
+"""Bytes. A quota may be the largest long, and a burst is several times that."""
 _SHORTEST_PAUSE: Final = 0.001
 """Seconds. Answers name pauses in whole milliseconds."""
 _KEYS: Final[tuple[str, ...]] = (
@@ -110,6 +113,7 @@ class Account(msgspec.Struct, eq=False):
     edition: int
 
 
+@compiled
 class ClientQuotas:
     """The quotas that a broker applies to the data that clients send and receive, and to the work that they cause."""
 
@@ -156,6 +160,7 @@ class ClientQuotas:
         if account.worked is not None:
             account.worked.take(100 * seconds, now)
 
+    @compiled
     def produced(self, account: Account, size: int, now: float) -> float:
         """Record that a Produce request of this many bytes has arrived. Returns the seconds until the next one may."""
         bucket = account.produced
@@ -164,6 +169,7 @@ class ClientQuotas:
         bucket.take(size, now)
         return bucket.pause(now)
 
+    @compiled
     def may_consume(self, account: Account, now: float, *, has_paused: bool) -> int | None:
         """The most bytes of records for a consumer's next answer. 0: none, not even one batch. None: it has no quota.
 
@@ -175,8 +181,9 @@ class ClientQuotas:
             return None
         if bucket.pause(now) >= _SHORTEST_PAUSE + (self._burst if has_paused else 0.0):
             return 0
-        return max(int(bucket.left(now)), int(bucket.limit * self._window), 1)
+        return int(min(max(bucket.left(now), bucket.limit * self._window, 1.0), _AS_GOOD_AS_UNLIMITED))
 
+    @compiled
     def pause_after(
         self,
         account: Account,

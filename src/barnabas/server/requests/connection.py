@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 import trio
 
+from barnabas.compiled import compiled
 from barnabas.net.descriptors import SHORTAGES
 from barnabas.net.frames import FrameReader, FrameTooLarge, NoMemoryForFrame
 from barnabas.net.transport import Transport
@@ -76,6 +77,7 @@ class ConnectionContext(msgspec.Struct, frozen=True, eq=False):
     """Shared by all listeners, because a request on one can complete requests on another."""
 
 
+@compiled
 class Connection:
     """See the module's text. `run` serves it; everything else may be called from any task of the event loop."""
 
@@ -251,6 +253,7 @@ class Connection:
             else:
                 await trio.lowlevel.checkpoint()
 
+    @compiled
     def _work(self) -> bool:
         """Read and handle requests. Returns True if the socket is empty, and False to wait for anything else."""
         reader, requests, size = self._frames, _BEFORE_YIELD_REQUESTS, _BEFORE_YIELD_BYTES
@@ -283,6 +286,7 @@ class Connection:
                 return not self.closed
         return False
 
+    @compiled
     def _handle_frames(self, most: int) -> int:
         """Handle up to `most` frames, and at least one, as one piece of work. Returns their number."""
         frames, handle, outbox, pipeline = self._frames.frames, self._context.handle, self._outbox, self._pipeline
@@ -304,10 +308,12 @@ class Connection:
                     outbox.send()
         return count
 
+    @compiled
     def has_next_request(self) -> bool:
         """Whether another request has arrived already, so that `defer` may pay."""
         return bool(self._frames.frames)
 
+    @compiled
     def defer(self, step: Callable[[], None]) -> None:
         """Let a handler do `step` once for a series of requests, instead of once for each.
 
@@ -319,6 +325,7 @@ class Connection:
         else:
             step()
 
+    @compiled
     def catch_up(self) -> None:
         """Do the deferred step now, if there is one."""
         step = self._deferred
@@ -352,6 +359,7 @@ class Connection:
 
     # -- out -----------------------------------------------------------------------------------------------------
 
+    @compiled
     def complete(self, slot: Slot, parts: list[Part]) -> None:
         """Send the reply to an open request when its turn comes. No parts means that no reply is sent."""
         pipeline = self._pipeline
@@ -376,6 +384,7 @@ class Connection:
             self._writing = True
             self._context.nursery.start_soon(self._write)
 
+    @compiled
     def send_replies(self) -> None:
         """Send the replies whose turn has come."""
         if not self._writing and not self.closed:
@@ -389,6 +398,7 @@ class Connection:
         if self._paused is not None:
             self._maybe_resume()
 
+    @compiled
     def _send(self) -> None:
         """Send until nothing is left or the socket is full."""
         pipeline = self._pipeline

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeAlias, cast
 import msgspec
 import trio
 
+from barnabas.compiled import compiled
 from barnabas.net.addresses import host_of
 from barnabas.protocol import codec, framing
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
@@ -64,11 +65,13 @@ _BEFORE_LOGIN: Final = frozenset((ApiKey.API_VERSIONS, *_LOGIN))
 _SOFTWARE: Final = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?")
 
 
+@compiled
 class Request(Slot, Generic[M]):
     """One request of one connection, from its arrival to its reply."""
 
     __slots__ = ("_amendments", "api", "body", "connection", "header", "received_at", "subject", "unknown_topics")
 
+    @compiled
     def __init__(
         self, header: RequestHeader, body: M, connection: Connection, api: Api, received_at: float, size: int
     ) -> None:
@@ -104,6 +107,7 @@ class Request(Slot, Generic[M]):
         """The address of the client, without the port."""
         return host_of(self.connection.peer)
 
+    @compiled
     def reply(self, message: ResponseMessage | None) -> None:
         """Answer once, now or later, from any task of the event loop. Replies leave in the order of their requests.
 
@@ -128,6 +132,7 @@ class Request(Slot, Generic[M]):
         statistics.bytes_out += self.size
         statistics.latency.observe(connection.clock() - self.received_at)
 
+    @compiled
     def admit_same_api(self) -> None:
         """Let the connection's next request start before this one has its reply, if both are of the same API.
 
@@ -154,6 +159,7 @@ class Request(Slot, Generic[M]):
         """Close the connection without answering; `reason` is logged."""
         self.connection.close(reason)
 
+    @compiled
     def give_to(self, api: Api) -> None:
         """Pass the request to the handler of `api`, either right after it was read or after it was held back."""
         if api.is_async:
@@ -213,6 +219,7 @@ class Features(msgspec.Struct, frozen=True):
     """APIs that are served, but are left out of ApiVersions so that clients do not use them on their own."""
 
 
+@compiled
 class ApiTable:
     """The handlers of all APIs. It answers ApiVersions itself, and announces only APIs with a handler.
 
@@ -278,6 +285,7 @@ class ApiTable:
         """The served APIs by key."""
         return [self._apis[key] for key in sorted(self._apis)]
 
+    @compiled
     def handle(self, connection: Connection, frame: memoryview) -> None:
         """Decode one request and pass it to its handler.
 

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
+from barnabas.compiled import compiled
+
 
 class Sender(Protocol):
     """A connection."""
@@ -27,6 +29,7 @@ class FailedSender:
         self._close(self._error)
 
 
+@compiled
 class Outbox:
     """The connections of a node that have replies to send. While it `is_open`, they are kept back for `send`."""
 
@@ -36,6 +39,7 @@ class Outbox:
         self.is_open = False
         self.senders: dict[Sender, None] = {}
 
+    @compiled
     def add(self, sender: Sender) -> None:
         """This connection has replies. It sends them at once unless the outbox is open."""
         if self.is_open:
@@ -43,6 +47,7 @@ class Outbox:
         else:
             sender.send_replies()
 
+    @compiled
     def send(self) -> None:
         """Send the replies that were kept back."""
         senders, self.senders = self.senders, {}

@@ -18,6 +18,7 @@ from collections import deque
 from collections.abc import Sequence
 from typing import Final
 
+from barnabas.compiled import compiled
 from barnabas.net.send_queue import SendQueue
 from barnabas.protocol.errors import LocalProtocolError
 from barnabas.protocol.types import Part
@@ -26,6 +27,7 @@ MAX_IN_FLIGHT: Final = 64
 MAX_BYTES: Final = 64 * 1024 * 1024
 
 
+@compiled
 class Slot:
     """A request's place in the order of replies. `reply_parts` is None until the reply is known. No parts means no
     reply at all.
@@ -46,6 +48,7 @@ class Slot:
         return False
 
 
+@compiled
 class Pipeline:
     """See the module's text."""
 
@@ -62,6 +65,7 @@ class Pipeline:
         self._max_in_flight = max_in_flight
         self._max_bytes = max_bytes
 
+    @compiled
     def may_read(self) -> bool:
         return (
             len(self._waiting) + len(self._sending) < self._max_in_flight
@@ -69,6 +73,7 @@ class Pipeline:
             and not self.is_muted
         )
 
+    @compiled
     def may_start(self, frame: memoryview) -> bool:
         """Whether the next request may start. Its frame begins with its API key."""
         waiting = self._waiting
@@ -88,11 +93,13 @@ class Pipeline:
         """Whether the next reply is a receipt that is not known yet."""
         return bool(self._waiting) and self._waiting[0].is_receipt
 
+    @compiled
     def open(self, slot: Slot) -> None:
         """A request arrived."""
         self._waiting.append(slot)
         self._bytes += slot.size
 
+    @compiled
     def complete(self, slot: Slot, reply: Sequence[Part]) -> bool:
         """Set the reply to a request (empty if no reply is wanted). Returns whether something can be sent now."""
         if slot.reply_parts is not None:
@@ -110,6 +117,7 @@ class Pipeline:
                 self._bytes -= size
         return self.queue.size > 0
 
+    @compiled
     def complete_alone(self, slot: Slot, reply: Sequence[Part]) -> bool:
         """In place of `complete`, if no other request is open. Returns whether that is so. The shell then sends the
         reply itself, and calls `keep_rest` unless the socket takes it all.
@@ -137,6 +145,7 @@ class Pipeline:
         self._sending.clear()
         self._bytes = 0
 
+    @compiled
     def sent(self, count: int) -> None:
         """The socket took the first `count` bytes of the queue."""
         self.queue.sent(count)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from barnabas.compiled import compiled
 from barnabas.protocol import framing
 from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.api_keys import ApiKey
@@ -54,6 +55,7 @@ class Charged(Protocol):
     def connection(self) -> Connection: ...
 
 
+@compiled
 def account_of(request: Charged, quotas: ClientQuotas) -> Account:
     """The sender's quotas. They are looked up again after a new limit, a new login or another client id."""
     connection, client_id = request.connection, request.header.client_id
@@ -63,6 +65,7 @@ def account_of(request: Charged, quotas: ClientQuotas) -> Account:
     return account
 
 
+@compiled
 def throttled(request: Charged, quotas: ClientQuotas, message: ResponseMessage | None, parts: list[Part]) -> list[Part]:
     """The encoded answer, which says how long the client must pause if it has used too much."""
     connection, key = request.connection, request.header.api_key
@@ -84,6 +87,7 @@ def throttled(request: Charged, quotas: ClientQuotas, message: ResponseMessage |
     return framing.encode_response(request.header.correlation_id, message, request.header.api_version)
 
 
+@compiled
 def _consumed(message: Any, parts: list[Part]) -> int:
     """An answer without records is free. Otherwise consumers that wait for their quota would use it up by asking."""
     for topic in message.responses:
@@ -101,6 +105,7 @@ def consumer_quota(request: Charged) -> Callable[[], int | None] | None:
     return lambda: quotas.may_consume(account_of(request, quotas), connection.clock(), has_paused=connection.has_paused)
 
 
+@compiled
 def count_arrival(request: Charged, quotas: ClientQuotas) -> bool:
     """Charge a producer for its request. If that was too much, read no more of its requests for now.
 
@@ -124,6 +129,7 @@ def count_work(request: Charged, quotas: ClientQuotas, started: float) -> None:
     quotas.worked(account_of(request, quotas), now - started, now)
 
 
+@compiled
 def _is_from_node(request: Charged) -> bool:
     """Whether the request is the cluster's own work, which has no quotas."""
     body, key = request.body, request.header.api_key

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, iter_batches
 from barnabas.storage.disk.disk import Buffer
@@ -12,6 +13,7 @@ class UnexpectedOffset(RemoteProtocolError):
     """A batch begins before the end of the log, or of the batch before it."""
 
 
+@compiled
 def batches_to_append(
     records: Buffer, end_offset: int, *, empty: bool, leader_epoch: int | None, verify: bool
 ) -> list[RecordBatch]:
@@ -36,6 +38,7 @@ def batches_to_append(
     return good
 
 
+@compiled
 def runs(batches: list[RecordBatch], segment_bytes: int) -> list[tuple[list[RecordBatch], int, int]]:
     """Cut into runs that each fit into one segment, each with its size and its largest timestamp. A batch that is too
     large is a run by itself.

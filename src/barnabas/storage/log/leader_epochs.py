@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 
+from barnabas.compiled import compiled
 from barnabas.storage.disk.checkpoint import CorruptCheckpoint, format_checkpoint, parse_checkpoint
 from barnabas.storage.disk.disk import Disk, read_replaceable
 
@@ -17,6 +18,7 @@ UNDEFINED_EPOCH = -1
 UNDEFINED_OFFSET = -1
 
 
+@compiled
 class LeaderEpochs:
     """The epochs of one log, oldest first. `dirty`: the file is out of date."""
 

@@ -26,6 +26,7 @@ from typing import Final, NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
+from barnabas.compiled import WideInt, compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
 from barnabas.storage.config import LogConfig
@@ -80,6 +81,7 @@ class MissingSegment(WireError):
     """A segment in the middle of a log was cut or damaged while the log was open."""
 
 
+@compiled
 class PartitionLog:
     """The log of one partition. `recovery.open_log` makes it."""
 
@@ -414,6 +416,7 @@ class PartitionLog:
 
     # Appending
 
+    @compiled
     def append_checked(self, batches: Sequence[RecordBatch], leader_epoch: int, now_ms: int) -> None:
         """Give batches their offsets, and append them with one write. They have passed the checks of `producers`.
 
@@ -438,6 +441,7 @@ class PartitionLog:
             self.roll(now_ms)
         self._write(views, batches)
 
+    @compiled
     def append_as_follower(
         self, records: Buffer, now_ms: int, *, leader_epoch: int | None = None, verify: bool = True
     ) -> int:
@@ -453,6 +457,7 @@ class PartitionLog:
         good = batches_to_append(records, end_offset, empty=empty, leader_epoch=leader_epoch, verify=verify)
         return self.append_copied(records, good, now_ms) if good else 0
 
+    @compiled
     def append_copied(self, records: Buffer, good: list[RecordBatch], now_ms: int) -> int:
         """Append checked batches with their offsets and epochs. They are the first ones in `records`. Returns their
         size.
@@ -478,6 +483,7 @@ class PartitionLog:
             )
         self._new_files = True
 
+    @compiled
     def _append_run(self, run: list[RecordBatch], data: memoryview, latest: int, now_ms: int) -> None:
         last_offset = run[-1].base_offset + run[-1].last_offset_delta
         if self._must_roll(run[0], len(data), last_offset, latest, now_ms):
@@ -486,6 +492,7 @@ class PartitionLog:
         self._write((data,), run)
         self._segments[-1].gap_index.write()
 
+    @compiled
     def _must_roll(self, first: RecordBatch, size: int, last_offset: int, latest: int, now_ms: int) -> bool:
         """Whether batches of `size` bytes, whose largest timestamp is `latest`, need a new segment."""
         if not self._segments:
@@ -494,18 +501,14 @@ class PartitionLog:
         bounds = active.bounds
         if bounds is None or bounds.config is not self.config:
             bounds = active.bounds = active.append_bounds(self.config)
+        is_late = latest > bounds.timestamp
         if not active.size:
             self._first_write_ms = now_ms
         elif first.is_transactional or first.is_control:
-            latest = self._time_in_transaction(active, first, latest, now_ms)
-        return (
-            active.size + size > bounds.size
-            or last_offset > bounds.offset
-            or latest > bounds.timestamp
-            or now_ms > bounds.clock_ms
-        )
+            is_late = self._time_in_transaction(active, first, latest, now_ms) > bounds.timestamp
+        return is_late or active.size + size > bounds.size or last_offset > bounds.offset or now_ms > bounds.clock_ms
 
-    def _time_in_transaction(self, active: Segment, first: RecordBatch, latest: int, now_ms: int) -> int:
+    def _time_in_transaction(self, active: Segment, first: RecordBatch, latest: int, now_ms: int) -> WideInt:
         """Timestamps end no segment at a marker, nor in its first minutes, so a transaction stays with its marker.
 
         The marker has the clock's time. Retention then counts from the commit, even if the records are a month old.
@@ -519,6 +522,7 @@ class PartitionLog:
         # The age stands in for the markers' clock, where the records' timestamps stand still.
         return max(latest, active.read_first_timestamp() + age)
 
+    @compiled
     def _write(self, data: Sequence[memoryview], batches: Sequence[RecordBatch]) -> None:
         """Write the batches' bytes, and then update everything that depends on them."""
         assert not self.is_changing
@@ -597,6 +601,7 @@ class PartitionLog:
 
     # Reading
 
+    @compiled
     def locate(
         self, offset: int, max_bytes: int, limit_offset: int, min_one_batch: bool = True, *, waits: bool = True
     ) -> LogSlice | None:
@@ -660,6 +665,7 @@ class PartitionLog:
             self.note_damage(Damage(f"there is {gap}"))
             raise MissingSegment(ErrorCode.KAFKA_STORAGE_ERROR, f"{self.topic}-{self.partition} has {gap}")
 
+    @compiled
     def aborted_transactions(self, offset: int, records: LogSlice, *, waits: bool = True) -> list[AbortedTransaction]:
         """The aborted transactions that may have records in `records`, the result of `locate(offset)`. There may be
         others too. For `waits` see `locate`.

@@ -26,6 +26,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records import loops, lz4_framing
 from barnabas.protocol.records.batch import (
@@ -152,6 +153,7 @@ class ProduceRules:
         )
 
 
+@compiled
 def only_batch(records: memoryview, version: int = _LATEST_VERSION) -> RecordBatch:
     """The batch in `records`. WireError if they are not exactly one complete batch of magic 2. This does not depend on
     the partition.
@@ -171,6 +173,7 @@ def only_batch(records: memoryview, version: int = _LATEST_VERSION) -> RecordBat
     return batch
 
 
+@compiled
 def validate_batch(batch: RecordBatch, config: ProduceRules, now_ms: int, budget: int = MAX_LONG) -> RecordBatch:
     """Check the batch from `only_batch`, so that it can get its offset and be appended. WireError if the partition must
     refuse it.
@@ -218,6 +221,7 @@ def _batch_at(records: memoryview, position: int) -> bool:
     return LOG_OVERHEAD + length <= left
 
 
+@compiled
 def _check_header(batch: RecordBatch, config: ProduceRules) -> None:
     """Refuse errors that the header shows, in Kafka's order."""
     if batch.base_offset:
@@ -287,13 +291,15 @@ def _first_record_looks_right(batch: RecordBatch) -> bool:
     return length == room if batch.records_count == 1 else length <= room
 
 
+@compiled
 def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget: int) -> RecordBatch:
     """Check every record. Then correct the header, or build the batch again if its codec or offsets differ."""
     codec = batch.attributes & COMPRESSION_MASK
     if config.log_append_time or batch.log_append_time:
         earliest, latest = _MIN_LONG, MAX_LONG
     else:
-        earliest, latest = now_ms - config.timestamp_before_max_ms, now_ms + config.timestamp_after_max_ms
+        earliest = now_ms - config.timestamp_before_max_ms
+        latest = now_ms + min(config.timestamp_after_max_ms, MAX_LONG - now_ms)
     try:
         max_timestamp, max_length, in_order, keyless, untimely = loops.check(
             b"" if codec else batch.view[BATCH_OVERHEAD:],
@@ -301,7 +307,7 @@ def _read_records(batch: RecordBatch, config: ProduceRules, now_ms: int, budget:
             batch.records_count,
             batch.base_timestamp,
             earliest,
-            latest if latest < MAX_LONG else MAX_LONG,
+            latest,
             config.compacted,
         )
         if codec and max_length > (limit := config.max_decompressed_record_bytes):

@@ -11,7 +11,10 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable
 
+from barnabas.compiled import compiled
 
+
+@compiled
 class UnstableOffsets:
     """See the module's text. Transactions begin in the order of their offsets."""
 

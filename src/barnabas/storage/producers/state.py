@@ -38,6 +38,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import astuple, replace
 
+from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import (
     NO_PRODUCER_EPOCH,
@@ -119,6 +120,7 @@ class ProducerState(msgspec.Struct, frozen=True, gc=False):
     def last_sequence(self) -> int:
         return self.batches[-1].last_sequence if self.batches else -1
 
+    @compiled
     def find(self, batch: RecordBatch) -> BatchMetadata | None:
         """The remembered batch that this one repeats, if there is one."""
         if batch.producer_epoch == self.epoch:
@@ -181,6 +183,7 @@ class FrozenProducers(msgspec.Struct, frozen=True):
                 pause()
 
 
+@compiled
 class ProducerStates:
     """The producers of one log, as of `end_offset`."""
 
@@ -214,6 +217,7 @@ class ProducerStates:
 
     # Checking
 
+    @compiled
     def check(self, batch: RecordBatch, *, sequenced: bool = True) -> BatchMetadata | None:
         """The remembered batch that `batch` repeats, or None if a leader may append it. Raises WireError if it must
         not.
@@ -306,6 +310,7 @@ class ProducerStates:
 
     # Replaying
 
+    @compiled
     def replay(self, batch: RecordBatch) -> CompletedTransaction | None:
         """Add a batch from the log, whose offsets are final. Returns the transaction that it ends, if it ends one.
 
@@ -443,6 +448,7 @@ def _old_epoch(state: ProducerState, batch: RecordBatch) -> WireError:
     )
 
 
+@compiled
 def _follows(state: ProducerState, batch: RecordBatch) -> bool:
     """Whether this is the producer's next batch, which may begin a new epoch."""
     if batch.producer_epoch != state.epoch or not state.batches:

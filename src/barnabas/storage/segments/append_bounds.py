@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import msgspec
 
+from barnabas.compiled import compiled
 from barnabas.storage.config import LogConfig
 
 
-class AppendBounds(msgspec.Struct, frozen=True, gc=False):
+@compiled
+class AppendBounds(msgspec.Struct, frozen=True, eq=False, gc=False):
     """An append that would exceed `size`, `offset`, `timestamp` or `clock_ms` needs a new segment.
 
     `Segment.append_bounds` makes them, and the segment drops them when it changes anything that they depend on.

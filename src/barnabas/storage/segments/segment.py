@@ -15,6 +15,7 @@ from functools import partial
 from threading import Lock
 from typing import Final
 
+from barnabas.compiled import compiled
 from barnabas.protocol.records.batch import NO_TIMESTAMP, RecordBatch
 from barnabas.protocol.records.crc32c import crc32c
 from barnabas.storage.config import MAX_LONG, LogConfig
@@ -48,6 +49,7 @@ def segment_name(directory: str, base_offset: int) -> str:
     return f"{directory}/{base_offset:020d}"
 
 
+@compiled
 class Segment:
     """One segment's files, with what is known about them. `size` is the valid length of the log file in bytes."""
 
@@ -140,6 +142,7 @@ class Segment:
     def log_path(self) -> str:
         return self.name + LOG_SUFFIX + self.suffix
 
+    @compiled
     def file(self) -> File:
         """The log file, opened if needed. It stays open while a reader has it."""
         self.used = True
@@ -265,6 +268,7 @@ class Segment:
         jitter_ms = min(config.segment_jitter_ms, config.max_segment_ms)
         return crc32c(self.name.encode()) % jitter_ms if jitter_ms else 0
 
+    @compiled
     def note(self, size: int, last_offset: int, max_timestamp: int) -> None:
         """A batch was written at `self.size`: count it, and add it to the index if it is time."""
         position = self.size

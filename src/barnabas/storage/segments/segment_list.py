@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from barnabas.compiled import compiled
 from barnabas.storage.disk.disk import LogSlice
 from barnabas.storage.disk.markers import NEWEST, Markers
 from barnabas.storage.segments.segment import Segment
@@ -52,6 +53,7 @@ class SegmentList(list[Segment]):
                 return Place(number, found.position, found.size)
         return None
 
+    @compiled
     def has_aborts_from(self, offset: int) -> bool:
         """Whether a transaction was aborted in the segment with `offset`, or in a later one. Reads no file."""
         for segment in reversed(self):

@@ -6,10 +6,13 @@ from array import array
 from bisect import bisect_right
 from typing import Final
 
+from barnabas.compiled import compiled
+
 _TAIL_BATCHES: Final = 1024
 _MOST_BATCHES: Final = 2 * _TAIL_BATCHES
 
 
+@compiled
 class Tail:
     """The ends of the latest batches of a segment: the offset and the position after each, both ascending.
 
@@ -22,6 +25,7 @@ class Tail:
         self.offsets = array("q", (offset,))
         self.positions = array("q", (position,))
 
+    @compiled
     def add(self, next_offset: int, end_position: int) -> None:
         """A batch was appended."""
         self.offsets.append(next_offset)
@@ -40,6 +44,7 @@ class Tail:
         """
         return self.positions[bisect_right(self.offsets, offset) - 1]
 
+    @compiled
     def span(self, offset: int, limit_offset: int) -> tuple[int, int, int] | None:
         """The batches from the one with `offset` on that end below `limit_offset`: their position, the end of the first
         one, and the end of all. None if there are none, or if `offset` is too old.

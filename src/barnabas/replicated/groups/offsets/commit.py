@@ -11,6 +11,7 @@ from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import Final
 
+from barnabas.compiled import compiled
 from barnabas.metadata.topics import PartitionImage, TopicsImage
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
@@ -32,6 +33,7 @@ _TopicAnswer = OffsetCommitResponse.OffsetCommitResponseTopic
 _Answer = OffsetCommitResponse.OffsetCommitResponsePartition
 
 
+@compiled
 def check_commit(request: OffsetCommitRequest, group: Group | None, version: int) -> CheckPartition | None:
     """Check that the client may commit."""
     generation = request.generation_id_or_member_epoch
@@ -43,6 +45,7 @@ def check_commit(request: OffsetCommitRequest, group: Group | None, version: int
     return None
 
 
+@compiled
 def commit(
     request: OffsetCommitRequest,
     check: CheckPartition | None,
@@ -54,7 +57,7 @@ def commit(
     """Write an offset for each partition, unless its metadata is too large."""
     group_id, now_ms, max_size = request.group_id, draft.now_ms, config.max_metadata_size
     retention = request.retention_time_ms
-    expire_ms = -1 if retention == _DEFAULT_RETENTION else min(now_ms + retention, _LAST_MS)
+    expire_ms = -1 if retention == _DEFAULT_RETENTION else now_ms + min(retention, _LAST_MS - now_ms)
     records, response = draft.records, OffsetCommitResponse()
     for topic in request.topics:
         name, topic_id = topic.name, topic.topic_id
@@ -83,6 +86,7 @@ def commit(
     return draft.decision()
 
 
+@compiled
 def _cut_epoch(partition: PartitionImage | None) -> int:
     return partition.cut_epoch if partition is not None and partition.cuts else 0
 

@@ -18,6 +18,7 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
+from barnabas.compiled import compiled
 from barnabas.protocol.messages.offset_commit_value import OffsetCommitValue
 from barnabas.replicated.records import NO_PRODUCER, Record, TransactionEnd
 
@@ -35,6 +36,7 @@ PartitionKey: TypeAlias = tuple[str, str, int]
 """Group, topic, partition."""
 
 
+@compiled
 class GroupOffsets:
     """The offsets of one group. Times are wall clock, ms."""
 
@@ -57,6 +59,7 @@ class GroupOffsets:
         partitions = self.topics.get(topic)
         return None if partitions is None else partitions.get(partition)
 
+    @compiled
     def note_times(self, value: OffsetCommitValue) -> None:
         """Lower the bounds to these times if needed."""
         if value.commit_timestamp < self._oldest_ms:
@@ -77,6 +80,7 @@ class GroupOffsets:
                 self.note_times(committed.value)
 
 
+@compiled
 class Offsets:
     """See the module's text."""
 
@@ -138,6 +142,7 @@ class Offsets:
 
     # Replay
 
+    @compiled
     def replay(self, record: Record, log_offset: int) -> None:
         """Replay the record of an offset (its key is an OffsetCommitKey)."""
         key: Any = record.key
@@ -166,6 +171,7 @@ class Offsets:
             self._no_longer_pending(group_id, topic, partition, end.producer_id)
         return {group_id for group_id, _, _ in transaction}
 
+    @compiled
     def _put(self, group_id: str, topic: str, partition: int, committed: Committed) -> None:
         group = self._groups.get(group_id)
         if group is None:

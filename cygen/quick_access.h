@@ -1,0 +1,101 @@
+/* Three things that the interpreter does quickly, and that Cython does slowly with the stable ABI of Python 3.11.
+ * Without them the compiled form gains little. This file changes Cython's macros, so pyproject.toml pins its release. */
+
+#include <structmember.h>
+
+/* 1. Calls without a tuple and a dict. Python 3.11 has these functions, and 3.12 made them stable as they were. */
+
+#ifndef PY_VECTORCALL_ARGUMENTS_OFFSET
+#define PY_VECTORCALL_ARGUMENTS_OFFSET ((size_t)1 << (8 * sizeof(size_t) - 1))
+#endif
+PyAPI_FUNC(PyObject *) PyObject_Vectorcall(PyObject *, PyObject *const *, size_t, PyObject *);
+PyAPI_FUNC(PyObject *) PyObject_VectorcallMethod(PyObject *, PyObject *const *, size_t, PyObject *);
+
+#undef CYTHON_VECTORCALL
+#undef __Pyx_METH_FASTCALL
+#undef __Pyx_PyCFunction_FastCall
+#undef __Pyx_PyCFunction_FastCallWithKeywords
+#undef __Pyx_PY_VECTORCALL_ARGUMENTS_OFFSET
+#undef __Pyx_PyVectorcall_NARGS
+#define CYTHON_VECTORCALL 1
+#define __Pyx_METH_FASTCALL METH_FASTCALL
+#define __Pyx_PyCFunction_FastCall __Pyx_PyCFunctionFast
+#define __Pyx_PyCFunction_FastCallWithKeywords __Pyx_PyCFunctionFastWithKeywords
+#define __Pyx_PY_VECTORCALL_ARGUMENTS_OFFSET PY_VECTORCALL_ARGUMENTS_OFFSET
+#define __Pyx_PyVectorcall_NARGS(count) ((Py_ssize_t)((size_t)(count) & ~PY_VECTORCALL_ARGUMENTS_OFFSET))
+
+/* 2. Counting references without a call, as the stable ABI of 3.11 allows. Later Pythons mark immortal objects with
+ * huge counts, which only they may change. They also get each object's last reference. */
+
+#define LARGEST_USUAL_COUNT 0x3FFFFFF0u
+
+static inline void hold(PyObject *object) {
+    if ((uint32_t)object->ob_refcnt < LARGEST_USUAL_COUNT) object->ob_refcnt++;
+    else Py_IncRef(object);
+}
+
+static inline void drop(PyObject *object) {
+    if ((uint32_t)object->ob_refcnt - 2 < LARGEST_USUAL_COUNT) object->ob_refcnt--;
+    else Py_DecRef(object);
+}
+
+#undef Py_INCREF
+#undef Py_DECREF
+#undef Py_XINCREF
+#undef Py_XDECREF
+#define Py_INCREF(object) hold((PyObject *)(object))
+#define Py_DECREF(object) drop((PyObject *)(object))
+#define Py_XINCREF(object) ({ PyObject *held = (PyObject *)(object); if (held) hold(held); })
+#define Py_XDECREF(object) ({ PyObject *dropped = (PyObject *)(object); if (dropped) drop(dropped); })
+
+/* 3. Attributes. Each place in the code remembers where the class that it saw last keeps the slot with its name, as the
+ * interpreter does. Messages, other structs and classes with __slots__ have slots. */
+
+typedef struct {
+    PyTypeObject *type;
+    PyObject *name;
+    Py_ssize_t offset; /* 0: the attribute is no slot */
+} Site;
+
+/* The beginning of a slot's descriptor. It has had this layout since Python 3.3. */
+typedef struct {
+    PyObject_HEAD
+    PyObject *type, *name, *qualified_name;
+    PyMemberDef *member;
+} SlotDescriptor;
+
+static void learn(Site *site, PyTypeObject *type, PyObject *name, int hook, void *usual_hook) {
+    PyObject *found = PyType_GetSlot(type, hook) == usual_hook ? PyObject_GetAttr((PyObject *)type, name) : NULL;
+    PyMemberDef *member = found && Py_IS_TYPE(found, &PyMemberDescr_Type) ? ((SlotDescriptor *)found)->member : NULL;
+    PyTypeObject *before = site->type;
+    Py_INCREF((PyObject *)type); /* no other class may get its address */
+    *site = (Site){type, name, member && member->type == T_OBJECT_EX && !member->flags ? member->offset : 0};
+    PyErr_Clear();
+    Py_XDECREF(found);
+    Py_XDECREF((PyObject *)before);
+}
+
+static inline PyObject **slot_of(Site *site, PyObject *object, PyObject *name, int hook, void *usual_hook) {
+    if (site->type != Py_TYPE(object) || site->name != name) learn(site, Py_TYPE(object), name, hook, usual_hook);
+    return site->offset ? (PyObject **)((char *)object + site->offset) : NULL;
+}
+
+static PyObject *get_attribute(Site *site, PyObject *object, PyObject *name) {
+    PyObject **slot = slot_of(site, object, name, Py_tp_getattro, (void *)PyObject_GenericGetAttr);
+    if (!slot || !*slot) return PyObject_GetAttr(object, name);
+    Py_INCREF(*slot);
+    return *slot;
+}
+
+static int set_attribute(Site *site, PyObject *object, PyObject *name, PyObject *value) {
+    PyObject **slot = slot_of(site, object, name, Py_tp_setattro, (void *)PyObject_GenericSetAttr);
+    if (!slot || !value) return PyObject_SetAttr(object, name, value);
+    PyObject *before = *slot;
+    Py_INCREF(value);
+    *slot = value;
+    Py_XDECREF(before);
+    return 0;
+}
+
+#define PyObject_GetAttr(object, name) ({ static Site site; get_attribute(&site, object, name); })
+#define PyObject_SetAttr(object, name, value) ({ static Site site; set_attribute(&site, object, name, value); })
