@@ -12,6 +12,7 @@ from typing import Protocol, TypeVar
 
 import trio
 
+from barnabas.compiled import compiled
 from barnabas.net import polling
 from barnabas.runtime.environment import Threads, in_thread
 from barnabas.runtime.steps import start_steps, take_steps
@@ -46,6 +47,7 @@ class Background(Protocol):
         ...
 
 
+@compiled
 class EventLoopBackground:
     """Background work on trio; `nursery` holds a task for each piece of work in a thread."""
 
@@ -62,6 +64,7 @@ class EventLoopBackground:
         """Allow this many pieces of work to run in threads at the same time."""
         self._limiter.total_tokens = at_once
 
+    @compiled
     def soon(self, call: Callable[[], None]) -> None:
         self._calls.append(call)
         if self._poller is not None and self._poller.is_serving and self._parked is not None:
@@ -69,6 +72,7 @@ class EventLoopBackground:
         else:
             self._wake()
 
+    @compiled
     def _make_calls(self) -> None:
         try:
             while self._calls and self._failure is None:

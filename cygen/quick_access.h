@@ -1,6 +1,7 @@
 /* Three things that the interpreter does quickly, and that Cython does slowly with the stable ABI of Python 3.11.
  * Without them the compiled form gains little. This file changes Cython's macros, so pyproject.toml pins its release. */
 
+#include <stdbool.h>
 #include <structmember.h>
 
 /* 1. Calls without a tuple and a dict. Python 3.11 has these functions, and 3.12 made them stable as they were. */
@@ -29,12 +30,12 @@ PyAPI_FUNC(PyObject *) PyObject_VectorcallMethod(PyObject *, PyObject *const *, 
 
 #define LARGEST_USUAL_COUNT 0x3FFFFFF0u
 
-static inline void hold(PyObject *object) {
+static inline __attribute__((always_inline)) void hold(PyObject *object) {
     if ((uint32_t)object->ob_refcnt < LARGEST_USUAL_COUNT) object->ob_refcnt++;
     else Py_IncRef(object);
 }
 
-static inline void drop(PyObject *object) {
+static inline __attribute__((always_inline)) void drop(PyObject *object) {
     if ((uint32_t)object->ob_refcnt - 2 < LARGEST_USUAL_COUNT) object->ob_refcnt--;
     else Py_DecRef(object);
 }
@@ -51,33 +52,44 @@ static inline void drop(PyObject *object) {
 /* 3. Attributes. Each place in the code remembers where the class that it saw last keeps the slot with its name, as the
  * interpreter does. Messages, other structs and classes with __slots__ have slots. */
 
+#define MOST_LESSONS 16 /* a place that sees many classes would spend its time on learning */
+
 typedef struct {
-    PyTypeObject *type;
-    PyObject *name;
-    Py_ssize_t offset; /* 0: the attribute is no slot */
+    PyObject *type, *name; /* held, so that no other object gets their addresses */
+    int offset, lessons;   /* the offset is 0 if the attribute is no slot */
 } Site;
 
-/* The beginning of a slot's descriptor. It has had this layout since Python 3.3. */
-typedef struct {
-    PyObject_HEAD
-    PyObject *type, *name, *qualified_name;
-    PyMemberDef *member;
-} SlotDescriptor;
-
-static void learn(Site *site, PyTypeObject *type, PyObject *name, int hook, void *usual_hook) {
-    PyObject *found = PyType_GetSlot(type, hook) == usual_hook ? PyObject_GetAttr((PyObject *)type, name) : NULL;
-    PyMemberDef *member = found && Py_IS_TYPE(found, &PyMemberDescr_Type) ? ((SlotDescriptor *)found)->member : NULL;
-    PyTypeObject *before = site->type;
-    Py_INCREF((PyObject *)type); /* no other class may get its address */
-    *site = (Site){type, name, member && member->type == T_OBJECT_EX && !member->flags ? member->offset : 0};
-    PyErr_Clear();
+static int offset_of_slot(PyObject *type, PyObject *name) {
+    PyObject *found = PyObject_GetAttr(type, name);
+    PyObject *owner = found && Py_IS_TYPE(found, &PyMemberDescr_Type) ? PyObject_GetAttrString(found, "__objclass__") : NULL;
+    bool is_ours = owner && PyType_IsSubtype((PyTypeObject *)type, (PyTypeObject *)owner);
+    int offset = 0;
+    for (PyMemberDef *each = is_ours ? PyType_GetSlot((PyTypeObject *)owner, Py_tp_members) : NULL; each && each->name; each++)
+        if (each->type == T_OBJECT_EX && !each->flags && !PyUnicode_CompareWithASCIIString(name, each->name))
+            offset = (int)each->offset;
     Py_XDECREF(found);
-    Py_XDECREF((PyObject *)before);
+    Py_XDECREF(owner);
+    return offset;
+}
+
+/* Cython also looks up attributes while it handles an exception, which must stay as it is. */
+static void learn(Site *site, PyObject *object, PyObject *name, int hook, void *usual_hook) {
+    PyObject *type = (PyObject *)Py_TYPE(object), *kind, *error, *traceback;
+    PyErr_Fetch(&kind, &error, &traceback);
+    bool is_usual = PyType_GetSlot(Py_TYPE(object), hook) == usual_hook && PyUnicode_Check(name);
+    int offset = is_usual ? offset_of_slot(type, name) : 0;
+    Site before = *site;
+    *site = (Site){Py_NewRef(type), Py_NewRef(name), offset, before.lessons + 1};
+    Py_XDECREF(before.type);
+    Py_XDECREF(before.name);
+    PyErr_Restore(kind, error, traceback);
 }
 
 static inline PyObject **slot_of(Site *site, PyObject *object, PyObject *name, int hook, void *usual_hook) {
-    if (site->type != Py_TYPE(object) || site->name != name) learn(site, Py_TYPE(object), name, hook, usual_hook);
-    return site->offset ? (PyObject **)((char *)object + site->offset) : NULL;
+    if (site->type == (PyObject *)Py_TYPE(object) && site->name == name)
+        return site->offset ? (PyObject **)((char *)object + site->offset) : NULL;
+    if (site->lessons < MOST_LESSONS) learn(site, object, name, hook, usual_hook);
+    return NULL;
 }
 
 static PyObject *get_attribute(Site *site, PyObject *object, PyObject *name) {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from copy import deepcopy
 from pathlib import Path
 from typing import Final
@@ -106,8 +107,10 @@ def _line_numbers(tree: ast.AST) -> list[int]:
 def _compiled_bases(cls: Definition) -> str:
     marked = [base.name for base in bases_of(cls) if is_marked(base.node)]
     harmless = [base for base in map(ast.unparse, cls.bases) if base.startswith(("Generic[", "msgspec.Struct"))]
-    if len(marked) + len(harmless) < len(cls.bases) or any(getattr(each, "name", "") == "__del__" for each in cls.body):
-        raise SyntaxError(f"{cls.module.path}: {cls.name} would lose a base or its finalizer")
+    if len(marked) + len(harmless) < len(cls.bases):
+        raise SyntaxError(f"{cls.module.path}: {cls.name} has a base that is not compiled")
+    if found := re.search(r"\bsuper\(\)|def __del__|@cached_property", ast.unparse(cls.node)):
+        raise SyntaxError(f"{cls.module.path}: {found[0]} does not work in the compiled class {cls.name}")
     if cls.is_struct and "eq=False" not in map(ast.unparse, getattr(cls.node, "keywords", ())):
         raise SyntaxError(f"{cls.module.path}: a compiled struct equals only itself, so {cls.name} needs eq=False")
     return ", ".join(marked)

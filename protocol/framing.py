@@ -79,6 +79,7 @@ def decode_request_header(frame: Buffer) -> tuple[RequestHeader, int]:
     return RequestHeader(key, version, correlation_id, client_id), offset
 
 
+@compiled
 def decode_response_header(api_key: int, version: int, frame: Buffer) -> tuple[int, int]:
     """The correlation id of a response to a request of this API and version, and the offset of its body."""
     has_tags = version >= _RESPONSE_TAGS_FROM[api_key]
@@ -91,6 +92,7 @@ def decode_response_header(api_key: int, version: int, frame: Buffer) -> tuple[i
     return correlation_id, _skip_tags(frame, _INT32.size, "ResponseHeader") if has_tags else _INT32.size
 
 
+@compiled
 def encode_request(correlation_id: int, client_id: str | None, message: RequestMessage, version: int) -> list[Part]:
     """The whole frame of a request, its length included, in parts. See `codec.encode_frame`."""
     client = b"" if client_id is None else client_id.encode("utf-8", "replace")

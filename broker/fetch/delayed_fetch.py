@@ -489,6 +489,7 @@ class PendingFetch:
             reply(response)
 
 
+@compiled
 def _may_be_cut(records: LogSlice, room: int) -> bool:
     """Only the limit cuts a batch of the local log. A range of the bucket may end anywhere."""
     return records.size >= room or isinstance(records, RemoteRecords)

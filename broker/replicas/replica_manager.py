@@ -213,6 +213,7 @@ class ReplicaManager:
         state = topics.partition(*partition.key) if topics.moving else None
         return 0 if state is None or replica_id not in state.adding_replicas else state.balancer_rate
 
+    @compiled
     def may_replicate(self, partition: Partition, size: int) -> bool:
         """Whether a follower may write this many bytes. One that is still moving here must leave more room."""
         topics, me = self.metadata.image.topics, self.config.broker_id
@@ -292,6 +293,7 @@ class ReplicaManager:
 
     # The ISR
 
+    @compiled
     def isr_eligible_epoch(self, broker_id: int) -> int | None:
         """See `BrokerStates`."""
         broker = self.metadata.image.cluster.brokers.get(broker_id)

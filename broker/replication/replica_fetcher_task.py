@@ -461,6 +461,7 @@ class LeaderFetcher:
             if (pause := throttle.pause(now)) > 0:
                 self._core.pause(partition.key, now + pause)
 
+    @compiled
     def _hold_back(self) -> None:
         """Leave out partitions whose throttle still allows nothing."""
         if self.in_sync:

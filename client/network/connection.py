@@ -17,6 +17,7 @@ from barnabas.client.errors import AuthenticationFailed
 from barnabas.client.network.connection_core import ConnectionCore, OpenRequest
 from barnabas.client.network.login_network import LoginNetwork
 from barnabas.client.network.traffic import Traffic
+from barnabas.compiled import compiled
 from barnabas.net.addresses import host_port_text
 from barnabas.net.frames import FrameReader, FrameTooLarge
 from barnabas.net.send_queue import SendQueue
@@ -73,11 +74,13 @@ class RequestTimedOut(ConnectionLost):
     """A request got no answer in time. The connection was closed, because the node hangs or is gone."""
 
 
+@compiled
 class Reply:
     """A request that was sent. `await reply.wait()` returns its response. Only one task may call it, once."""
 
     __slots__ = ("_callback", "_result", "_task", "due", "request", "sent_at")
 
+    @compiled
     def __init__(self, request: OpenRequest, sent_at: float, due: float) -> None:
         self.due: Final = due
         self.request: Final = request
@@ -102,6 +105,7 @@ class Reply:
             raise result
         return result
 
+    @compiled
     def then(self, callback: Callable[[ResponseMessage | ConnectionLost], None]) -> None:
         """In place of `wait`, which needs a task: call this with the result. It must not raise."""
         if self._result is None:
@@ -109,6 +113,7 @@ class Reply:
         else:
             callback(self._result)
 
+    @compiled
     def finish(self, result: ResponseMessage | ConnectionLost) -> None:
         """Called by the connection with the result."""
         self._result = result
@@ -123,6 +128,7 @@ class Reply:
         return trio.lowlevel.Abort.SUCCEEDED
 
 
+@compiled
 class ClientConnection:
     """See the module's text. Made by `connect`."""
 
@@ -206,6 +212,7 @@ class ClientConnection:
         """
         return await self.send(message, version, request_timeout=request_timeout).wait()
 
+    @compiled
     def send(
         self, message: RequestMessage, version: int | None = None, *, request_timeout: float | None = None
     ) -> Reply:
@@ -343,6 +350,7 @@ class ClientConnection:
                 await self._transport.serve(self._work)
             await trio.lowlevel.checkpoint()
 
+    @compiled
     def _work(self) -> bool:
         """Read and pass on responses. Returns True if the socket is empty, and False to let other tasks run first."""
         frames, transport, core, replies = self._frames, self._transport, self._core, self._replies
@@ -381,6 +389,7 @@ class ClientConnection:
 
     # -- out -----------------------------------------------------------------------------------------------------
 
+    @compiled
     def _write(self, parts: list[Part]) -> None:
         self._queue.extend(parts)
         if self._writing:
@@ -398,6 +407,7 @@ class ClientConnection:
             self._writing = True
             self._nursery.start_soon(self._write_rest)
 
+    @compiled
     def _send_some(self) -> None:
         """Send until nothing is left or the socket is full."""
         queue = self._queue
@@ -434,6 +444,7 @@ class ClientConnection:
 
     # -- the end -------------------------------------------------------------------------------------------------
 
+    @compiled
     def _check_open(self) -> None:
         if self.closed:
             raise ConnectionLost(self.address, self.close_reason or "closed")

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from barnabas.client.network.older_brokers import from_older, to_older
+from barnabas.compiled import compiled
 from barnabas.protocol import codec, framing
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
@@ -27,11 +28,13 @@ from barnabas.protocol.types import Part
 _UNSUPPORTED: Final = ErrorCode.UNSUPPORTED_VERSION.to_bytes(2, "big")
 
 
+@compiled
 class OpenRequest:
     """A request without a response yet. `deadline` is in seconds of the shell's clock."""
 
     __slots__ = ("api_key", "correlation_id", "deadline", "version")
 
+    @compiled
     def __init__(self, api_key: ApiKey, version: int, correlation_id: int, deadline: float) -> None:
         self.api_key: Final = api_key
         self.version: Final = version
@@ -42,6 +45,7 @@ class OpenRequest:
         return f"{self.api_key.name} v{self.version} #{self.correlation_id}"
 
 
+@compiled
 class ConnectionCore:
     """See the module's text."""
 
@@ -59,6 +63,7 @@ class ConnectionCore:
         """The number of open requests."""
         return len(self._open)
 
+    @compiled
     def send(
         self, message: RequestMessage, version: int | None, deadline: float, *, answered: bool = True
     ) -> tuple[OpenRequest, list[Part]]:
@@ -79,6 +84,7 @@ class ConnectionCore:
             self._open.append(request)
         return request, parts
 
+    @compiled
     def receive(self, frame: memoryview) -> tuple[OpenRequest, ResponseMessage]:
         """A frame has arrived. Returns the request and its response. RemoteProtocolError if it answers no request."""
         if not self._open:
@@ -118,6 +124,7 @@ class ConnectionCore:
         """The lowest and highest version that the node serves. None if it serves none, or was not asked."""
         return self._versions.get(api_key) if self._versions is not None else None
 
+    @compiled
     def choose_version(self, api_key: ApiKey, most: int | None = None) -> int:
         """The highest version that both sides know, up to `most`. If the node was not asked, our highest one."""
         ours = API_VERSIONS[api_key]

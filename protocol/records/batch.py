@@ -278,6 +278,7 @@ class RecordBatch:
         """The time from which the cleaner may drop the batch's tombstones. It is stored as the base timestamp."""
         return self.base_timestamp if self.attributes & DELETE_HORIZON_FLAG else None
 
+    @compiled
     def verify_crc(self) -> bool:
         """Whether the CRC matches the bytes."""
         return crc32c(self.view[ATTRIBUTES_OFFSET:]) == self.crc

@@ -21,6 +21,7 @@ from math import inf
 from typing import Any, Final, TypeAlias
 
 from barnabas.client.authentication.sasl import GSSAPI
+from barnabas.compiled import compiled
 from barnabas.metadata.users import SCRAM_MECHANISMS, UsersImage, token_credential
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError
 from barnabas.runtime.principal import BROKER, Principal
@@ -150,6 +151,7 @@ def _kerberos(settings: Settings, listener: str) -> Callable[[], Exchange]:
     return partial(KerberosExchange, KerberosListener(settings, listener, options))
 
 
+@compiled
 class Login:
     """The login of one connection."""
 
@@ -193,6 +195,7 @@ class Login:
         """The refusal that the client knows from the last reply, and that `answer` raises for its next message."""
         return self._exchange.refusal if isinstance(self._exchange, BearerExchange) else None
 
+    @compiled
     def check(self, api: str, now: float) -> None:
         """Raise RemoteProtocolError if the client may not use this API, because it has not logged in or its login has
         expired.

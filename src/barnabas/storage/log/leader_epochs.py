@@ -96,6 +96,7 @@ class LeaderEpochs:
         self._starts.clear()
         self.latest = UNDEFINED_EPOCH
 
+    @compiled
     def end_offset_for(self, epoch: int, log_end_offset: int) -> tuple[int, int]:
         """The largest known epoch up to `epoch`, and its end offset. (-1, -1) if it is unknown."""
         if epoch == UNDEFINED_EPOCH or not self._epochs:

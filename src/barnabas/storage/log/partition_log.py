@@ -689,6 +689,7 @@ class PartitionLog:
                     return
                 yield batch
 
+    @compiled
     def end_offset_for_epoch(self, epoch: int) -> tuple[int, int]:
         """The largest known epoch up to `epoch`, and its end offset. (-1, -1) if it is unknown."""
         return self.epochs.end_offset_for(epoch, self.log_end_offset)

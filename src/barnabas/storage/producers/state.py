@@ -260,6 +260,7 @@ class ProducerStates:
                 f" {0 if verification.bumps_epoch else verification.lowest_sequence} begins the transaction",
             )
 
+    @compiled
     def may_follow(self, last: RecordBatch, batch: RecordBatch) -> bool:
         """Whether `batch` is sure to pass `check` as a new batch, once `last` has passed it and is replayed."""
         producer_id = batch.producer_id
@@ -429,6 +430,7 @@ def _earlier_batches(data: bytes, position: int) -> tuple[tuple[BatchMetadata, .
     return tuple(starmap(BatchMetadata, _BATCH.iter_unpack(data[position + 1 : end]))), end
 
 
+@compiled
 def next_sequence(batch: RecordBatch) -> int:
     """The first sequence number of the batch that its producer sends after this one."""
     return (batch.last_sequence + 1) % _SEQUENCES
