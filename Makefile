@@ -6,8 +6,8 @@ LOCK := constraints.txt
 SOURCES := src broker client controller protocol tests bench cygen deploy docgen examples setup.py
 BUILT_FROM := pyproject.toml setup.py $(wildcard protocol/*.c protocol/records/*.[ch] cygen/*.*) constraints.txt
 # The data path is compiled again after an edit of its modules.
-BUILT_FROM += $(if $(wildcard $(VENV)/installed),$(addprefix src/barnabas/,$(shell $(BIN)/python -P -c \
-	'import barnabas.compiled as it; print(*it.edited_sources())')))
+BUILT_FROM += $(if $(wildcard $(VENV)/installed),$(wildcard $(addprefix src/barnabas/,$(shell $(BIN)/python -P -c \
+	'import barnabas.compiled as it; print(*it.edited_sources())'))))
 BINARIES := protocol/*.so protocol/records/*.so src/barnabas/*.so
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint $(LOCK)
 # uv is several times as fast, but ignores the settings of pip. .ci/run chooses it with WITH_UV=1.

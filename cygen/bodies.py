@@ -109,12 +109,13 @@ class Body(ast.NodeTransformer):
         return _cast("cython.double" if known.name == "float" else "int64_t", translated)
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
-        function, first = node.func, []
+        function: ast.expr = node.func
+        first: list[ast.expr] = []
         found, method = self._types.find(function), self._types.method(function)
         if isinstance(found, Definition) and isinstance(found.node, ast.ClassDef) and has_c_constructor(found):
             function = ast.Name(f"new_{found.name}")
         elif isinstance(function, ast.Attribute) and method and _is_called_in_c(method) and not method.is_property:
-            function, first = ast.Name(c_name(method)), [function.value]
+            first, function = [function.value], ast.Name(c_name(method))
         elif (
             isinstance(function, ast.Attribute)
             and function.attr in binary_formats.METHODS

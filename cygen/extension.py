@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 from collections.abc import Mapping
 from contextlib import chdir
+from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
@@ -27,6 +28,7 @@ class DataPath(Extension):
             _NAME,
             [],
             include_dirs=[_HERE.name],
+            # Without the lines of C, Cython's tracebacks mix up functions that have a line of the same number.
             define_macros=[("Py_LIMITED_API", "0x030B0000"), ("CYTHON_CLINE_IN_TRACEBACK", "1")],
             extra_compile_args=_OPTIONS,
             py_limited_api=True,
@@ -46,13 +48,11 @@ class BuildExtensions(build_ext):
 
 def generate(package: Package, folder: Path) -> Path:
     """Write the C file into the folder, which is emptied first."""
-    from Cython.Compiler.Main import compile as run_cython  # noqa: PLC0415 - only builds have it
-
+    run_cython = import_module("Cython.Compiler.Main").compile  # an sdist is made without it
     shutil.rmtree(folder, ignore_errors=True)
     write(package, source := folder / "_data_path.pyx")
     with chdir(folder):  # tracebacks get the paths from here on
-        # Without the lines of C, Cython's tracebacks mix up functions that have a line of the same number.
-        result = run_cython(source.name, full_module_name=_NAME, include_path=[str(_HERE)], c_line_in_traceback=True)
+        result = run_cython(source.name, full_module_name=_NAME, include_path=[str(_HERE)])
     if result.num_errors:
         raise SyntaxError("Cython refuses the code that is marked @compiled: see its messages above")
     return source.with_suffix(".c")

@@ -58,7 +58,7 @@ class Inference:
     def method(self, node: ast.expr) -> Definition | None:
         """The method or property that an attribute names."""
         owner = self.type_of(node.value) if isinstance(node, ast.Attribute) else None
-        return owner and owner.member(getattr(node, "attr", ""))[0]
+        return owner.member(getattr(node, "attr", ""))[0] if owner else None
 
     def type_of(self, node: ast.AST) -> Type | None:
         match node:

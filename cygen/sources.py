@@ -99,11 +99,11 @@ class Module:
         """What a global name or a dotted name stands for: a string for a module of another package, None if unknown."""
         if isinstance(node, ast.Attribute):
             match self.find(node.value):
-                case Module() as module:
-                    return module.find(ast.Name(node.attr))
+                case Module() as owner:
+                    return owner.find(ast.Name(node.attr))
                 case Definition() as cls:
-                    inner = (each for each in cls.body if isinstance(each, ast.ClassDef) and each.name == node.attr)
-                    return next((Definition(cls.module, each, cls) for each in inner), None)
+                    nested = (each for each in cls.body if isinstance(each, ast.ClassDef) and each.name == node.attr)
+                    return next((Definition(cls.module, each, cls) for each in nested), None)
             return None
         if not isinstance(node, ast.Name):
             return None
@@ -132,8 +132,8 @@ class Module:
                 return None if None in values else _OPERATORS[type(op)](*values)
             case ast.Name() | ast.Attribute():
                 match self.find(node):
-                    case Definition(module, ast.Assign([ast.Name()], value) | ast.AnnAssign(value=value)):
-                        return module.number(value)
+                    case Definition(module, ast.Assign([ast.Name()], assigned) | ast.AnnAssign(value=assigned)):
+                        return module.number(assigned)
         return None
 
 

@@ -11,7 +11,7 @@ import os
 import zlib
 from importlib import import_module
 from importlib.util import find_spec
-from types import GenericAlias, MemberDescriptorType
+from types import GenericAlias, GetSetDescriptorType, MemberDescriptorType
 from typing import Any, Final, TypeAlias, TypeVar
 
 T = TypeVar("T")
@@ -89,4 +89,14 @@ def _complete(twin: Any, original: type) -> None:
     for name, value in vars(original).items():
         if not (name in vars(twin) or name in _OF_THE_INTERPRETED_CLASS or isinstance(value, MemberDescriptorType)):
             setattr(twin, name, value)
-    twin.__class_getitem__ = classmethod(GenericAlias)
+    twin.__class_getitem__, twin.__copy__ = classmethod(GenericAlias), _copy
+
+
+def _copy(original: Any) -> Any:
+    """`copy.copy` does not see the fields of a C struct."""
+    new = type(original).__new__(type(original))
+    for cls in type(original).__mro__[:-1]:
+        for name, value in vars(cls).items():
+            if isinstance(value, GetSetDescriptorType | MemberDescriptorType):
+                setattr(new, name, getattr(original, name))
+    return new

@@ -19,7 +19,7 @@ MANUAL = sorted(DOCS.rglob("*.md"))
 PAGES = [*MANUAL, *sorted(ROOT.glob("*.md"))]
 SOURCE = ROOT / "src" / "barnabas"
 PACKAGES = [init.parent for init in SOURCE.glob("*/__init__.py")]
-FOLDERS = {path.name for path in PACKAGES} | {"bench", "deploy", "docgen", "docs", "src", "tests", ".ci"}
+FOLDERS = {path.name for path in PACKAGES} | {"bench", "cygen", "deploy", "docgen", "docs", "src", "tests", ".ci"}
 
 
 def name_of(path):

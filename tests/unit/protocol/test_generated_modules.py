@@ -54,7 +54,7 @@ def test_importing_the_protocol_imports_no_message() -> None:
     assert {name for name in loaded if name.startswith("barnabas.protocol.messages.")} == {
         "barnabas.protocol.messages.index"
     }
-    assert not {name for name in loaded if not name.startswith("barnabas.protocol")}
+    assert {name for name in loaded if not name.startswith("barnabas.protocol")} == {"barnabas.compiled"}
     assert "barnabas.protocol.schema" not in loaded
 
 
