@@ -1,5 +1,6 @@
 """Nodes run the compiled data path if it fits the source. All other processes run plain Python."""
 
+import linecache
 import os
 import re
 import shutil
@@ -7,17 +8,25 @@ import subprocess
 import sys
 from contextlib import contextmanager
 from pathlib import Path
+from textwrap import dedent
 
 import pytest
 
 import barnabas
-from barnabas.client.blocking import Producer
+from barnabas.broker.fetch import fetch_session
+from barnabas.client.admin import QuotaEntity
+from barnabas.client.blocking import Admin, Producer
 from barnabas.compiled import wants_pure_python
 from barnabas.local.layout import CONTROLLER_OFFSET, HTTP_OFFSET, Layout
+from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from barnabas.testing import cluster, processes
 from barnabas.testing.ports import claimed
+from tests.support.changes import ROOT
 from tests.support.cli.dev_harness import Lines
+from tests.support.clusters.wire import Wire
+from tests.support.nodes.small_requests import SmallRequests
 from tests.support.skips import DOES_NOT_APPLY
+from tests.support.waiting import eventually
 
 pytestmark = [
     pytest.mark.cluster,
@@ -129,3 +138,64 @@ def test_a_users_program_gets_plain_python():
         print("barnabas._data_path" in sys.modules)
     """
     assert subprocess.check_output([sys.executable, "-c", program], text=True) == "False\n"
+
+
+def in_compiled_form(program):
+    head = "import barnabas.compiled as form; form.enable(); assert form.form() == 'compiled'\n"
+    done = subprocess.run(
+        [sys.executable, "-c", head + dedent(program)], cwd=ROOT, capture_output=True, text=True, check=False
+    )
+    return done.stdout + done.stderr
+
+
+def test_an_integer_beyond_64_bits_is_an_error_whose_traceback_names_the_line():
+    said = in_compiled_form("""
+        from barnabas.broker.fetch.fetch_session import next_epoch
+        next_epoch(2**63 - 1)
+    """)
+    assert "OverflowError" in said
+    number = int(re.findall(r'fetch_session.py/next_epoch.pxi", line (\d+)', said)[-1])
+    assert "epoch + 1" in linecache.getline(fetch_session.__file__, number)
+
+
+def test_requests_leak_no_reference():
+    said = in_compiled_form("""
+        import gc, sys
+        from barnabas.testing import embedded
+        from tests.support.clusters.wire import Wire
+        from tests.support.nodes.small_requests import SmallRequests
+        from tests.support.waiting import eventually
+
+        with embedded() as bootstrap, Wire(bootstrap) as wire, Wire(bootstrap) as consumer:
+            requests, counts = SmallRequests(wire, "orders"), []
+            eventually(lambda: requests.produce_to_all() and requests.commit(), "the topic and the group")
+            for _ in range(2):
+                for _ in range(1000):
+                    requests.send_fetch(consumer)
+                    assert requests.produce_to_all() and consumer.receive() and requests.commit()
+                gc.collect()
+                counts.append([sys.getallocatedblocks(), *map(sys.getrefcount, (None, True, False, 0, ()))])
+            print(max(abs(after - before) for before, after in zip(*counts)))
+    """)
+    assert int(said) < 700  # a leak in any request adds a thousand
+
+
+def test_the_largest_quota_and_retention_fit():
+    limit = 2**63 - 1
+    with (
+        cluster(brokers=1, controllers=1) as started,
+        Wire(started.bootstrap) as wire,
+        Admin(started.bootstrap) as admin,
+    ):
+        requests = SmallRequests(wire, "orders")
+        eventually(lambda: requests.produce_one() and requests.commit(), "the topic and the group")
+        partition = OffsetCommitRequest.OffsetCommitRequestPartition(committed_offset=limit)
+        topic = OffsetCommitRequest.OffsetCommitRequestTopic(name="orders", partitions=[partition])
+        commit = OffsetCommitRequest(group_id="orders", retention_time_ms=limit, topics=[topic])
+        assert not wire.ask(commit, 3, OffsetCommitResponse).topics[0].partitions[0].error_code
+        admin.alter_quotas({QuotaEntity(user="ANONYMOUS"): {"consumer_byte_rate": float(2**62)}})
+        eventually(lambda: admin.describe_quotas(), "the quota")
+        with Wire(started.bootstrap) as consumer:
+            requests.send_fetch(consumer)
+            assert requests.produce_one()
+            assert consumer.receive()
