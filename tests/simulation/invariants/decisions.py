@@ -6,6 +6,8 @@ docs/internals/data-path.md lists them. Only nodes of this release are watched.
 from contextlib import ExitStack, contextmanager
 from unittest import mock
 
+from msgspec.structs import asdict
+
 from barnabas.broker.partitions.partition import Partition
 from barnabas.protocol.acls import AclResource
 from barnabas.server.quotas.limits import ClientQuotas
@@ -18,7 +20,8 @@ from barnabas.storage.log.validator import ProduceRules
 
 
 def _bounds(_, log, *__):
-    yield "the bounds of an append", log.active.bounds, log.active.append_bounds(log.config)
+    kept = log.active.bounds
+    yield "the bounds of an append", kept and asdict(kept), asdict(log.active.append_bounds(log.config))
     entries = log.epochs.entries()
     yield "the latest leader epoch", log.epochs.latest, entries[-1][0] if entries else -1
 
