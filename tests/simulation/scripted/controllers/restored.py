@@ -72,6 +72,7 @@ class Restored:
     """One run. `acknowledged`: of each partition the offsets by value."""
 
     topics: ClassVar[dict[str, tuple[int, int]]] = TOPICS
+    settings: ClassVar[dict[str, object]] = {}
 
     def __init__(self, seed: int, nursery: trio.Nursery, trace: Trace, *, snapshots: bool) -> None:
         self.acknowledged: dict[Place, dict[str, int]] = defaultdict(dict)
@@ -87,7 +88,7 @@ class Restored:
             directories=2 if seed % 20 == 16 else 1,
             brokers=_BROKERS,
             clients=1,
-            settings=_SETTINGS | (_SNAPSHOTS if snapshots else {}),
+            settings=_SETTINGS | self.settings | (_SNAPSHOTS if snapshots else {}),
         )
         self._stopping = trio.Event()
         self._writing = 0
@@ -460,6 +461,14 @@ class LastCopyAfterStop(LastCopy):
     """The stale brokers stop in order. So they do not wait for the last one, to compare their logs with its own."""
 
     stale_crash = False
+
+
+class LastCopyTooLate(LastCopy):
+    """The stale brokers have given up waiting to compare their logs with the last one. Only the restore's mark holds
+    them back, so it needs an odd seed.
+    """
+
+    settings: ClassVar = {"barnabas.unclean.recovery.timeout.ms": 1000}
 
 
 _KINDS: Final = {0: LoneReturn, 5: LoneReturn, 6: Unnoticed, 7: Unnoticed, 3: LastCopy, 4: LastCopy}

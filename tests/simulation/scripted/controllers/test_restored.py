@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.simulation.fixed_seeds import seeds
-from tests.simulation.scripted.controllers.restored import LastCopy, run_restored
+from tests.simulation.scripted.controllers.restored import LastCopy, LastCopyAfterStop, LastCopyTooLate, run_restored
 
 
 @pytest.mark.costly
@@ -18,6 +18,11 @@ def test_no_acknowledged_record_is_lost_with_the_controllers_memory(seed: int) -
 @pytest.mark.parametrize("seed", [2, 29])
 def test_metadata_logs_that_begin_behind_snapshots(seed: int) -> None:
     run_restored(seed, snapshots=True)
+
+
+@pytest.mark.parametrize(("kind", "seed"), [(LastCopyAfterStop, 3), (LastCopyAfterStop, 4), (LastCopyTooLate, 3)])
+def test_stale_replicas_wait_for_the_last_copy_also_if_no_logs_are_compared(kind, seed):
+    run_restored(seed, kind=kind)
 
 
 @pytest.mark.parametrize(("wait_ms", "folders"), [("300000", ["safe-0"] * 3), ("0", ["safe-0_second"])])

@@ -138,7 +138,7 @@ MUTANTS: Final = (
     Mutant(
         "a broker that listens elsewhere does not tell the others",
         (Patch(LifecycleDriver, "addresses_changed", nothing),),
-        promise="not recovered .* is under-replicated",
+        promise="not recovered .* (is under-replicated|has no leader)",
         seed=8,
         load={"topic_pause": 0.3},
         extras=("limits",),

@@ -11,7 +11,7 @@ from barnabas.broker.replicas.restored_metadata import RestoredMetadata
 from barnabas.broker.restore.leader_claims import judge
 from barnabas.operations.backup.archive import Backup
 from tests.simulation.mutants.mutant import Mutant, Patch
-from tests.simulation.scripted.controllers.restored import LastCopyAfterStop, run_restored
+from tests.simulation.scripted.controllers.restored import LastCopyAfterStop, LastCopyTooLate, run_restored
 
 
 def _doubt_nothing(self: RestoredMetadata) -> frozenset[Any]:
@@ -23,15 +23,15 @@ MUTANTS: Final = (
         "the metadata of restored controllers are believed",
         (Patch(RestoredMetadata, "doubtful", _doubt_nothing),),
         promise="was acknowledged at .*, where",
-        seed=6,
-        alone=run_restored,
+        seed=3,
+        alone=partial(run_restored, kind=LastCopyAfterStop),
     ),
     Mutant(
         "a restore leaves no mark",
         (Patch(Backup, "_marked_snapshot", lambda self: self.snapshot),),
         promise="was acknowledged at",
         seed=3,
-        alone=run_restored,
+        alone=partial(run_restored, kind=LastCopyTooLate),
     ),
     Mutant(
         "a restore goes on without a missing replica",
@@ -52,6 +52,6 @@ MUTANTS: Final = (
         (Patch(restored_metadata, "judge", lambda *facts, **more: judge(*facts, **more | {"restored_epoch": 0})),),
         promise="was acknowledged at",
         seed=3,
-        alone=run_restored,
+        alone=partial(run_restored, kind=LastCopyAfterStop),
     ),
 )
