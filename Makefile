@@ -5,9 +5,10 @@ BIN := $(VENV)/bin
 LOCK := constraints.txt
 SOURCES := src broker client controller protocol tests bench cygen deploy docgen examples setup.py
 BUILT_FROM := pyproject.toml setup.py $(wildcard protocol/*.c protocol/records/*.[ch] cygen/*.*) constraints.txt
-# The data path is compiled again after an edit of its modules.
-BUILT_FROM += $(if $(wildcard $(VENV)/installed),$(wildcard $(addprefix src/barnabas/,$(shell $(BIN)/python -P -c \
-	'import barnabas.compiled as it; print(*it.edited_sources())'))))
+# The data path is compiled again after a new mark, and whenever it does not fit its sources.
+BUILT_FROM += $(shell grep -rlE --include='*.py' '^ *@compiled' src/barnabas broker client controller protocol)
+BUILT_FROM += $(if $(wildcard $(VENV)/installed),$(shell $(BIN)/python -P -c \
+	'import barnabas.compiled as it; print("edited" * bool(it.edited_sources()))'))
 BINARIES := protocol/*.so protocol/records/*.so src/barnabas/*.so
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint $(LOCK)
 # uv is several times as fast, but ignores the settings of pip. .ci/run chooses it with WITH_UV=1.
@@ -25,10 +26,10 @@ SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-w
 
 KINDS := hosts restored upgrades permissions clients streams connect sql power replays shapes standard journeys mirror lineages year
 LINTERS := $(addprefix lint-,format ruff mypy security-events database-to-lake pyright imports)
-PROOFS := $(addprefix proof-,lint tests rest pure-python simulations mutants fuzz copies interop hosts image lowest newest)
+PROOFS := $(addprefix proof-,lint tests rest pure-python compiled simulations mutants fuzz copies interop hosts image lowest newest)
 
 .PHONY: run demo lake help test plan costs test-long test-proofs interop hosts lint format check simulate mutants fuzz copies migrations proofs
-.PHONY: bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(LINTERS) $(PROOFS) $(KINDS:%=simulate-%)
+.PHONY: edited bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(LINTERS) $(PROOFS) $(KINDS:%=simulate-%)
 
 run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port 19092"
 	$(BIN)/barnabas dev --console $(OPTIONS)
@@ -120,6 +121,9 @@ proof-rest: azurite mysql-server ## test-proofs, with Apache Kafka itself in pla
 
 proof-pure-python: ## test and test-long without the compiled module
 	BARNABAS_PURE_PYTHON=1 $(MAKE) test test-long
+
+proof-compiled: ## tests/cluster, with the compiled data path also for nodes in threads
+	$(MAKE) test test-long TESTS=tests/cluster OPTIONS="-p tests.support.compiled_form -m 'not mutant'"
 
 proof-simulations: simulate $(KINDS:%=simulate-%) ## many seeds of every simulation
 

@@ -7,6 +7,9 @@ from pathlib import Path
 
 from setuptools import Extension, find_namespace_packages, setup
 
+if sys.version_info < (3, 11):  # noqa: UP036 - pip runs this file before it looks at requires-python
+    sys.exit("Barnabas needs Python 3.11 or newer")
+
 sys.path.insert(0, os.getcwd())  # pip leaves it out
 from cygen.extension import BuildExtensions, DataPath
 

@@ -49,6 +49,16 @@ static inline __attribute__((always_inline)) void drop(PyObject *object) {
 #define Py_XINCREF(object) ({ PyObject *held = (PyObject *)(object); if (held) hold(held); })
 #define Py_XDECREF(object) ({ PyObject *dropped = (PyObject *)(object); if (dropped) drop(dropped); })
 
+/* The headers of Python 3.12 take no reference here, so a wheel that they have built would crash Python 3.11. */
+#undef Py_RETURN_NONE
+#undef Py_RETURN_TRUE
+#undef Py_RETURN_FALSE
+#undef Py_RETURN_NOTIMPLEMENTED
+#define Py_RETURN_NONE return hold(Py_None), Py_None
+#define Py_RETURN_TRUE return hold(Py_True), Py_True
+#define Py_RETURN_FALSE return hold(Py_False), Py_False
+#define Py_RETURN_NOTIMPLEMENTED return hold(Py_NotImplemented), Py_NotImplemented
+
 /* 3. Attributes. Each place in the code remembers where the class that it saw last keeps the slot with its name, as the
  * interpreter does. Messages, other structs and classes with __slots__ have slots. */
 

@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.runtime.logging import get_logger
+from barnabas.storage.config import MAX_LONG
 from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
@@ -80,6 +81,7 @@ class Room:
 
     def seen(self, total: int, free: int, now: float) -> None:
         """Record a new measurement of the disk."""
+        total, free = min(total, MAX_LONG), min(free, MAX_LONG)  # some file systems claim to have no limit
         self.free = free
         self.kept_free = (
             min(MOST_KEPT_FREE, int(total * SHARE_KEPT_FREE)) if self._configured is None else self._configured

@@ -39,7 +39,7 @@ def obstacle() -> str | None:
     if wants_pure_python():
         return "BARNABAS_PURE_PYTHON is set"
     if find_spec(_EXTENSION) is None:
-        return "it was installed without a C compiler or Python's headers"
+        return "it was installed without a C compiler or Python's headers, or the compiler failed"
     return next((f"barnabas/{path} has changed since it was compiled" for path in edited_sources()), None)
 
 

@@ -9,6 +9,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from barnabas.compiled import form
 from barnabas.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from barnabas.protocol.records.loops import COMPILED_CODEC
 from barnabas.testing import embedded
@@ -17,7 +18,10 @@ from tests.support.nodes.small_requests import SmallRequests
 from tests.support.skips import DOES_NOT_APPLY
 from tests.support.waiting import eventually
 
-pytestmark = pytest.mark.skipif(not COMPILED_CODEC, reason=f"{DOES_NOT_APPLY}the codec's twin makes calls of its own")
+pytestmark = [
+    pytest.mark.skipif(not COMPILED_CODEC, reason=f"{DOES_NOT_APPLY}the codec's twin makes calls of its own"),
+    pytest.mark.skipif(form() == "compiled", reason=f"{DOES_NOT_APPLY}no profile function sees compiled calls"),
+]
 
 ROUNDS = 21
 PIECES = ("Connection._work", "ReplicaManager._look_again")
