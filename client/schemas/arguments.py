@@ -63,7 +63,7 @@ RULES: Final[Mapping[str, Rule]] = {
     "Schema | str": _schema_or_text,
     "Version": text_or_whole,
     "Version | Literal['all']": text_or_whole,
-    "type[T]": anything,
+    "type[T] | UnionType": anything,
     "Strategy": anything,
 }
 

@@ -142,10 +142,9 @@ class AvroFormat:
 
 
 def _shapes(hint: Any, written: AvroType, wanted: AvroType | None) -> Shapes:
-    tree = tree_of(hint)
-    pair(tree, written)
+    tree = pair(tree_of(hint), written)
     if wanted is not None:
-        pair(tree, wanted)
+        tree = pair(tree, wanted)
     return Shapes(tree, is_avro=True)
 
 

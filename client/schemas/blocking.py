@@ -29,18 +29,23 @@ def blocking(method: Callable[Concatenate[C, P], Awaitable[T]]) -> Callable[Conc
 
     @wraps(method)
     def call(self: Blocking[C], /, *arguments: P.args, **settings: P.kwargs) -> T:
-        ask, answer = partial(method, self.client, *arguments, **settings), Future[T]()
-
-        async def main() -> T:
-            return await ask()
-
-        def run() -> None:
-            try:
-                answer.set_result(trio.run(main, clock=RealClock()))
-            except BaseException as error:  # noqa: BLE001 - raised in the thread that waits for it
-                answer.set_exception(error)
-
-        Thread(target=run, name="barnabas-registry", daemon=True).start()
-        return answer.result()
+        return wait_for(partial(method, self.client, *arguments, **settings))
 
     return call
+
+
+def wait_for(ask: Callable[[], Awaitable[T]]) -> T:
+    """Run a function of trio in another thread, and block until it returns."""
+    answer = Future[T]()
+
+    async def main() -> T:
+        return await ask()
+
+    def run() -> None:
+        try:
+            answer.set_result(trio.run(main, clock=RealClock()))
+        except BaseException as error:  # noqa: BLE001 - raised in the thread that waits for it
+            answer.set_exception(error)
+
+    Thread(target=run, name="barnabas-registry", daemon=True).start()
+    return answer.result()

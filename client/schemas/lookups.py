@@ -1,13 +1,38 @@
-"""Makes a lookup once, however many tasks need its result."""
+"""Makes a lookup once, however many tasks need its result. It also makes those of a conversion outside a client."""
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Hashable
-from typing import Final
+from typing import Final, TypeVar
 
 import trio
 
+from barnabas.client.either_loop import on_trio
 from barnabas.client.errors import ClientError
+from barnabas.client.look_up import LookUpFirst
+from barnabas.client.schemas.blocking import wait_for
+
+T = TypeVar("T")
+
+
+def with_lookups(convert: Callable[[], T]) -> T:
+    """Convert, and block for what must be looked up first."""
+    while True:
+        try:
+            return convert()
+        except LookUpFirst as missing:
+            look_up = missing.look_up
+        wait_for(look_up)
+
+
+async def with_lookups_async(convert: Callable[[], T]) -> T:
+    """`with_lookups` for trio and asyncio."""
+    while True:
+        try:
+            return convert()
+        except LookUpFirst as missing:
+            look_up = missing.look_up
+        await on_trio(look_up)
 
 
 class _Lookup:

@@ -20,8 +20,10 @@ from barnabas.client.schemas.typed.tree import (
     Map,
     Node,
     Record,
+    Row,
     Symbols,
     Url,
+    in_field,
     members_of,
     no_place,
     simple_default,
@@ -71,11 +73,11 @@ class _Writer:
         self._named[name] = set(parts)
         if isinstance(node, Symbols):
             return {"name": name, "type": "enum", "symbols": parts}
-        return {
-            "name": name,
-            "type": "record",
-            "fields": [self._field(*_declared(node, *each)) for each in node.fields],
-        }
+        fields = []
+        for field, inner in node.fields:
+            with in_field(node, field):
+                fields.append(self._field(*_declared(node, field, inner)))
+        return {"name": name, "type": "record", "fields": fields}
 
     def _field(self, field: Field, node: Node) -> dict[str, Any]:
         sample = field.sample()
@@ -113,6 +115,11 @@ def _default(node: Node, value: Any, first: Any, is_made: bool) -> Any:
             return node.texts[node.kind(value)]
         case Array() if isinstance(value, list | tuple):
             return [_default(node.inner, each, None, is_made) for each in value]
+        case Array() if isinstance(value, set | frozenset):
+            return sorted((_default(node.inner, each, None, is_made) for each in value), key=repr)
+        case Row() if isinstance(value, tuple):
+            parts = zip(node.fields, value, strict=True)
+            return {field.name: _default(inner, each, None, is_made) for (field, inner), each in parts}
         case Map():
             return {name: _default(node.inner, each, None, is_made) for name, each in value.items()}
         case Record() if takes(node, value):

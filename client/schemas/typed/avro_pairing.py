@@ -15,11 +15,13 @@ WRITERS_KEYS: Final[set[str]] = set()
 """The undeclared keys that schemas have given to TypedDicts in this process. They are no misspellings."""
 
 
-def pair(root: Node, schema: AvroType) -> None:
-    """Changes both. Records learn which fields the schema lacks, and unions lose the records that it lacks.
+def pair(root: Node, schema: AvroType) -> Node:
+    """Changes both, and returns the new root. Records learn which fields the schema lacks, and unions lose the
+    records that it lacks. A class that is one of the schema's several records becomes a union of one.
 
     A logical type is dropped where the class asks for the type below it, such as `int` for a timestamp.
     """
+    root = _among_rivals(root, schema)
     waiting = [(root, schema)]
     seen: dict[Record, set[AvroType]] = {}
     used: dict[Either, set[Node]] = {}
@@ -38,7 +40,10 @@ def pair(root: Node, schema: AvroType) -> None:
                 }
             if branch.inner is not None:
                 collection = Array if branch.kind == "array" else Map
-                waiting += [(each.inner, branch.inner) for each in members if isinstance(each, collection)]
+                for each in members:
+                    if isinstance(each, Array | Map) and isinstance(each, collection):
+                        each.inner = _among_rivals(each.inner, branch.inner)
+                        waiting.append((each.inner, branch.inner))
             for record in records:
                 if branch.kind != "record" or not (has_one_record or record.name == simple_name(branch.name)):
                     continue
@@ -47,6 +52,7 @@ def pair(root: Node, schema: AvroType) -> None:
                 if branch not in seen.setdefault(record, set()):
                     seen[record].add(branch)
                     types = {each.name: each.type for each in branch.fields}
+                    record.fields = [(f, _among_rivals(inner, types.get(f.name))) for f, inner in record.fields]
                     waiting += [(inner, types[field.name]) for field, inner in record.fields if field.name in types]
     dicts = [[each for each in members_of(node) if takes(each, {})] for node in walk(root)]
     rivals = {inner for several in dicts if len(several) > 1 for each in several for inner in walk(each)}
@@ -60,3 +66,12 @@ def pair(root: Node, schema: AvroType) -> None:
             WRITERS_KEYS.update(written - declared)
     for union, kept in used.items():
         union.members = [each for each in union.members if each in kept or not isinstance(each, Record)]
+    return root
+
+
+def _among_rivals(node: Node, type: AvroType | None) -> Node:
+    names = [simple_name(each.name) for each in (type.branches if type else ()) if each.kind == "record"]
+    records = [each for each in members_of(node) if isinstance(each, Record)]
+    if len(names) > 1 and len(records) == 1 and records[0].name in names:
+        return Either(object, members_of(node), is_named=True)
+    return node

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.schemas.typed.classes import MISSING
+from barnabas.client.schemas.typed.json_unions import TAG, tagged
 from barnabas.client.schemas.typed.tree import (
     Array,
     Either,
@@ -15,6 +16,7 @@ from barnabas.client.schemas.typed.tree import (
     Map,
     Node,
     Record,
+    Row,
     Symbols,
     Url,
     simple_default,
@@ -42,6 +44,9 @@ def _schema(node: Node, outer: tuple[Record, ...]) -> dict[str, Any]:
             return dict(node.row.json)
         case Url():
             return {"type": "string", "format": "uri"}
+        case Row():
+            items = [_schema(each, outer) for _, each in node.fields]
+            return {"type": "array", "items": items, "minItems": len(items), "additionalItems": False}
         case Record():
             return _record(node, outer)
         case Symbols():
@@ -51,7 +56,10 @@ def _schema(node: Node, outer: tuple[Record, ...]) -> dict[str, Any]:
         case Map():
             return {"type": "object", "additionalProperties": _schema(node.inner, outer)}
         case Either():
-            return {"anyOf": [_schema(each, outer) for each in node.members]}
+            branches = {each: _schema(each, outer) for each in node.members}
+            for each in tagged(node.members):  # not required, so that a field of one class can become a union
+                branches[each]["properties"][TAG] = {"enum": [each.name]}
+            return {"anyOf": list(branches.values())}
     return {}
 
 

@@ -112,7 +112,7 @@ def _compare(sent: Any, arrived: Any, advice: str, is_coarse: bool) -> None:
     if isinstance(sent, datetime) and isinstance(arrived, datetime) and sent.tzinfo and arrived.tzinfo:  # noqa: SIM102
         if not sent - arrived:
             return
-    if isinstance(sent, Sequence) and isinstance(arrived, list):  # the shapes allow a tuple only as a Sequence
+    if isinstance(sent, Sequence) and isinstance(arrived, list | tuple):  # a Sequence arrives as a list
         sent, arrived = dict(enumerate(sent)), dict(enumerate(arrived))
     elif type(sent) is type(arrived) and (state := state_of(sent)) is not None:
         sent, arrived = state, state_of(arrived)

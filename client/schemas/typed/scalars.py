@@ -12,6 +12,8 @@ from types import NoneType
 from typing import Any, Final, TypeAlias
 from uuid import UUID
 
+import msgspec
+
 from barnabas.net.real_time import real_class
 from barnabas.schemas.times import time_from_iso
 
@@ -43,6 +45,9 @@ class Scalar:
     """The equal value that a reader of Avro gets."""
     is_generated: bool = False
     """Whether factories usually take it from a clock or from chance."""
+    to_long: Convert | None = None
+    """For a class that no logical type of Avro holds exactly."""
+    from_long: Convert | None = None
 
 
 def _text(format: str) -> dict[str, str]:
@@ -65,6 +70,14 @@ def _micros(value: datetime) -> int:
 
 def _micros_of_day(value: time) -> int:
     return _micros(datetime.combine(date(1970, 1, 1), value))
+
+
+def _length(value: timedelta) -> int:
+    return value // timedelta(microseconds=1)
+
+
+def _duration_text(value: timedelta) -> Any:
+    return msgspec.to_builtins(timedelta(microseconds=_length(value)))  # msgspec takes no subclasses
 
 
 def _days(value: date) -> int:
@@ -136,7 +149,17 @@ _OTHERS: Final = (
     _in_millis(_INSTANT, "long"),
     _in_millis(_TIME, "int"),
 )
-BY_CLASS: Final = {row.kind: row for row in _DERIVED}
+_DURATION: Final = Scalar(  # Avro's own `duration` has neither a sign nor microseconds
+    timedelta,
+    _logical("long", "duration-micros"),
+    _text("duration"),
+    _duration_text,
+    lambda text: msgspec.convert(text, timedelta),
+    _length,
+    to_long=_length,
+    from_long=lambda micros: timedelta(microseconds=micros),
+)
+BY_CLASS: Final = {row.kind: row for row in (*_DERIVED, _DURATION)}
 BY_AVRO_NAME: Final = {
     row.avro if isinstance(row.avro, str) else row.avro["logicalType"]: row for row in (*_DERIVED, *_OTHERS)
 }

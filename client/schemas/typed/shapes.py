@@ -6,7 +6,7 @@ schema decides which of them survive.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from difflib import get_close_matches
 from functools import partial
 from types import NoneType
@@ -16,6 +16,7 @@ import msgspec
 
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.schemas.typed.avro_pairing import WRITERS_KEYS
+from barnabas.client.schemas.typed.json_unions import TAG, class_of, contradicts, tagged
 from barnabas.client.schemas.typed.misfit import BAD_VALUE, Misfit, check_in_clear, check_unmasked, not_valid
 from barnabas.client.schemas.typed.pydantic_hooks import has_validators, serialized_fields
 from barnabas.client.schemas.typed.scalars import Convert
@@ -26,13 +27,18 @@ from barnabas.client.schemas.typed.tree import (
     Map,
     Node,
     Record,
+    Row,
     Symbols,
     Url,
+    in_field,
     members_of,
     takes,
     takes_none,
     walk,
 )
+
+_REMADE: Final = (tuple, set, frozenset)
+"""The collections that a reader makes of a list."""
 
 
 class Shape(NamedTuple):
@@ -45,8 +51,11 @@ class Shape(NamedTuple):
 class Shapes:
     """The conversions of one type, for Avro or for JSON. ConfigurationError if values could not be read back."""
 
-    def __init__(self, root: Node, *, is_avro: bool) -> None:
+    def __init__(self, root: Node, *, is_avro: bool, titles: Collection[str] = (), has_tags: bool = False) -> None:
+        """For JSON, `titles` are the objects in the schema's unions, and `has_tags` says whether it has `TAG`."""
         self._is_avro: Final = is_avro
+        self._titles: Final = titles
+        self._has_tags: Final = has_tags
         self._records: Final[dict[Record, Shape]] = {}
         self.may_change: Final = any(
             each.unsent or not each.layout.is_plain for each in walk(root) if isinstance(each, Record)
@@ -69,7 +78,7 @@ class Shapes:
     def _of_kind(self, node: Node) -> Shape:
         match node:
             case Leaf(row=row) if self._is_avro:
-                return Shape(row.as_read if self.may_change else None)
+                return Shape(row.to_long or (row.as_read if self.may_change else None), row.from_long)
             case Leaf(row=row):
                 return Shape(row.to_text, row.from_text)
             case Url():
@@ -83,10 +92,12 @@ class Shapes:
                 return _of_array(node, self._of(node.inner))
             case Map():
                 return _of_map(self._of(node.inner))
+            case Row():
+                return _of_row({field.name: self._of(inner) for field, inner in node.fields}, self._is_avro)
             case Record():
                 return self._records.get(node) or self._of_record(node)
             case Either():
-                return self._of_union([each for each in _flat(node) if each.kind is not NoneType])
+                return self._of_union([each for each in _flat(node) if each.kind is not NoneType], node.is_named)
         return Shape(_copy)
 
     def _of_record(self, node: Record) -> Shape:
@@ -94,40 +105,83 @@ class Shapes:
             return (self._records[node][way] or _same)(value)
 
         self._records[node] = Shape(partial(later, 0), partial(later, 1))  # its fields may refer back to it
-        shapes = {field.name: self._of(inner) for field, inner in node.fields}
+        shapes = {}
+        for field, inner in node.fields:
+            with in_field(node, field):
+                shapes[field.name] = self._of(inner)
         make = node.layout.make
-        self._records[node] = _of_object(node, shapes, make) if make else _of_typed_dict(node, shapes, self._is_avro)
+        out, back = _of_object(node, shapes, make) if make else _of_typed_dict(node, shapes, self._is_avro)
+        if node.name in self._titles:
+            back = partial(_unless_another, node, back or _same)
+        self._records[node] = Shape(out, back)
         return self._records[node]
 
-    def _of_union(self, members: list[Node]) -> Shape:
+    def _of_union(self, members: list[Node], is_named: bool) -> Shape:
         shapes = {each: self._of(each) for each in members}
-        if len(members) == 1:
+        if len(members) == 1 and not is_named:
             return Shape(*(way and partial(_unless_none, way) for way in shapes[members[0]]))
-        records = [each for each in members if isinstance(each, Record)]
-        named = records if self._is_avro and len(records) > 1 else []
+        records = [each for each in members if isinstance(each, Record) and self._arrives_as(each) is dict]
+        are_told_apart = self._is_avro or any(_is_converted(each) for each in records)
+        named = records if is_named or (len(records) > 1 and are_told_apart) else []
         self.has_names |= bool(named)
         self.is_ambiguous |= bool(named) and any(takes(each, {}) for each in members)
         arriving = {each: self._arrives_as(each) for each in members if each not in named}
         backs = {kind: back for each, kind in arriving.items() if (back := shapes[each].back)}
         names = " | ".join(each.name for each in members)
+        by_name = {each.name: shapes[each].back or _same for each in named}
+        if named and not self._is_avro:
+            arriving[named[0]], backs[dict] = dict, lambda found: by_name[class_of(named, found).name](found)
         if any(sum(other in (kind, object) for other in arriving.values()) > 1 for kind in backs):
             raise ConfigurationError(f"{names}: values of these types could not be told apart when they are read")
         if named and dict not in arriving.values():
             backs[dict] = partial(_refuse, names)
-        by_name = {each.name: shapes[each].back or _same for each in named}
-        out = _UnionOut(shapes, named, (tuple, Mapping, *backs), names).convert
+        labels: dict[Node, Convert] = {}
+        if self._is_avro:
+            labels = {each: partial(_with_name, each.name) for each in named if each.layout.make or is_named}
+        elif self._has_tags:
+            labels = {each: partial(_with_tag, each.name) for each in tagged(members)}
+        out = _UnionOut(shapes, named, labels, (tuple, Mapping, *backs), names).convert
         back = partial(_union_back, by_name, backs, names) if named or backs else None
         return Shape(out if any(each.out for each in shapes.values()) else None, back)
 
     def _arrives_as(self, node: Node) -> type:
         if isinstance(node, Leaf):
-            return str if node.row.to_text and not self._is_avro else node.row.kind
+            if self._is_avro:
+                return int if node.row.to_long else node.row.kind
+            return str if node.row.to_text else node.row.kind
+        if isinstance(node, Row):
+            return dict if self._is_avro else list
         kinds: dict[type, type] = {Url: str, Symbols: str, Array: list, Map: dict, Record: dict}
         return kinds.get(type(node), object)
 
 
 def _flat(node: Node) -> list[Node]:
     return [inner for each in members_of(node) for inner in ([each] if each is node else _flat(each))]
+
+
+def _is_converted(record: Record) -> bool:
+    """Whether a reader of JSON must know that an object is of this type. A TypedDict of plain values is just a dict."""
+    return any(
+        isinstance(each, Url | Symbols)
+        or (isinstance(each, Leaf) and each.row.from_text)
+        or (isinstance(each, Record) and each.layout.make)
+        or (isinstance(each, Array) and each.kind in _REMADE)
+        for each in walk(record)
+    )
+
+
+def _with_name(name: str, plain: Any) -> Any:
+    return name, plain
+
+
+def _with_tag(name: str, plain: Any) -> Any:
+    return {TAG: name, **plain}
+
+
+def _unless_another(node: Record, back: Convert, found: Any) -> Any:
+    if type(found) is dict and (other := contradicts(node, found)):
+        raise Misfit(f"{other} is not a valid {node.name}")
+    return back(found)
 
 
 def _same(value: Any) -> Any:
@@ -171,7 +225,33 @@ def _of_array(node: Array, inner: Shape) -> Shape:
             return None if value is None and item_back is None else _refuse("list", value)
         return [*value] if item_out is None else [*map(item_out, value)]
 
+    def remade_out(value: Any) -> Any:
+        if not isinstance(value, tuple if node.kind is tuple else set | frozenset):
+            raise not_valid(value, node.name)
+        items = [*map(item_out or _same, value)]
+        return items if node.kind is tuple else sorted(items, key=repr)  # equal keys must get the same partition
+
+    if node.kind in _REMADE:
+        return Shape(remade_out, lambda found: node.kind(map(item_back or _same, _as_list(found))))
     return Shape(out, None if item_back is None else lambda found: list(map(item_back, found)))
+
+
+def _as_list(found: Any) -> Any:
+    return found if type(found) is list else _refuse("array", found)
+
+
+def _of_row(shapes: Mapping[str, Shape], is_avro: bool) -> Shape:
+    def out(value: Any) -> Any:
+        if not isinstance(value, tuple) or len(value) != len(shapes):
+            raise not_valid(value, f"tuple of {len(shapes)}")
+        items = [(shape.out or _same)(each) for shape, each in zip(shapes.values(), value, strict=True)]
+        return dict(zip(shapes, items, strict=True)) if is_avro else items
+
+    def back(found: Any) -> Any:
+        items = found.values() if type(found) is dict and found.keys() == shapes.keys() else _as_list(found)
+        return tuple((shape.back or _same)(each) for shape, each in zip(shapes.values(), items, strict=True))
+
+    return Shape(out, back)
 
 
 def _of_map(inner: Shape) -> Shape:
@@ -289,23 +369,34 @@ def _of_typed_dict(node: Record, shapes: Mapping[str, Shape], is_avro: bool) -> 
 
 
 class _UnionOut:
-    """`mistaken`: classes that a reader would take for a member, so they cannot be left to the format's check."""
+    """`mistaken`: classes that a reader would take for a member, so they cannot be left to the format's check.
 
-    def __init__(self, shapes: dict[Node, Shape], named: list[Record], mistaken: tuple[type, ...], name: str) -> None:
+    `labels` add its name to a member's plain value.
+    """
+
+    def __init__(
+        self,
+        shapes: dict[Node, Shape],
+        named: list[Record],
+        labels: Mapping[Node, Convert],
+        mistaken: tuple[type, ...],
+        name: str,
+    ) -> None:
         self._outs: Final = {each: shape.out or _same for each, shape in shapes.items()}
-        self._named: Final = {each.kind: (each.name, self._outs[each]) for each in named}
+        self._labels: Final = labels
+        self._named: Final = {each.kind: each for each in named if not isinstance(each, Row)}
         self._keys: Final[dict[Node, set[str]]] = {each: {field.name for field, _ in each.fields} for each in named}
         self._mistaken: Final = mistaken
         self._name: Final = name
 
     def convert(self, value: Any) -> Any:
-        if found := self._named.get(type(value)):
-            return found[0], found[1](value)
+        if record := self._named.get(type(value)):
+            return self._labels.get(record, _same)(self._outs[record](value))
         first: Misfit | None = None
         for member, out in self._outs.items():
             if takes(member, value) and self._has_keys(member, value):
                 try:
-                    return out(value)
+                    return self._labels.get(member, _same)(out(value))
                 except Misfit as error:
                     first = first or error
         if first or isinstance(value, self._mistaken):

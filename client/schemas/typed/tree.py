@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime
 from enum import Enum
 from types import NoneType, UnionType
-from typing import Annotated, Any, Final, Literal, NewType, Union, get_args, get_origin
+from typing import Annotated, Any, Final, Literal, NewType, TypeVar, Union, get_args, get_origin
 
 import msgspec
 
@@ -69,6 +71,8 @@ class Map(Node):
 @dataclass(eq=False)
 class Either(Node):
     members: list[Node]
+    is_named: bool = False
+    """Whether its Avro schema has several records, so that even a single class must name its own."""
 
 
 @dataclass(eq=False)
@@ -81,9 +85,25 @@ class Record(Node):
     """The names that the class or its Avro schema has. None where a dict's keys choose among a union's members."""
 
 
+@dataclass(eq=False)
+class Row(Record):
+    """A tuple of a fixed length: an array in JSON, and a record in Avro, whose arrays have one type."""
+
+    title: str = ""
+
+    @property
+    def name(self) -> str:
+        return self.title
+
+
 def members_of(node: Node) -> list[Node]:
     """The members of a union, or else the type itself."""
     return node.members if isinstance(node, Either) else [node]
+
+
+def class_names(root: Node) -> list[str]:
+    """The names of the classes that a value of this type may have."""
+    return [each.name for each in members_of(root) if type(each) is Record]
 
 
 def takes_none(node: Node) -> bool:
@@ -114,10 +134,21 @@ def walk(root: Node) -> Iterator[Node]:
 
 def no_place(hint: Any) -> ConfigurationError:
     """For a type that no schema can describe."""
-    name = getattr(hint, "__name__", None) or str(hint)
+    name = str(hint) if get_args(hint) else getattr(hint, "__name__", hint)
     return ConfigurationError(
         f"{name} cannot be used in a schema; dataclasses, Structs, pydantic models, list[...] and dict[str, ...] can"
     )
+
+
+@contextmanager
+def in_field(record: Record, field: Field) -> Iterator[None]:
+    """Say where a refused type is declared."""
+    try:
+        yield
+    except ConfigurationError as error:
+        if isinstance(record, Row):
+            raise
+        raise ConfigurationError(f"{record.name}.{field.attribute}: {error}") from None
 
 
 def simple_default(default: Any) -> Any:
@@ -136,25 +167,70 @@ def tree_of(hint: Any) -> Node:
 class _Resolver:
     def __init__(self) -> None:
         self._records: Final[dict[type, Record]] = {}
+        self._place = "Tuple"
+        """The class and the field that are being resolved. Tuples are named after them."""
+        self._rows: Final[Counter[str]] = Counter()
+        self._aliases: tuple[Any, ...] = ()
+        """The aliases that are being resolved in this field."""
 
     def of(self, hint: Any, notes: tuple[Any, ...] = ()) -> Node:
         origin, parts = get_origin(hint), get_args(hint)
         if isinstance(hint, NewType):
             return self.of(hint.__supertype__, notes)
+        if type(origin or hint).__name__ == "TypeAliasType":  # of Python 3.12, or of typing_extensions
+            return self._of_alias(hint, notes)
         if origin is Annotated:
             inside = [inner for each in parts[1:] for inner in getattr(each, "metadata", ())]  # of pydantic's Field
             return self.of(parts[0], (*parts[1:], *inside, *notes))
         if origin in (Union, UnionType):
-            return Either(object, [self.of(each, notes) for each in parts])
+            return self._of_union(parts, notes)
         if origin is Literal:
             kind, *others = {type(each) for each in parts}
             is_raw = others or (issubclass(kind, Enum) and issubclass(kind, int))
             return replace(Node(object) if is_raw else self.of(kind), choices=parts)
-        if origin in (list, Sequence) and len(parts) == 1:
+        if origin is tuple and parts and parts[-1] is not ...:
+            return self._of_row(parts)
+        if origin in (list, Sequence, set, frozenset, tuple) and len(parts) == 1 + (origin is tuple):
             return Array(origin, self.of(parts[0]), limits=_limits(notes))
         if origin in (dict, Mapping) and len(parts) == 2 and self.of(parts[0]).kind is str:
             return Map(origin, self.of(parts[1]), limits=_limits(notes))
+        if origin in (dict, Mapping):
+            raise no_place(hint)
         return self._of_class(NoneType if hint is None else origin or hint, notes)
+
+    def _of_alias(self, hint: Any, notes: tuple[Any, ...]) -> Node:
+        alias, outer = get_origin(hint) or hint, self._aliases
+        if hint in outer:
+            raise ConfigurationError(f"the alias {alias.__name__} contains itself: use a class")
+        value, given = alias.__value__, dict(zip(alias.__type_params__, get_args(hint), strict=False))
+        if isinstance(value, TypeVar):
+            value = given.get(value, value)
+        elif given and (variables := getattr(value, "__parameters__", ())):
+            value = value[tuple(given.get(each, each) for each in variables)]
+        self._aliases = (*outer, hint)
+        node = self.of(value, notes)
+        self._aliases = outer
+        return node
+
+    def _of_union(self, parts: tuple[Any, ...], notes: tuple[Any, ...]) -> Either:
+        """A union inside an alias or `Annotated` joins the outer one."""
+        members: list[Node] = []
+        for part in parts:
+            node = self.of(part, notes)
+            # Registered JSON Schemas nest an annotated union of scalars, and other text would get another id.
+            stays = get_origin(part) is Annotated and not class_names(node)
+            for each in [node] if stays else members_of(node):
+                if not any(_is_repeated(each, other) for other in members):
+                    members.append(each)
+        return Either(object, members)
+
+    def _of_row(self, parts: tuple[Any, ...]) -> Row:
+        self._rows[self._place] += 1
+        title = f"{self._place}_{self._rows[self._place]}"
+        fields = [Field(f"_{at}", f"_{at}", each, is_required=True) for at, each in enumerate(parts)]
+        return Row(
+            tuple, Layout(fields, tuple, is_plain=True), [(each, self.of(each.hint)) for each in fields], title=title
+        )
 
     def _of_class(self, kind: Any, notes: tuple[Any, ...]) -> Node:
         if kind is Any:
@@ -171,8 +247,17 @@ class _Resolver:
             if (layout := layout_of(kind)) is None:
                 raise no_place(kind)
             record = self._records[kind] = Record(kind, layout)  # before its fields, which may refer back to it
-            record.fields += [(each, self.of(each.hint)) for each in layout.fields]
+            outer = self._place, self._aliases
+            for each in layout.fields:
+                self._place, self._aliases = f"{record.name}_{each.attribute}", ()
+                with in_field(record, each):
+                    record.fields.append((each, self.of(each.hint)))
+            self._place, self._aliases = outer
         return self._records[kind]
+
+
+def _is_repeated(node: Node, earlier: Node) -> bool:
+    return node is earlier or node.kind is earlier.kind is NoneType
 
 
 def _limits(notes: tuple[Any, ...]) -> list[msgspec.Meta]:

@@ -97,7 +97,7 @@ async def test_a_value_that_does_not_fit(registry: SchemaRegistry) -> None:
 @pytest.mark.parametrize(
     ("settings", "reason"),
     [
-        ({}, "give a type or a schema"),
+        ({"json_values": True}, "give a type or a schema"),
         ({"schema": OLD, "auto_register_schemas": True, "use_latest_version": True}, "cannot both be on"),
         ({"schema": OLD, "subject_name_strategy": "TopicName"}, 'it is "topic"'),
     ],

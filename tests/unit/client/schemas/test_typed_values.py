@@ -133,11 +133,10 @@ def test_a_type_may_contain_itself_in_avro() -> None:
         schema_of("JSON", Tree)
 
 
-def test_records_in_a_union_keep_their_type_in_avro() -> None:
+@pytest.mark.parametrize("type", ["AVRO", "JSON"])
+def test_records_in_a_union_keep_their_type(type: str) -> None:
     for event in (Event(Shipped(1)), Event(Refunded(1, "late"), Shipped(2))):
-        assert there_and_back("AVRO", event) == event
-    with pytest.raises(ConfigurationError, match=r"Shipped \| Refunded: .*told apart"):
-        there_and_back("JSON", Event(Shipped(1)))
+        assert there_and_back(type, event) == event
 
 
 def test_a_typed_dict_is_written_as_it_is() -> None:
@@ -212,7 +211,7 @@ class Wrong:
 
 @pytest.mark.parametrize(
     ("hint", "reason"),
-    [(set[str], "set"), (object, "object"), (dict[int, str], "dict"), (complex, "complex"), (Decimal, "Digits")],
+    [(set, "set"), (object, "object"), (dict[int, str], "dict"), (complex, "complex"), (Decimal, "Digits")],
 )
 def test_types_that_no_schema_describes(hint: Any, reason: str) -> None:
     Wrong.__annotations__["what"] = hint
