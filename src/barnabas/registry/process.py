@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 log = get_logger("barnabas.registry.process")
 
 T = TypeVar("T")
-_CHARACTER_BYTES: Final = 6
+CHARACTER_BYTES: Final = 6
 """The most bytes that JSON needs for a character."""
 _USUAL_BYTES: Final = 1024 * 1024
 """The usual batch size limit. The topic's `max.message.bytes` is never set below it."""
@@ -95,13 +95,13 @@ async def run_registry(
     api = Api(
         SchemaLog(reader, writer), library, lambda: cluster.view.cluster_id or "", lambda: barnabas.__version__, workers
     )
-    most_bytes = settings.max_characters * _CHARACTER_BYTES
+    most_bytes = settings.max_characters * CHARACTER_BYTES
     limits = HttpLimits(max_connections=settings.max_connections)
     pages = partial(handler, api, most_bytes, kept=KeptAnswers(reader.state))
     requests = RequestStatistics()
     metrics, ready = metrics or Metrics(), trio.Event()
     add_registry_metrics(metrics, reader, requests)
-    probed = _with_probes(metrics, ready)
+    probed = with_probes(metrics, ready)
     measured = requests.measured(
         guarded(lambda rights, caller: partial(probed, pages(rights, caller)), settings, brokers)
     )
@@ -131,7 +131,7 @@ async def _follow(
         raise NodeFailure(f"the registry cannot run: {error}") from None
 
 
-def _with_probes(metrics: Metrics, ready: trio.Event) -> Callable[[Handler, HttpRequest], Awaitable[Answer]]:
+def with_probes(metrics: Metrics, ready: trio.Event) -> Callable[[Handler, HttpRequest], Awaitable[Answer]]:
     """Probes get an answer at once. Other requests wait until the schemas are read."""
     pages = probe_pages(metrics, lambda: [] if ready.is_set() else ["the schemas"])
     probes = show(pages)
@@ -152,7 +152,7 @@ async def ensure_topic(cluster: Cluster, settings: RegistrySettings) -> None:
     safety = str(max(1, replicas - 1))  # so that a schema on only one broker is not acknowledged
     configs = {
         "min.insync.replicas": safety,
-        "max.message.bytes": str(max(_USUAL_BYTES, settings.max_characters * _CHARACTER_BYTES)),
+        "max.message.bytes": str(max(_USUAL_BYTES, settings.max_characters * CHARACTER_BYTES)),
     }
     if replicas == -1:
         del configs["min.insync.replicas"]  # the brokers' default goes with their replication factor

@@ -15,6 +15,7 @@ from __future__ import annotations
 import os
 import warnings
 from collections.abc import Generator, Iterable, Iterator
+from contextlib import ExitStack, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -33,17 +34,24 @@ _ARGUMENTS = ("topics", "brokers", "secure", "settings", "kafka_version", "tiere
 _SESSION_FIXTURES = ("barnabas_embedded", "barnabas_secure", "barnabas_cluster")
 _RUNNING: pytest.StashKey[Kafka] = pytest.StashKey()
 """A project may have a fixture of its own that is called `barnabas`, so the name does not identify the cluster."""
+_EARLY: pytest.StashKey[SharedClusters] = pytest.StashKey()
+"""The clusters, if they were needed before the session began."""
+_BOOTSTRAP_ENV, _REGISTRY_ENV = "barnabas_bootstrap_env", "barnabas_schema_registry_env"
 _MARKER = (
     "barnabas(topics=None, brokers=1, secure=False, settings=None, kafka_version=None, tiered=False): the cluster that"
     " the fixture `barnabas` gives to this test"
 )
 
 
-def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
-    """Let a project name this module in `pytest_plugins` or `-p`, although pytest also finds it as `barnabas`.
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    """Declare the options.
+
+    Also let a project name this module in `pytest_plugins` or `-p`, although pytest also finds it as `barnabas`.
 
     pytest refuses to start if it gets one plugin under two names. It calls this hook as soon as it has the first.
     """
+    parser.addini(_BOOTSTRAP_ENV, "environment variables that get the address of the fixture's cluster", type="args")
+    parser.addini(_REGISTRY_ENV, "environment variables that get the URL of the fixture's schema registry", type="args")
     for name in ("barnabas", __name__):
         if not pluginmanager.has_plugin(name):
             pluginmanager.set_blocked(name)
@@ -51,13 +59,31 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    """Take Barnabas off the list of packages whose assertions pytest rewrites.
+    """Set the addresses before any conftest is imported, and before pytest-django reads the settings in this hook.
+
+    Also take Barnabas off the list of packages whose assertions pytest rewrites.
 
     pytest lists every package that is installed together with a plugin. Recompiling a broker's modules adds 2 s to each
     run in a fresh environment. pytest has no public way to unlist a package. If this private name changes, runs are
     only slower.
     """
     getattr(early_config.pluginmanager.rewrite_hook, "_must_rewrite", set()).discard("barnabas")
+    for_bootstrap, for_registry = early_config.getini(_BOOTSTRAP_ENV), early_config.getini(_REGISTRY_ENV)
+    if for_bootstrap or for_registry:
+        stack = ExitStack()
+        early_config.add_cleanup(stack.close)
+        clusters = early_config.stash[_EARLY] = stack.enter_context(_new_clusters(early_config))
+        environment = stack.enter_context(pytest.MonkeyPatch.context())
+        for name in for_bootstrap:
+            environment.setenv(name, clusters.bootstrap)
+        for name in for_registry:
+            environment.setenv(name, clusters.registry.url)
+
+
+def _new_clusters(config: pytest.Config) -> SharedClusters:
+    from barnabas.testing.shared import SharedClusters  # noqa: PLC0415 - keeps pytest quick
+
+    return SharedClusters(partial(_warn, config))
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -92,9 +118,8 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 @pytest.fixture(scope="session")
 def _barnabas_clusters(pytestconfig: pytest.Config) -> Iterator[SharedClusters]:
-    from barnabas.testing.shared import SharedClusters  # noqa: PLC0415 - keeps pytest quick
-
-    with SharedClusters(partial(_warn, pytestconfig)) as clusters:
+    early = pytestconfig.stash.get(_EARLY, None)
+    with nullcontext(early) if early else _new_clusters(pytestconfig) as clusters:
         yield clusters
 
 

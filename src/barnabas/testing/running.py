@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from datetime import timedelta
 from functools import cached_property
 from pathlib import Path
@@ -27,6 +27,7 @@ from barnabas.testing.connections import Connections, wait_until
 from barnabas.testing.errors import ClusterError, NotRestored
 from barnabas.testing.isolation import successes
 from barnabas.testing.lag import count_records, partitions_of, unread_starts
+from barnabas.testing.registry import LastingRegistry
 from barnabas.testing.share_lag import share_lag
 from barnabas.testing.waiting import Wait
 
@@ -56,6 +57,7 @@ class Kafka:
         *,
         access: ClientAccess | None = None,
         cluster: Cluster | None = None,
+        registry: LastingRegistry | None = None,
     ) -> None:
         """`controls`: the HTTP addresses of all brokers. Use `barnabas.testing.kafka` instead."""
         self.bootstrap: Final = bootstrap
@@ -65,6 +67,8 @@ class Kafka:
         """The processes, if there are any: they can be killed, stopped and paused."""
         self._own: Final = Connections(bootstrap, controls, access, cluster)
         self._settings: Final[Mapping[str, Any]] = {} if access is None else access.barnabas
+        self._registry: Final = registry
+        """Without one, the registry is a service like the others, which stores its schemas in the cluster."""
         self._services: Final = ExitStack()
         self._service_urls: Final[dict[str, str]] = {}
         self._ahead = 0.0
@@ -100,6 +104,8 @@ class Kafka:
         """The URL of a service for this cluster, by its name in `barnabas dev --with`. It starts on first use."""
         if name not in SERVICES:
             raise ClusterError(f"there is no service {name!r}, only {', '.join(SERVICES)}")
+        if self._registry is not None and name == self._registry.name:
+            return self._registry.url
         if name not in self._service_urls:
             running = service_in_thread(SERVICES[name].beside(self.service), self.bootstrap, self._settings)
             self._service_urls[name] = self._services.enter_context(running)
@@ -239,8 +245,11 @@ class Kafka:
 
         This restarts stopped nodes, clears injected failures and sets the clock back. It also undoes changes to
         settings, quotas, ACLs, users, tokens and mirror links. Raises NotRestored if something cannot be undone.
+        The schema registry forgets its subjects, and keeps its address and its ids.
         """
         self._stop_services()
+        if self._registry is not None:
+            self._registry.reset()
         if self.cluster is not None:
             for node in self.cluster.nodes:
                 if node.is_paused:
@@ -412,9 +421,12 @@ def running_kafka(
     directory: Path | str | None,
     kafka_version: str | float | None,
     tiered: bool = False,
+    registry: LastingRegistry | None = None,
 ) -> Iterator[Kafka]:
-    """See `barnabas.testing.kafka`."""
+    """See `barnabas.testing.kafka`. `registry`: one that other clusters share."""
     with ExitStack() as stack:
+        if registry is None and directory is None:  # a directory keeps the schemas with the records
+            registry = stack.enter_context(closing(LastingRegistry()))
         if brokers == 1:
             from barnabas.local.in_thread import embedded  # noqa: PLC0415 - 170 ms, only for one broker
 
@@ -422,7 +434,9 @@ def running_kafka(
             nodes = stack.enter_context(
                 embedded(directory=directory, port=0, overrides=settings, secure=secure, tiered=tiered)
             )
-            kafka = Kafka(nodes.bootstrap, [] if nodes.http is None else [nodes.http], access=nodes.access)
+            kafka = Kafka(
+                nodes.bootstrap, [] if nodes.http is None else [nodes.http], access=nodes.access, registry=registry
+            )
         else:
             processes = stack.enter_context(
                 cluster(
@@ -435,7 +449,11 @@ def running_kafka(
             )
             access = processes.access if secure else None
             kafka = Kafka(
-                processes.bootstrap, [node.http for node in processes.brokers], access=access, cluster=processes
+                processes.bootstrap,
+                [node.http for node in processes.brokers],
+                access=access,
+                cluster=processes,
+                registry=registry,
             )
         stack.callback(kafka.close)
         _ = kafka._first_state

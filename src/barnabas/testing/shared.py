@@ -2,23 +2,22 @@
 
 A cluster is started for the first test that asks for its shape: brokers, encryption, settings. It is reset after each
 test. If a test did something that cannot be undone, its cluster is stopped, and the next test gets a new one. The same
-happens if it left a consumer running, which would rejoin its group and take the next test's records.
+happens if it left a consumer running, which would rejoin its group and take the next test's records. All clusters
+share one schema registry.
 """
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
-from barnabas.testing import kafka
-from barnabas.testing.arguments import Topics, settings_text
+from barnabas.testing.arguments import Topics, at_least_one, settings_text
 from barnabas.testing.errors import NotRestored
-
-if TYPE_CHECKING:
-    from barnabas.testing.running import Kafka
+from barnabas.testing.registry import LastingRegistry
+from barnabas.testing.running import Kafka, running_kafka
 
 _log: Final = logging.getLogger(__name__)
 
@@ -40,12 +39,35 @@ class SharedClusters:
         self._warn: Final = warn
         self._running: Final[dict[Shape, tuple[Kafka, ExitStack]]] = {}
         self._stack: Final = ExitStack()
+        self.registry: Final = self._stack.enter_context(closing(LastingRegistry()))
 
     def __enter__(self) -> SharedClusters:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None) -> None:
         self._stack.close()
+
+    @property
+    def bootstrap(self) -> str:
+        """The address of the cluster for tests that ask for no other shape."""
+        return self._of(Shape(1, False, frozenset()))[0].bootstrap
+
+    def _of(self, shape: Shape) -> tuple[Kafka, ExitStack]:
+        if shape not in self._running:
+            at_least_one(brokers=shape.brokers)
+            stop = self._stack.enter_context(ExitStack())
+            started = running_kafka(
+                topics=(),
+                brokers=shape.brokers,
+                secure=shape.secure,
+                overrides=dict(shape.settings),
+                directory=None,
+                kafka_version=None,
+                tiered=shape.tiered,
+                registry=self.registry,
+            )
+            self._running[shape] = stop.enter_context(started), stop
+        return self._running[shape]
 
     @contextmanager
     def fresh(
@@ -61,11 +83,7 @@ class SharedClusters:
     ) -> Iterator[Kafka]:
         """A cluster of this shape, with these topics and nothing else."""
         shape = Shape(brokers, secure, frozenset(settings_text(overrides, settings).items()), tiered)
-        if shape not in self._running:
-            stop = self._stack.enter_context(ExitStack())
-            started = kafka(brokers=brokers, secure=secure, settings=dict(shape.settings), tiered=tiered)
-            self._running[shape] = stop.enter_context(started), stop
-        running, stop = self._running[shape]
+        running, stop = self._of(shape)
         try:
             running.create_topics(topics)
             if kafka_version is not None:
@@ -79,6 +97,7 @@ class SharedClusters:
                 running.reset()
             except BaseException as error:
                 del self._running[shape]
+                self.registry.reset()
                 stop.close()
                 if not isinstance(error, NotRestored):
                     raise

@@ -81,10 +81,12 @@ def version(
     where the user may read it.
     """
     for place in [subject, *_namesakes(state, subject, rights)]:
-        found = state.versions(place, deleted=deleted)
-        for each in found[-1:] if number is None else found:
-            if number is None or each.version == number:
-                return each
+        if number is None:
+            found = next(reversed(state.versions(place, deleted=deleted)), None)
+        else:
+            found = state.version(place, number)
+        if found is not None and (deleted or not found.is_deleted):
+            return found
     if number is None or not state.versions(subject, deleted=deleted):
         raise subject_not_found(str(subject))
     raise version_not_found(number)
