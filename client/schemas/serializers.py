@@ -123,7 +123,8 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
         """The bytes of a key or value, or None for None. The producer calls this."""
         if value is None:
             return None
-        place = (topic, is_key, value.__class__ if self._takes_any or self._members else None)
+        of_value: Any = value.__class__ if self._takes_any or self._members else None
+        place = (topic, is_key, of_value)
         encoder = self._encoders.get(place)
         if encoder is None:
             raise LookUpFirst(partial(self._lookups.once, place, partial(self._look_up, *place)))
@@ -138,7 +139,7 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
         format = None if own is None or is_text else self._format(own, kind)
         subject = self._subject(topic, is_key, None if format is None else format.name)
         if of_value is not None:
-            self._claim(subject, kind)
+            self._claim(subject, of_value)
         if own is None or self._uses_latest:
             version = await self._registry.version(subject)
             id, registered, format = version.id, version.schema, None

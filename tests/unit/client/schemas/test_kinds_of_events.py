@@ -4,11 +4,20 @@ import json
 from dataclasses import dataclass, make_dataclass
 
 import pytest
+from google.protobuf.duration_pb2 import Duration
+from google.protobuf.timestamp_pb2 import Timestamp
 
 from barnabas.client.errors import ConfigurationError, SchemaRegistryError
 from barnabas.client.look_up import LookUpFirst
 from barnabas.client.positions import ConsumerRecord
-from barnabas.client.schemas import AvroSerializer, JsonSerializer, Schema, SchemaDeserializer, SchemaRegistry
+from barnabas.client.schemas import (
+    AvroSerializer,
+    JsonSerializer,
+    ProtobufSerializer,
+    Schema,
+    SchemaDeserializer,
+    SchemaRegistry,
+)
 from barnabas.client.schemas.framing import prefix
 from tests.support.registry.memory_registry import MemoryConnections
 
@@ -157,3 +166,10 @@ def test_one_serializer_gives_each_topic_its_class(registry, serializer):
     with pytest.raises(ConfigurationError, match="give a type or a schema"):
         write({"order": 1}, "others")
     assert registry.blocking.subjects() == ["payments-value", "refunds-value"]
+
+
+async def test_one_serializer_takes_any_protobuf_message(registry):
+    write = ProtobufSerializer(registry, subject_name_strategy="topic_record")
+    for message in (Duration(seconds=1), Timestamp(seconds=2)):
+        data = await write.call_async(message, "times")
+        assert await SchemaDeserializer(registry, type(message)).call_async(data, "times") == message
