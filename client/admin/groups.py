@@ -14,7 +14,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientError, check
 from barnabas.client.groups.assignors import Place
-from barnabas.client.groups.committed import OffsetAndMetadata, commit, fetch_committed
+from barnabas.client.groups.committed import OffsetAndMetadata, commit, fetch_committed, without_counts
 from barnabas.client.groups.subscriptions import decode_assignment
 from barnabas.client.metadata import Node
 from barnabas.protocol.errors import ErrorCode, MalformedMessage
@@ -132,7 +132,7 @@ def _classic_member(group: str, member: DescribeGroupsResponse.DescribedGroupMem
 async def group_offsets(cluster: Cluster, group: str) -> dict[Place, OffsetAndMetadata]:
     """All committed offsets of a group."""
     coordinator = _coordinator(cluster, group)
-    return await fetch_committed(coordinator, group, None, require_stable=False)
+    return without_counts(await fetch_committed(coordinator, group, None, require_stable=False))
 
 
 async def alter_group_offsets(

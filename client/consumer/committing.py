@@ -73,11 +73,13 @@ class Committing(ConsumerParts[K, V]):
     def with_epochs(self, offsets: Mapping[Place, int]) -> dict[Place, OffsetAndMetadata]:
         """Add leader epochs to offsets up to which this consumer has read.
 
-        A consumer that resumes from them can then detect log truncation (KIP-320).
+        A consumer that resumes from them can then detect log truncation (KIP-320). In a group, the metadata records
+        which partitions existed, as in the consumer's own commits.
         """
 
         epoch = self._fetching.epoch
-        return {place: OffsetAndMetadata(at, leader_epoch=epoch(place)) for place, at in offsets.items()}
+        known = {place: OffsetAndMetadata(at, leader_epoch=epoch(place)) for place, at in offsets.items()}
+        return known if self._membership is None else self._membership.first_partitions.recorded_in(known)
 
     async def rewind(self) -> None:
         """Go back to the committed offsets in all partitions, for example after an aborted transaction. A partition

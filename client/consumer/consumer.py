@@ -116,7 +116,8 @@ class Consumer(
             after the last one (you can still commit), and when others may already have the partitions (`on_revoked` is
             the default for `on_lost`).
         auto_offset_reset: where to start without a committed offset, or when the offset is no longer in the log:
-            "earliest", "latest", or "none" to raise an error.
+            "earliest", "latest", or "none" to raise an error. With "latest", a partition that was added after the
+            group's first start is still read from its beginning.
         key_deserializer, value_deserializer: functions that turn bytes or None into keys and values. If one fails, the
             iteration raises UndecodableRecord, which has the record. Iterate again to continue after it.
         isolation_level: "read_committed" leaves out records of open and aborted transactions.

@@ -9,6 +9,7 @@ These rules hold:
   may take. The records that were read are committed before another member gets the partition.
 - If the user stays away for longer, the consumer leaves the group until the user comes back, and cannot commit
   (KIP-62).
+- "Latest" decides only where the group first starts. A partition that is added later is read from its beginning.
 - While a callback runs, the consumer still has its partitions, and returns no records of them.
 """
 
@@ -17,7 +18,8 @@ from __future__ import annotations
 import logging
 import re
 from collections.abc import Iterable, Mapping
-from typing import Final, Protocol
+from contextlib import suppress
+from typing import Final, Literal, Protocol
 
 import trio
 
@@ -27,6 +29,7 @@ from barnabas.client.callers.signals import hold_commits
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.counts import GroupCounts
 from barnabas.client.consumer.fetcher import Fetching, Position
+from barnabas.client.consumer.first_partitions import FirstPartitions
 from barnabas.client.consumer.group_config import GroupConfig as GroupConfig
 from barnabas.client.consumer.group_config import GroupProtocol as GroupProtocol
 from barnabas.client.consumer.group_config import RebalanceCallback as RebalanceCallback
@@ -44,10 +47,17 @@ from barnabas.client.errors import (
 from barnabas.client.groups.assignor_runner import AssignorRunner
 from barnabas.client.groups.assignors import Place
 from barnabas.client.groups.classic_member import ClassicMember
-from barnabas.client.groups.committed import NOBODY, CommitFailed, OffsetAndMetadata, commit, fetch_committed
+from barnabas.client.groups.committed import (
+    NOBODY,
+    CommitFailed,
+    OffsetAndMetadata,
+    commit,
+    fetch_committed,
+    without_counts,
+)
 from barnabas.client.groups.member import AssignorCall, Generation, Member
 from barnabas.client.groups.session import GroupSession, TopicFilter
-from barnabas.client.offsets import ListedOffset, OffsetSpec, ask_for_offsets, list_offsets
+from barnabas.client.offsets import ListedOffset, ask_for_offsets, list_offsets
 from barnabas.client.positions import UNKNOWN
 from barnabas.client.retries import next_round, retry_pause
 from barnabas.protocol.errors import ErrorCode
@@ -158,6 +168,10 @@ class Membership:
         self._session: GroupSession | None = None
         self._has_session: Final = trio.Event()
         self._assignors: AssignorRunner | None = None
+        self.first_partitions: Final = FirstPartitions(cluster.view)
+        self._uncounted: frozenset[str] | TopicFilter | None = None
+        """The subscription, until its topics' partitions are counted."""
+        self._subscribed = trio.Event()
 
     def _make_member(self) -> Member:
         config = self._config
@@ -197,10 +211,29 @@ class Membership:
                 leave_timeout=_CLOSE_SECONDS,
             )
             self._has_session.set()
-        self._session.subscribe(_filter(topics) if isinstance(topics, re.Pattern) else frozenset(topics))
+        wanted = _filter(topics) if isinstance(topics, re.Pattern) else frozenset(topics)
+        self._session.subscribe(wanted)
+        if self._config.offset_reset == "latest":
+            self._uncounted = wanted
+            self._subscribed.set()
         if dropped := self._unwanted(self._fetching.assigned):
             self._reader.stop(dropped)
             self._session.member.drop(dropped)
+
+    async def _watch_subscription(self) -> None:
+        """Count at once, because this member may get its first partition only when the topic grows."""
+        while True:
+            await self._subscribed.wait()
+            self._subscribed = trio.Event()
+            with suppress(ClientError):  # the session reports it, and `take` counts again
+                await self._count_partitions()
+
+    async def _count_partitions(self) -> None:
+        while (topics := self._uncounted) is not None:
+            await self._cluster.refresh(None if callable(topics) else topics)
+            if topics is self._uncounted:
+                self._uncounted = None
+                self.first_partitions.subscribed(topics if callable(topics) else topics.__contains__)
 
     def _unwanted(self, places: Iterable[Place]) -> frozenset[Place]:
         return frozenset(place for place in places if self._session is None or not self._session.wants(place[0]))
@@ -234,6 +267,7 @@ class Membership:
                     while self._session is None:
                         await self._has_session.wait()
                     nursery.start_soon(self._watch_user, self._session)
+                    nursery.start_soon(self._watch_subscription)
                     await self._session.run()
         finally:
             self._stopped.set()
@@ -298,7 +332,11 @@ class Membership:
             return frozenset()
         places -= self._unwanted(places)  # the user may have dropped their topics meanwhile
         starts = {place: at for place, at in (committed | fresh).items() if place in places}
-        self._fetching.add(Position(*place, at.offset, epoch=at.leader_epoch) for place, at in starts.items())
+        positions = [Position(*place, at.offset, epoch=at.leader_epoch) for place, at in starts.items()]
+        for position in positions:
+            if position.reset and self._config.offset_reset != "none":
+                position.reset_to = self._first_point(position.place)
+        self._fetching.add(positions)
         self._fetching.withheld.update(places)
         self.counts.partitions_changed(self._generation().epoch)
         await _call(self._config.on_assigned, places)
@@ -312,12 +350,12 @@ class Membership:
         return places
 
     async def _committed_while_member(self, places: frozenset[Place]) -> dict[Place, OffsetAndMetadata] | None:
-        """Like `committed`, but waits as long as brokers need. None if this consumer has left the group by then."""
+        """Like `_look_up`, but waits as long as brokers need. None if this consumer has left the group by then."""
         attempts = 0
         while True:
             committed: dict[Place, OffsetAndMetadata] | None = None
             try:
-                committed = await self.committed(places)
+                committed = await self._look_up(places)
             except TimedOut as error:
                 _log.warning("group %s: cannot get the committed offsets yet: %s", self._config.group, error)
             except BrokerError as error:
@@ -331,14 +369,30 @@ class Membership:
             await trio.sleep(retry_pause(attempts, self._cluster.rng.random()))
             attempts += 1
 
+    async def _look_up(self, places: frozenset[Place]) -> dict[Place, OffsetAndMetadata]:
+        """The committed offsets of these partitions. Afterwards `_first_point` knows where the others begin."""
+        group = self._config.group
+        await self._count_partitions()
+        committed = await fetch_committed(self._coordinator, group, places, generation=self._generation())
+        self.first_partitions.learn(committed)
+        if self._config.offset_reset == "latest" and (fresh := places - committed.keys()):
+            if self._session is None:
+                await self._cluster.refresh({topic for topic, _ in fresh})
+            # The open transactions of other members must not delay this one.
+            self.first_partitions.learn(await fetch_committed(self._coordinator, group, None, require_stable=False))
+        return committed
+
+    def _first_point(self, place: Place) -> Literal["earliest", "latest"]:
+        is_skipped = self._config.offset_reset == "latest" and not self.first_partitions.is_added(place)
+        return "latest" if is_skipped else "earliest"
+
     async def _begin_of(self, fresh: frozenset[Place]) -> dict[Place, OffsetAndMetadata]:
         """The place to begin without a committed offset. UNKNOWN if there is no leader to ask. Then it is looked up
         while the other partitions are read.
         """
-        reset_to = self._config.offset_reset
         offsets = dict.fromkeys(sorted(fresh), OffsetAndMetadata(UNKNOWN))
-        if reset_to != "none" and fresh:
-            points: dict[Place, OffsetSpec] = dict.fromkeys(offsets, reset_to)
+        if self._config.offset_reset != "none" and fresh:
+            points = {place: self._first_point(place) for place in offsets}
             found = await ask_for_offsets(
                 self._cluster, points, read_committed=self._config.read_committed, patience=_START_PATIENCE
             )
@@ -352,13 +406,12 @@ class Membership:
     async def starts(self, places: Iterable[Place]) -> dict[Place, OffsetAndMetadata]:
         """The group's positions in these partitions. Partitions without one begin as configured."""
         wanted = frozenset(places)
-        starts = await self.committed(wanted)
+        starts = await self._look_up(wanted)
         fresh = wanted - starts.keys()
-        reset_to = self._config.offset_reset
-        if fresh and reset_to == "none":
+        if fresh and self._config.offset_reset == "none":
             raise _no_start(min(fresh))
-        if fresh and reset_to != "none":
-            points: dict[Place, OffsetSpec] = dict.fromkeys(sorted(fresh), reset_to)
+        if fresh:
+            points = {place: self._first_point(place) for place in sorted(fresh)}
             found = await list_offsets(self._cluster, points, read_committed=self._config.read_committed)
             for place, offset in found.items():
                 if not isinstance(offset, ListedOffset):
@@ -403,7 +456,7 @@ class Membership:
             return
         await hold_commits()
         try:
-            await self._commit(offsets)
+            await self._commit(self.first_partitions.recorded_in(offsets))
         except ClientError:
             self.counts.commits_failed += 1
             raise
@@ -440,9 +493,8 @@ class Membership:
 
     async def committed(self, places: Iterable[Place]) -> dict[Place, OffsetAndMetadata]:
         """The group's committed offsets of these partitions."""
-        return await fetch_committed(
-            self._coordinator, self._config.group, frozenset(places), generation=self._generation()
-        )
+        group, generation = self._config.group, self._generation()
+        return without_counts(await fetch_committed(self._coordinator, group, frozenset(places), generation=generation))
 
     async def _auto_commit(self) -> None:
         while True:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from typing import Final
 
 from barnabas.client.coordinator import Coordinator
@@ -20,6 +22,8 @@ NOBODY: Final = Generation(-1, "", None)
 
 _VERSION_WITH_NAMES: Final = 9
 """For OffsetCommit and OffsetFetch: the last version with topic names, and the first with member epochs."""
+_FIRST_PARTITIONS: Final = "barnabas.first.partitions="
+_WITH_COUNT: Final = re.compile(re.escape(_FIRST_PARTITIONS) + "([0-9]{1,10})")
 _FENCED: Final = frozenset(
     {
         ErrorCode.ILLEGAL_GENERATION,
@@ -37,6 +41,21 @@ class CommitFailed(BrokerError):
 
     The partition's new owner may read the records since the last commit again.
     """
+
+
+def metadata_for(count: int) -> str:
+    """The metadata that records how many partitions a topic had when the group first read it."""
+    return f"{_FIRST_PARTITIONS}{count}"
+
+
+def count_in(metadata: str) -> int | None:
+    """The reverse of `metadata_for`. None for all other metadata."""
+    return int(found[1]) if (found := _WITH_COUNT.fullmatch(metadata)) else None
+
+
+def without_counts(offsets: Mapping[Place, OffsetAndMetadata]) -> dict[Place, OffsetAndMetadata]:
+    """The offsets as the program has committed them."""
+    return {place: at if count_in(at.metadata) is None else replace(at, metadata="") for place, at in offsets.items()}
 
 
 async def fetch_committed(

@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from barnabas.client import Consumer, Producer
+from barnabas.client import Admin, Consumer, Producer
 from barnabas.connect import DataError, RetriableError, Sink
 from barnabas.connect.api import Converter
 from barnabas.connect.transforms import patterns
@@ -435,3 +435,26 @@ async def test_an_archive_skips_nothing_of_a_longer_topic_of_the_same_name(boots
         async with running(worker, config) as task:
             await until(lambda: task.heard.traces)
     assert "created anew" in task.heard.traces[0]
+
+
+async def test_a_sink_that_starts_at_the_end_reads_an_added_partition_from_its_beginning(
+    bootstrap, topic, config, keeper, taken
+):
+    config |= {"consumer.override.auto.offset.reset": "latest"}
+
+    async def is_reading():
+        await produce(bootstrap, topic, "first")
+        return taken
+
+    async with make_worker(bootstrap, [keeper]) as worker, Admin(bootstrap) as admin:
+        async with running(worker, config):
+            await until(is_reading)
+        await admin.create_partitions({topic: 2})
+
+        async def has_grown():
+            return len((await admin.cluster.refresh([topic])).topics[topic].partitions) == 2
+
+        await until(has_grown)
+        await produce(bootstrap, topic, "added", partition=1)
+        async with running(worker, config):
+            await until(lambda: "added" in taken)
