@@ -124,7 +124,7 @@ class Consumer(
         fetch_min_bytes, fetch_max_wait: a broker answers when it has this many bytes, or after this time.
         fetch_max_bytes, max_partition_fetch_bytes: the most in one answer, and for one partition in it. A single larger
             batch is still sent.
-        max_buffered: bytes to fetch ahead.
+        max_buffered: bytes to fetch ahead. If one topic's backlog fills them, the other topics get as many again.
         check_crcs: whether the checksum of each batch is verified.
         request_timeout: how long a broker has for an answer.
         client_rack: where this consumer runs. Leaders may then name a closer replica to read from (KIP-392).

@@ -74,7 +74,7 @@ class FetchTask:
             now = trio.current_time()
             work = self._fetching.drain(self._cluster.view, now)
             for node, positions in work.fetches.items():
-                nursery.start_soon(self._fetch, node, positions)
+                nursery.start_soon(self._fetch, node, positions, work.is_poll)
             for node_id in sorted(work.awaited):
                 self._empty.pop(node_id, None)
                 if (connection := self._resting.pop(node_id, None)) is not None:
@@ -98,10 +98,10 @@ class FetchTask:
         self._work.set()
         self._arrived()
 
-    async def _fetch(self, node: Node, positions: list[Position]) -> None:
+    async def _fetch(self, node: Node, positions: list[Position], is_poll: bool) -> None:
         session = self._sessions.setdefault(node.id, FetchSession())
         try:
-            answers, response = await self._ask(node, session, positions)
+            answers, response = await self._ask(node, session, positions, is_poll)
         except ConnectionLost:
             session.lost()
             view = self._cluster.view
@@ -120,7 +120,7 @@ class FetchTask:
         self._progress()
 
     async def _ask(
-        self, node: Node, session: FetchSession, positions: list[Position]
+        self, node: Node, session: FetchSession, positions: list[Position], is_poll: bool
     ) -> tuple[dict[Place, FetchResponse.PartitionData], FetchResponse]:
         """The broker's answer for each partition. Asks again if only the session was refused."""
         wanted = self._wanted(positions)
@@ -130,7 +130,7 @@ class FetchTask:
 
         async def ask() -> tuple[FetchPlan, FetchResponse]:
             plan = session.plan(wanted, by_id=by_id)
-            response = await self._send(node, connection, self._request(plan), version, positions)
+            response = await self._send(node, connection, self._request(plan), version, positions, is_poll)
             if response.error_code:
                 session.refused(response.error_code)
             else:
@@ -149,9 +149,12 @@ class FetchTask:
         request: FetchRequest,
         version: int | None,
         positions: list[Position],
+        is_poll: bool,
     ) -> FetchResponse:
         last, count = self._empty.pop(node.id, (None, 0))
-        if last != set(positions):
+        if is_poll:
+            request.max_wait_ms = count = 0
+        elif last != set(positions):
             count = 0
         elif count >= _EMPTY_BEFORE_REST or not any(it.paused or it.attempts for it in self._fetching.positions):
             now = trio.current_time()
@@ -162,7 +165,10 @@ class FetchTask:
         finally:
             self._resting.pop(node.id, None)
         has_records = any(p.records for topic in response.responses for p in topic.partitions)
-        self._cluster.silence.fetched(connection, has_records=has_records)
+        if (
+            not is_poll
+        ):  # it leaves out the busy topics, so an empty answer does not mean that their records have stopped
+            self._cluster.silence.fetched(connection, has_records=has_records)
         if self.wait_at_rest and request.min_bytes <= 1:  # otherwise a longer wait would delay records
             self._empty[node.id] = set(positions), 0 if has_records else count + 1
         return response

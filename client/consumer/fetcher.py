@@ -8,8 +8,9 @@ These rules hold:
   arrives at once.
 - A partition is read from its leader, or from the replica that the leader prefers for this client (KIP-392). The
   replica is used while it serves the partition, and at most for `replica_lease`. Then the leader is asked again.
-- No fetch begins while `max_buffered` bytes are waiting for the user. So there is never more than that, plus one answer
-  from each broker, plus the records already fetched for paused partitions.
+- While `max_buffered` bytes are waiting for the user, only topics without waiting records are fetched, twice a second.
+  That stops too when `max_buffered` bytes are waiting beside the largest backlog. Each of the two limits may be exceeded
+  by one answer from each broker, and the records already fetched for paused partitions do not count.
 - If the partitions are assigned again during a fetch, its answer is dropped.
 - If a partition gets a leader of a later epoch, that leader is first asked whether it has the records that were read.
   If an unclean election lost some of them, reading resumes where the logs diverge (KIP-320).
@@ -64,12 +65,16 @@ class FetchingConfig(msgspec.Struct, frozen=True):
 
 _WARN_AFTER: Final = 10.0
 """Seconds for which a partition cannot be read before the user gets a warning."""
+_POLL_INTERVAL: Final = 0.5
+"""Seconds between fetches of the other topics while a backlog fills the buffer."""
 
 
 class Work(msgspec.Struct):
     """The things to do now, all at the same time."""
 
     fetches: dict[Node, list[Position]] = msgspec.field(default_factory=dict)
+    is_poll: bool = False
+    """Whether brokers must answer these fetches at once. A fetch that waits would keep the backlog's next one back."""
     awaited: set[int] = msgspec.field(default_factory=set)
     """The nodes for whose open fetch another partition waits."""
     leaderless: list[Position] = msgspec.field(default_factory=list)
@@ -97,6 +102,7 @@ class Fetching:
         """Partitions that are not fetched yet, whatever the user seeks or resumes."""
         self._busy_nodes: Final[set[int]] = set()
         self._fetched: Final = FetchedBatches(check_crcs=config.check_crcs)
+        self._poll_at = 0.0
         self.last_count = 0
         """The number of records in the last batch that was returned."""
         self._failures: deque[ClientError] = deque()
@@ -225,7 +231,7 @@ class Fetching:
 
         Each batch comes with whether to skip it.
         """
-        if (found := self._fetched.oldest()) is not None:
+        if (found := self._fetched.next_in_turn()) is not None:
             return found
         if self._failures:
             raise self._failures.popleft()
@@ -238,11 +244,12 @@ class Fetching:
 
     def drain(self, view: ClusterView, now: float) -> Work:
         """The things to do now. They count as in progress from here on."""
-        work = Work()
         self.waits_for_user = self.is_full
-        if self.waits_for_user:
+        work = Work(is_poll=self.waits_for_user)
+        if work.is_poll and now < self._poll_at:
             return work
-        for position in self._positions.values():
+        self._poll_at = now + _POLL_INTERVAL
+        for position in self._beside_backlog() if work.is_poll else self._positions.values():
             if not self._idle(position) or position.retry_at > now:
                 continue
             position.asked_id = view.topic_id(position.topic)
@@ -269,6 +276,13 @@ class Fetching:
         self._busy_nodes.update(node.id for node in work.fetches)
         work.troubles = self._troubles(now)
         return work
+
+    def _beside_backlog(self) -> list[Position]:
+        """The partitions that are fetched although the buffer is full."""
+        sizes = self._fetched.sizes_by_topic()
+        if sum(sizes.values()) - max(sizes.values(), default=0) >= self._config.max_buffered:
+            return []
+        return [position for position in self._positions.values() if position.topic not in sizes]
 
     def _must_wait(self, position: Position) -> bool:
         has_unread = self._fetched.has_unread(position)
@@ -320,9 +334,9 @@ class Fetching:
         return more and not position.busy and not position.paused and position.error is None
 
     def next_deadline(self, now: float) -> float:
-        """The next time to retry a partition; infinity if none waits for a retry."""
+        """The next time to retry or poll a partition; infinity if none waits for that."""
         if self.is_full:
-            return float("inf")
+            return self._poll_at if self._beside_backlog() else float("inf")
         return min((p.retry_at for p in self._positions.values() if p.retry_at > now), default=float("inf"))
 
     def fetched(
