@@ -20,7 +20,7 @@ from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
 GoesOn = Callable[[int], bool]
 """Gets the number of records in a partition's next batch, and says whether to continue with that batch."""
 _TURN: Final = 100
-"""A topic's turn ends with the batch that completes this many offsets. A change after each small batch would be slow."""
+"""A topic's turn ends with the batch that completes this many offsets. Shorter turns would be slow."""
 
 
 class _Chunk(msgspec.Struct, eq=False):

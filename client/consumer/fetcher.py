@@ -9,7 +9,7 @@ These rules hold:
 - A partition is read from its leader, or from the replica that the leader prefers for this client (KIP-392). The
   replica is used while it serves the partition, and at most for `replica_lease`. Then the leader is asked again.
 - While `max_buffered` bytes are waiting for the user, only topics without waiting records are fetched, twice a second.
-  That stops too when `max_buffered` bytes are waiting beside the largest backlog. Each of the two limits may be exceeded
+  That stops too when `max_buffered` bytes are waiting beside the largest backlog. Each limit may be exceeded
   by one answer from each broker, and the records already fetched for paused partitions do not count.
 - If the partitions are assigned again during a fetch, its answer is dropped.
 - If a partition gets a leader of a later epoch, that leader is first asked whether it has the records that were read.

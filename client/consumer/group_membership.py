@@ -267,7 +267,8 @@ class Membership:
                     while self._session is None:
                         await self._has_session.wait()
                     nursery.start_soon(self._watch_user, self._session)
-                    nursery.start_soon(self._watch_subscription)
+                    if self._config.offset_reset == "latest":
+                        nursery.start_soon(self._watch_subscription)
                     await self._session.run()
         finally:
             self._stopped.set()

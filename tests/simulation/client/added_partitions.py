@@ -1,5 +1,5 @@
-"""A group with `auto_offset_reset="latest"` whose topic gets more partitions. Each record that is sent after the group's
-first start arrives, and no earlier one does.
+"""A group with `auto_offset_reset="latest"` whose topic gets more partitions. Each record that is sent after the
+group's first start arrives, and no earlier one does.
 """
 
 from __future__ import annotations
