@@ -211,3 +211,38 @@ def test_a_deleted_copy_is_filled_again_and_its_groups_skip_nothing(sites, tmp_p
                 process.terminate()
                 assert process.wait(SECONDS) == 0
             target.delete_topics(["a.orders"])
+
+
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_a_connector_that_starts_at_the_end_copies_an_added_partition_from_its_beginning(sites, is_stopped):
+    a, b = sites
+    config = {"connector.class": "MirrorSourceConnector", "source.cluster.alias": "a", "topics": "orders"}
+    config |= {"source.cluster.bootstrap.servers": a.bootstrap, "target.cluster.bootstrap.servers": b.bootstrap}
+    config |= {"source.consumer.auto.offset.reset": "latest", "refresh.topics.interval.seconds": "1"}
+    send(a, "orders", [b"old"])
+
+    def is_copying():
+        send(a, "orders", [b"first"])
+        return "a.orders" in topics(target) and b.values("a.orders")
+
+    def grow():
+        source.create_partitions({"orders": 2})
+        eventually(lambda: topics(source)["orders"] == 2, "the partition")
+        with Producer(a.bootstrap) as producer:
+            producer.send("orders", b"added", partition=1)
+
+    with (
+        Admin(a.bootstrap) as source,
+        Admin(b.bootstrap) as target,
+        worker_in_thread({"bootstrap.servers": b.bootstrap}) as worker,
+    ):
+        worker.configure("a", config)
+        eventually(is_copying, "the first copy")
+        if is_stopped:
+            worker.ok("PUT", "/connectors/a/stop")
+            worker.wait_for("a", "STOPPED")
+            eventually(lambda: worker.ok("GET", "/connectors/a/offsets")["offsets"], "the last commit")
+        grow()
+        worker.ok("PUT", "/connectors/a/resume")
+        eventually(lambda: b"added" in b.values("a.orders"), "the added partition's record")
+    assert b"old" not in b.values("a.orders")

@@ -29,6 +29,8 @@ from barnabas.service.renamed_topics import belongs_to_service
 _BYTES: Final = Schema("bytes", optional=True)
 _SYNC_SECONDS: Final = 1.0
 _RETRY_SECONDS: Final = 2.0
+_FIRST: Final = "first_partitions"
+"""In the offsets of a connector that starts at the end. Partitions from this number on were added later."""
 
 
 class MirrorSource(MirrorConnector[MirrorSourceSettings]):
@@ -70,6 +72,10 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
         self._source, self._target = admins["source"], admins["target"]
         self._topics = Topics(settings, admins["source"], admins["target"], self.warn, self._is_closed)
         await self._topics.refuse_copying_in_place()
+        for partition, offset in offsets:
+            if partition.get("cluster") == self._policy.source and type(count := (offset or {}).get(_FIRST)) is int:
+                counts = self._topics.first_counts
+                counts[partition["topic"]] = min(count, counts.get(partition["topic"], count))
         if settings.emit_offset_syncs_enabled:
             side = settings.offset_syncs_location
             await create_own_topic(admins[side], settings.offset_syncs_topic, settings.offset_syncs_replicas)
@@ -164,7 +170,7 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
                 log.warning("a topic was deleted and created again, and is copied from its start", topic=place[0])
                 return "earliest"
             return int(stored["offset"]) + 1
-        return first
+        return first if place[1] < self._topics.first_counts[place[0]] else "earliest"
 
     def _source_partition(self, topic: str, partition: int) -> Json:
         return {"cluster": self._policy.source, "partition": partition, "topic": topic}
@@ -172,8 +178,13 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
     def _records(self, columns: Columns[Any, Any]) -> list[SourceRecord]:
         topic, number, codec = self._policy.remote(columns.topic), columns.partition, columns.compression
         partition = self._source_partition(columns.topic, number)
-        topic_id, copy_id = _topic_id(self._consumer.cluster, columns.topic), self._copy_ids.get(topic)
-        self._stored.set(partition, {"offset": columns.offsets[-1], "topic_id": topic_id, "copy_id": copy_id})
+        notes: Json = {
+            "topic_id": _topic_id(self._consumer.cluster, columns.topic),
+            "copy_id": self._copy_ids.get(topic),
+        }
+        if self._reading.auto_offset_reset == "latest":
+            notes = {**notes, _FIRST: self._topics.first_counts[columns.topic]}
+        self._stored.set(partition, {"offset": columns.offsets[-1], **notes})
         rows = zip(columns.offsets, columns.timestamps, columns.keys, columns.values, columns.headers, strict=True)
         return [
             SourceRecord(
@@ -186,7 +197,7 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
                 number,
                 timestamp if timestamp >= 0 else None,
                 partition,
-                {"offset": offset, "topic_id": topic_id, "copy_id": copy_id},
+                {"offset": offset, **notes},
                 codec,
             )
             for offset, timestamp, key, value, headers in rows

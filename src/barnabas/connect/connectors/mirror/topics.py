@@ -40,6 +40,8 @@ class Topics:
         """The source's partitions whose copies exist."""
         self.is_complete = False
         """Whether these are all that were wanted."""
+        self.first_counts: Final[dict[str, int]] = {}
+        """How many partitions each topic had when the connector first saw it."""
 
     def is_copied(self, topic: str) -> bool:
         policy = self._policy
@@ -58,6 +60,7 @@ class Topics:
         """Create the copies and partitions that are missing."""
         wanted = {each.name: len(each.partitions) for each in await self._source.list_topics()}
         wanted = {topic: count for topic, count in wanted.items() if self.is_copied(topic)}
+        self.first_counts.update({topic: count for topic, count in wanted.items() if count} | self.first_counts)
         found = await self._partitions_of_copies(wanted)
         if any(found[topic] < count for topic, count in wanted.items()):
             await self._create({topic: count for topic, count in wanted.items() if not found[topic]})
