@@ -165,9 +165,7 @@ class FetchTask:
         finally:
             self._resting.pop(node.id, None)
         has_records = any(p.records for topic in response.responses for p in topic.partitions)
-        if (
-            not is_poll
-        ):  # it leaves out the busy topics, so an empty answer does not mean that their records have stopped
+        if not is_poll:  # a poll leaves out the busy topics, so its empty answer says nothing about them
             self._cluster.silence.fetched(connection, has_records=has_records)
         if self.wait_at_rest and request.min_bytes <= 1:  # otherwise a longer wait would delay records
             self._empty[node.id] = set(positions), 0 if has_records else count + 1
