@@ -11,6 +11,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import AsyncExitStack
+from math import inf
 from types import TracebackType
 from typing import TYPE_CHECKING, Final, Self, TypeVar, Unpack
 
@@ -60,7 +61,7 @@ _WITNESS: Final = "witness"
 """The purpose of the connections over which `SilenceWatch` asks."""
 TOPIC_PATIENCE: Final = 5.0
 """Seconds to wait for the broker to learn of a new topic. Once it knows the topic, the full timeout applies."""
-_UNKNOWN_TOPIC: Final = frozenset({ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID})
+UNKNOWN_TOPIC: Final = frozenset({ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID})
 LAST_VERSION_WITH_NAMES: Final = 12
 """The last versions of Produce and Fetch with topic names. Later ones have only ids."""
 
@@ -405,6 +406,16 @@ class Cluster(TrioClient):
             return None
         return known
 
+    def topic_error(self, name: str, *, since: float) -> ErrorCode:
+        """The error that a broker has last given for the topic. NONE if no response has named it since that time."""
+        known = self.view.topics.get(name)
+        return known.error if known is not None and self._learnt_at.get(name, -inf) >= since else ErrorCode.NONE
+
+    def why_no_response(self) -> ConnectionLost | NoBrokersAvailable:
+        """The reason why a request to any broker is still open."""
+        addresses = [(node.host, node.port) for node in self.view.nodes.values()] or self.bootstrap
+        return self.trouble or NoBrokersAvailable([(host_port_text(*each), "no answer yet") for each in addresses])
+
     async def _ask_for_topic(self, name: str, create: bool) -> TopicView:
         backoff = self.backoff(f"topic {name}")
         unknown_until = trio.current_time() + min(TOPIC_PATIENCE, self.request_timeout)
@@ -414,7 +425,7 @@ class Cluster(TrioClient):
                 return topic
             code = (topic.error if topic is not None else 0) or ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
             error = BrokerError(code, f"topic {name}")
-            if not error.retriable or (code in _UNKNOWN_TOPIC and trio.current_time() >= unknown_until):
+            if not error.retriable or (code in UNKNOWN_TOPIC and trio.current_time() >= unknown_until):
                 raise error
             try:
                 await backoff.wait(error)

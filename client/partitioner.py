@@ -94,13 +94,14 @@ class StickyPartitioner:
 class Partitioner:
     """Applies a producer's `partitioner` setting."""
 
-    __slots__ = ("_function", "_sticky", "is_default")
+    __slots__ = ("_function", "_sticky", "is_custom", "is_default")
 
     def __init__(self, setting: str | PartitionFunction, sticky: StickyPartitioner) -> None:
         if isinstance(setting, str) and setting not in BY_NAME:
             raise ConfigurationError(f"partitioner={setting!r}; it is a function, or one of {', '.join(BY_NAME)}")
         self._function: Final = BY_NAME[setting] if isinstance(setting, str) else setting
         self._sticky: Final = sticky
+        self.is_custom: Final = not isinstance(setting, str)
         self.is_default: Final = setting == DEFAULT
 
     def partition(self, topic: TopicView, key: bytes | None, size: int) -> int:

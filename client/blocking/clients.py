@@ -193,7 +193,13 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         timestamp: int | datetime | None = None,
     ) -> RecordMetadata:
         """Send one record and wait until it is acknowledged."""
-        return self.send_soon(topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp).wait()
+        receipt = self.send_soon(topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp)
+        try:
+            return receipt.wait()
+        except Exception:
+            if (taken := receipt._parcel.receipt) is not None:
+                taken._withdraw()
+            raise
 
     def send_soon(
         self,
@@ -267,9 +273,14 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         timestamps: TimestampColumn | None = None,
     ) -> ColumnsMetadata:
         """Send many records, given as a list for each field, and wait until all of them have their result."""
-        return self.send_columns_soon(
+        receipt = self.send_columns_soon(
             topic, values, keys=keys, headers=headers, partition=partition, timestamps=timestamps
-        ).wait()
+        )
+        try:
+            return receipt.wait()
+        except Exception:
+            receipt._receipt._withdraw()
+            raise
 
     def send_columns_soon(
         self,

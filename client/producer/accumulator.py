@@ -18,6 +18,7 @@ These rules hold:
   shows this: if it fails, the others fail too, because the broker would treat them as new records.
 - Transactions: nothing is sent to a partition before it belongs to the transaction. (With KIP-890's protocol the first
   write adds it.) If a batch fails, the transaction can only be aborted, because the epoch belongs to the transaction.
+- Records without metadata wait in `unplaced`, until the driver reports them as `placed` or lets them `fail`.
 
 The driver sends what `drain` returns, and reports each batch with `answered` or `lost`. It calls `expire` and `drain`
 at `next_deadline`, and gets a producer id whenever `needs_producer_id` is true. Times are in seconds, and timestamps of
@@ -30,7 +31,7 @@ from bisect import bisect_right
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
-from itertools import accumulate
+from itertools import accumulate, chain
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -38,7 +39,7 @@ import msgspec
 from barnabas.client.errors import BrokerError, ClientError, TimedOut
 from barnabas.client.producer.counts import SendCounts
 from barnabas.client.producer.producer_batch import Batch as Batch
-from barnabas.client.producer.producer_batch import Fields, InPieces, Pairs, copied, of_at_most
+from barnabas.client.producer.producer_batch import Fields, InPieces, Pairs, UnplacedBatch, copied, of_at_most
 from barnabas.client.producer.producer_batch import Written as Written
 from barnabas.client.producer.producer_batch import record_size as record_size
 from barnabas.client.retries import retry_pause
@@ -125,6 +126,9 @@ class Batcher:
         self._jitter: Final = jitter
         self._queues: Final[dict[tuple[str, int], _Queue]] = {}
         self._open: Final[dict[tuple[str, int], _Queue]] = {}  # those with batches
+        self.unplaced: Final[dict[str, deque[UnplacedBatch]]] = {}
+        """The topics with records that have no partition yet. Their batches are oldest first."""
+        self._never_placed: Final[list[UnplacedBatch]] = []  # in this transaction
         self._identity: tuple[int, int] | None = None
         self._enrolled: set[tuple[str, int]] = set()
         self._joins_by_writing = False
@@ -202,6 +206,45 @@ class Batcher:
         self.buffered += before[-1]
         return runs
 
+    def hold(
+        self, topic: str, partition: int | None, records: Plain, now: float, *, is_alone: bool
+    ) -> tuple[UnplacedBatch, int]:
+        """Add records without metadata, all to one batch. Returns it, and the index of the first record in it."""
+        batches, size = self.unplaced.setdefault(topic, deque()), sum(records.sizes)
+        batch = batches[-1] if batches and not is_alone else None
+        if batch is None or batch.closed or batch.wanted != partition or batch.size + size > self._room:
+            batches.append(batch := UnplacedBatch(topic, partition, now, now + self._config.delivery_timeout))
+        index, batch.closed = batch.count, is_alone
+        batch.fill(zip(records.timestamps, records.keys, records.values, records.headers, strict=True))
+        batch.sizes.extend(records.sizes)
+        batch.count += len(records.sizes)
+        batch.size += size
+        self.buffered += size
+        return batch, index
+
+    def placed(self, batch: UnplacedBatch, successors: Iterable[Batch]) -> None:
+        """The driver has added the batch's records to these batches."""
+        self._end_unplaced(batch, InPieces(tuple(successors)))
+
+    def fail(self, batches: Iterable[UnplacedBatch], error: ClientError) -> list[Batch]:
+        """These records get no partition. Returns the batches that had not ended before."""
+        failed = [batch for batch in batches if batch.outcome is None]
+        for batch in failed:
+            self._end_unplaced(batch, error)
+            self.lost_records += batch.count
+            self.last_loss = error
+        if self._config.transactional:
+            self._never_placed.extend(failed)
+        return [*failed]
+
+    def _end_unplaced(self, batch: UnplacedBatch, outcome: InPieces | ClientError) -> None:
+        self.unplaced[batch.topic].remove(batch)
+        if not self.unplaced[batch.topic]:
+            del self.unplaced[batch.topic]
+        batch.outcome = outcome
+        batch.clear()
+        self.buffered -= batch.size
+
     def _new_batch(self, topic: str, partition: int, now: float) -> Batch:
         place = (topic, partition)
         queue = self._queues.get(place)
@@ -217,12 +260,19 @@ class Batcher:
     @property
     def pending(self) -> int:
         """Batches that have not ended."""
-        return sum(len(queue.batches) for queue in self._open.values())
+        return sum(len(queue.batches) for queue in self._open.values()) + sum(map(len, self.unplaced.values()))
 
     @property
     def pending_records(self) -> int:
         """The records in these batches."""
-        return sum(batch.count for queue in self._open.values() for batch in queue.batches)
+        queues = chain((queue.batches for queue in self._open.values()), self.unplaced.values())
+        return sum(batch.count for batches in queues for batch in batches)
+
+    @property
+    def why_not_commit(self) -> ClientError | None:
+        """The `failure`, or the error of a record that got no partition and was not withdrawn."""
+        errors = (batch.outcome for batch in self._never_placed if batch.withdrawn < batch.count)
+        return self.failure or next((error for error in errors if isinstance(error, ClientError)), None)
 
     @property
     def needs_producer_id(self) -> bool:
@@ -242,6 +292,7 @@ class Batcher:
         (KIP-890).
         """
         self._enrolled.clear()
+        self._never_placed.clear()
         self._joins_by_writing = joins_by_writing
         self.wrote, self.failure = False, None
 
@@ -313,6 +364,8 @@ class Batcher:
     def next_deadline(self) -> float:
         """When to call `expire` or `drain` next; infinity if nothing waits."""
         deadline = float("inf")
+        for batches in self.unplaced.values():
+            deadline = min(deadline, batches[0].deadline)
         for queue in self._open.values():
             batch = queue.batches[0]
             deadline = min(deadline, batch.deadline)
@@ -432,9 +485,12 @@ class Batcher:
             if batch.deadline <= now
         ]
         for batch in late:
-            timeout = self._config.delivery_timeout
-            self._end(batch, TimedOut(f"{batch}: not delivered within {timeout:g} s; last: {batch.last_error}"))
+            self._end(batch, self.timed_out(batch, batch.last_error))
         return late
+
+    def timed_out(self, batch: Batch, why: object) -> TimedOut:
+        """The error of a batch whose delivery timeout has expired."""
+        return TimedOut(f"{batch}: not delivered within {self._config.delivery_timeout:g} s; last: {why}")
 
     def no_producer_id(self, error: ClientError) -> list[Batch]:
         """There is no producer id. Fail the batches that wait for one, unless it may still come."""
@@ -450,7 +506,7 @@ class Batcher:
         failed = [batch for queue in self._open.values() for batch in queue.batches]
         for batch in failed:
             self._end(batch, error)
-        return failed
+        return failed + self.fail(chain.from_iterable(self.unplaced.values()), error)
 
     def _retry(self, batch: Batch, why: object, now: float) -> None:
         batch.retry_at = now + retry_pause(batch.attempts - 1, self._jitter())

@@ -67,6 +67,9 @@ class ColumnsReceipt:
                 batch.given_up += len(indexes)
             raise
 
+    def _withdraw(self) -> None:
+        """The call that sent them has raised their error. A transaction can do without what never had a partition."""
+
     def result(self) -> ColumnsMetadata:
         """Like `wait`, for records that have `ended`."""
         if errors := self.errors():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from contextlib import AsyncExitStack
 from functools import partial
 from math import inf
@@ -23,15 +23,17 @@ from barnabas.client.metadata import TopicView
 from barnabas.client.partitioner import AnyPartitioner, Partitioner, StickyPartitioner, partition_for_key
 from barnabas.client.producer.accumulator import Batcher, BatcherConfig
 from barnabas.client.producer.closing import Closing
-from barnabas.client.producer.column_receipts import ColumnsMetadata, ColumnsReceipt, Run
+from barnabas.client.producer.column_receipts import ColumnsMetadata, ColumnsReceipt
 from barnabas.client.producer.columns import Given, HeaderColumn, Plain, TimestampColumn
+from barnabas.client.producer.placing import Placer
 from barnabas.client.producer.receipts import Event
 from barnabas.client.producer.receipts import Receipt as Receipt
 from barnabas.client.producer.receipts import RecordMetadata as RecordMetadata
 from barnabas.client.producer.record_arguments import Headers, destination, plain_record, timestamp_ms
 from barnabas.client.producer.sender import Sender
-from barnabas.client.producer.traced import end_with_record, end_with_runs
+from barnabas.client.producer.traced import end_after_placement, end_with_record, end_with_runs
 from barnabas.client.producer.transacting import Transacting
+from barnabas.client.producer.unplaced_receipts import UnplacedColumnsReceipt, UnplacedReceipt
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.serializer import AnySerializer, LookUpFirst, serializers
 from barnabas.client.settings import check_acks, check_at_least, check_compression, settings_of
@@ -107,7 +109,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         batch_size: bytes of a batch before compression. A larger record gets a batch of its own.
         buffer_memory: bytes that may wait for acknowledgement. When they are used up, `send` and `send_soon` wait.
         enable_idempotence: retries never store a record twice. Needs acks="all", and is then on by default.
-        delivery_timeout: seconds until a record fails, retries included.
+        delivery_timeout: seconds until a record fails, including retries and the wait for its topic's metadata.
         request_timeout: seconds that a broker has for an answer.
         key_serializer, value_serializer: functions that turn keys and values into bytes or None. `send` raises their
             errors.
@@ -160,6 +162,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         self._yield_at = inf
         self._begun = 0
         self._partitioner: Final = Partitioner(partitioner, StickyPartitioner(batch_size, self.cluster.rng.choice))
+        self._placer: Final = Placer(self.cluster, self._batcher, self._sender, self._partitioner, self._new_event)
         self._tracing: Final = tracing
         self._spans: Spans | None = None
         self._open = False
@@ -178,7 +181,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             self._output = self._sender.losses.output = Output(self.flush, lambda: not self._sender.ended)
             self._stack.callback(self._output.close)
         self._stack.push_async_exit(self._close)
-        nursery.start_soon(self._sender.run, nursery)
+        nursery.start_soon(self._sender.run, nursery, self._placer.do_what_is_due)
         self._now = trio.lowlevel.current_clock().current_time  # called for each record, so skip trio's lookup
         self._open = True
         return self
@@ -204,7 +207,11 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         or a datetime, by default now. Raises ClientError. If you cancel the call, the record may still be sent.
         """
         receipt = await self.send_soon(topic, value, key=key, headers=headers, partition=partition, timestamp=timestamp)
-        return await receipt.wait()
+        try:
+            return await receipt.wait()
+        except Exception:
+            receipt._withdraw()
+            raise
 
     async def send_soon(
         self,
@@ -218,8 +225,8 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
     ) -> Receipt:
         """Send one record like `send`, but return a receipt at once instead of waiting for the acknowledgement.
 
-        Records of one task keep their order within a partition. The call waits while `buffer_memory` is full. It is a
-        checkpoint only once a batch, and every 20 ms.
+        Records of one task keep their order within a partition. The call waits only while `buffer_memory` is full. It
+        is a checkpoint only once a batch, and every 20 ms. The receipt reports a topic that is missing.
         """
         if not self._open:
             raise ClientClosed(_NOT_OPEN)
@@ -247,17 +254,19 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             self._yield_at = now + _YIELD_AFTER
         known = self.cluster.known_topic(topic, now)
         if known is None or (partition is not None and partition not in known.partitions):
-            known = await self._ask_for(topic, partition)
+            known = await self._ask_for(topic, partition) if self._is_supervised else None
             now = self._now()
-        if partition is not None:
+        if self._batcher.buffered + self._claimed + size > self._buffer_memory:
+            await self._wait_for_room(size)
+            now = self._now()
+        if known is None or topic in self._batcher.unplaced:
+            number = None
+        elif partition is not None:
             number = partition
         elif key_bytes is not None and self._partitioner.is_default:
             number = partition_for_key(key_bytes, len(known.partitions))
         else:
             number = self._partitioner.partition(known, key_bytes, size)
-        if self._batcher.buffered + self._claimed + size > self._buffer_memory:
-            await self._wait_for_room(size)
-            now = self._now()
         if not self._open:
             raise ClientClosed(_NOT_OPEN)
         if self._transactions is not None:
@@ -270,6 +279,14 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             sending = self._spans.sending(topic, is_tombstone=value_bytes is None)
             pairs = sending.headers(pairs)
             size = plain_size(key_bytes, value_bytes, pairs)
+        if number is None:
+            record = Plain([stamp], [key_bytes], [value_bytes], [pairs], [size])
+            placement, index = self._placer.hold(topic, partition, record, now, is_alone=False)
+            if not index:
+                self._yield_at = now + _YIELD_AFTER
+            if sending is not None:
+                end_after_placement(sending, self._sender, placement, index)
+            return UnplacedReceipt(placement, index, stamp)
         batch, index, new = self._batcher.append(topic, number, stamp, key_bytes, value_bytes, pairs, size, now)
         if new:
             self._yield_at = now + _YIELD_AFTER
@@ -297,7 +314,11 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         receipt = await self.send_columns_soon(
             topic, values, keys=keys, headers=headers, partition=partition, timestamps=timestamps
         )
-        return await receipt.wait()
+        try:
+            return await receipt.wait()
+        except Exception:
+            receipt._withdraw()
+            raise
 
     async def send_columns_soon(
         self,
@@ -330,10 +351,12 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
             return ColumnsReceipt(topic, (), ())
         known = self.cluster.known_topic(topic, self._now())
         if known is None or (partition is not None and partition not in known.partitions):
-            known = await self._ask_for(topic, partition)
-        numbers = self._partitioner.partitions(known, records.keys, records.sizes) if partition is None else None
+            known = await self._ask_for(topic, partition) if self._is_supervised else None
         if self._batcher.buffered + self._claimed + (size := sum(records.sizes)) > self._buffer_memory:
             await self._wait_for_room(size, claims=True)
+        numbers = None
+        if known is not None and topic not in self._batcher.unplaced:
+            numbers = self._placer.partitions(known, records, partition)
         if not self._open:
             raise ClientClosed(_NOT_OPEN)
         if self._transactions is not None:
@@ -343,21 +366,15 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         sending = None if self._spans is None else self._spans.sending(topic, count=len(records.values))
         if sending is not None:
             records = records.with_headers(sending.headers)
-        parts = {partition or 0: (range(len(records.values)), records)} if numbers is None else records.split(numbers)
-        runs = [run for number, part in parts.items() for run in self._add(topic, number, *part)]
+        if numbers is None:
+            placement, _ = self._placer.hold(topic, partition, records, self._now(), is_alone=True)
+            if sending is not None:
+                end_after_placement(sending, self._sender, placement, None)
+            return UnplacedColumnsReceipt(placement, records.timestamps)
+        runs = self._placer.add(topic, numbers, records, self._now())
         if sending is not None:
             end_with_runs(sending, self._sender, runs)
         return ColumnsReceipt(topic, runs, records.timestamps)
-
-    def _add(self, topic: str, partition: int, indexes: Sequence[int], records: Plain) -> list[Run]:
-        runs, done = list[Run](), 0
-        for batch, start, count in self._batcher.extend(topic, partition, records, self._now()):
-            if not start:
-                self._sender.ended[batch] = self._new_event()
-                self._sender.wake()
-            runs.append(Run(batch, start, indexes[done : done + count], self._sender.ended[batch]))
-            done += count
-        return runs
 
     async def _let_sender_run(self) -> None:
         """Under asyncio, the methods that send run in the caller's task. They reach trio only through methods."""
@@ -426,7 +443,8 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
 
 class SupervisedProducer(Producer[K, V]):
     """For Barnabas's own services, which account for their records themselves. A cancellation ends it at once, because
-    a task that has lost its place must write no more.
+    a task that has lost its place must write no more. It waits for a topic's metadata before it accepts a record,
+    because services tell a topic that is refused from a record that is.
     """
 
     _is_supervised = True

@@ -164,6 +164,31 @@ class Batch:
             )
 
 
+class UnplacedBatch(Batch):
+    """Records that wait for their topic's metadata. It is never sent: batches of their partitions replace it."""
+
+    __slots__ = ("sizes", "wanted", "withdrawn")
+
+    def __init__(self, topic: str, wanted: int | None, now: float, deadline: float) -> None:
+        super().__init__(topic, -1, now, deadline)
+        self.wanted: Final = wanted
+        """The partition that the program has named, if any."""
+        self.sizes: Final[list[int]] = []
+        self.withdrawn = 0
+        """The records whose `send` has raised the batch's error. Their transaction can go on without them."""
+
+    def __str__(self) -> str:
+        return f"{self.count} records for {self.topic}"
+
+    @property
+    def ended(self) -> bool:
+        return self.outcome is not None
+
+    def withdraw(self, count: int) -> None:
+        if isinstance(self.outcome, ClientError):
+            self.withdrawn += count
+
+
 def of_at_most(size: int, records: Iterable[Fields]) -> Iterator[list[Fields]]:
     """Split the records into parts of at most this many bytes. A larger record is a part of its own."""
     part: list[Fields] = []

@@ -64,6 +64,9 @@ class Receipt:
             raise
         return self.result()
 
+    def _withdraw(self) -> None:
+        """The call that sent it has raised its error. A transaction can do without what never had a partition."""
+
     def result(self) -> RecordMetadata:
         """Like `wait`, for a record that has `ended`."""
         batch = self._batch

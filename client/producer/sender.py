@@ -55,16 +55,18 @@ class Sender:
     def fail_all(self, why: str) -> None:
         """Fail everything that is under way."""
         self._enrolment.cancel()
-        self._finish(self._batcher.fail_all(ClientClosed(why)))
+        self.finish(self._batcher.fail_all(ClientClosed(why)))
 
-    async def run(self, nursery: trio.Nursery) -> None:
-        """Run until cancelled. Requests run as tasks of `nursery`."""
+    async def run(self, nursery: trio.Nursery, place: Callable[[trio.Nursery, float], None]) -> None:
+        """Run until cancelled. Requests run as tasks of `nursery`. `place` looks after the unplaced batches."""
         try:
             while True:
                 # A scope for each wait would cost much. A deadline that has become too early does no harm.
                 with trio.CancelScope() as alarm:
                     while True:
                         self._work, self.woken = trio.Event(), False
+                        if self._batcher.unplaced:
+                            place(nursery, trio.current_time())
                         self._send_what_is_due(nursery)
                         if (deadline := self._batcher.next_deadline()) < alarm.deadline:
                             alarm.deadline = deadline
@@ -75,7 +77,7 @@ class Sender:
 
     def _send_what_is_due(self, nursery: trio.Nursery) -> None:
         now = trio.current_time()
-        self._finish(self._batcher.expire(now))
+        self.finish(self._batcher.expire(now))
         if self._batcher.needs_producer_id and not self._asking_for_id:
             self._asking_for_id = True
             nursery.start_soon(self._get_producer_id)
@@ -84,7 +86,8 @@ class Sender:
             nursery.start_soon(self._enrol, places)
         self._deliver(self._batcher.drain(now), nursery)
 
-    def _finish(self, batches: Iterable[Batch]) -> None:
+    def finish(self, batches: Iterable[Batch]) -> None:
+        """These batches have their outcomes: tell everyone who waits for them."""
         for batch in batches:
             if batch.whole.ended and (ended := self.ended.pop(batch.whole, None)) is not None:
                 ended.set()
@@ -110,7 +113,7 @@ class Sender:
                 await backoff.wait(error)
             self._batcher.set_producer_id(response.producer_id, response.producer_epoch)
         except ClientError as error:
-            self._finish(self._batcher.no_producer_id(error))
+            self.finish(self._batcher.no_producer_id(error))
         finally:
             self._asking_for_id = False
             self.wake()
@@ -125,7 +128,7 @@ class Sender:
             if not enrolment.cancel_called:  # otherwise it was for a transaction that has ended
                 self._batcher.enrolled(places)
         except ClientError as error:
-            self._finish(self._batcher.fail_all(error))
+            self.finish(self._batcher.fail_all(error))
         finally:
             self._enrolling = False
             self.wake()
@@ -230,7 +233,7 @@ class Sender:
             answer = answers.get(_name(batch), Answer(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message="no answer for it"))
             match self._batcher.answered(batch, answer, now):
                 case Verdict.ENDED | Verdict.IN_PIECES:
-                    self._finish([batch])
+                    self.finish([batch])
                 case Verdict.RETRY:
                     self._cluster.silence.put_off(self._cluster.view.leader(*_name(batch)), batch.attempts)
                 case Verdict.RETRY_ELSEWHERE:
@@ -243,7 +246,7 @@ class Sender:
         now = trio.current_time()
         for batch in batches:
             if batch.outcome is None and self._batcher.refused(batch, error, now) is Verdict.ENDED:
-                self._finish([batch])
+                self.finish([batch])
         self.wake()
 
     def _lost(self, batches: Iterable[Batch], why: object, *, was_sent: bool) -> None:

@@ -9,6 +9,7 @@ from barnabas.client.errors import ClientError
 from barnabas.client.producer.column_receipts import Run
 from barnabas.client.producer.producer_batch import Batch, Written
 from barnabas.client.producer.sender import Sender
+from barnabas.client.producer.unplaced_receipts import Placement
 
 if TYPE_CHECKING:
     from barnabas.client.spans import Sending
@@ -23,6 +24,21 @@ def end_with_record(sending: Sending, sender: Sender, batch: Batch, index: int) 
         sending.end(outcome if isinstance(outcome, ClientError) else None, batch.partition, offset)
 
     sender.watchers.setdefault(batch, []).append(end)
+
+
+def end_after_placement(sending: Sending, sender: Sender, placement: Placement, index: int | None) -> None:
+    """For the record at this index of an unplaced batch, or for all its records if they were sent as columns."""
+
+    def follow() -> None:
+        if isinstance(error := placement.batch.outcome, ClientError):
+            sending.end(error)
+        elif index is None:
+            end_with_runs(sending, sender, placement.runs)
+        else:
+            run, at = placement.find(index)
+            end_with_record(sending, sender, run.batch, at)
+
+    sender.watchers.setdefault(placement.batch, []).append(follow)
 
 
 def end_with_runs(sending: Sending, sender: Sender, runs: Sequence[Run]) -> None:

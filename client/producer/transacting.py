@@ -20,6 +20,7 @@ from barnabas.client.callers.frames import End
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.positions import OffsetAndMetadata, Place
 from barnabas.client.producer.accumulator import Batcher
+from barnabas.client.producer.producer_batch import InPieces
 from barnabas.client.producer.sender import Sender
 
 if TYPE_CHECKING:
@@ -52,9 +53,12 @@ class Transacting:
         self._batcher.flushing = True
         self._sender.wake()
         try:
-            for batch in list(self._sender.ended):
+            batches = list(self._sender.ended)
+            for batch in batches:
                 while batch in self._sender.ended:  # a reference to its own event would look like a receipt
                     await self._sender.room.wait()
+                if isinstance(batch.outcome, InPieces):
+                    batches.extend(batch.outcome.pieces)  # unplaced records have moved there
         finally:
             self._flushes -= 1
             self._batcher.flushing = self._flushes > 0
@@ -159,7 +163,7 @@ class Transacting:
         except BaseException:
             await self._abort(transactions)
             raise
-        if (failure := self._batcher.failure) is not None:
+        if (failure := self._batcher.why_not_commit) is not None:
             await self._aborted(transactions, failure)
 
     async def _aborted(self, transactions: Transactions, failure: ClientError) -> NoReturn:

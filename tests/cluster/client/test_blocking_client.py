@@ -15,6 +15,7 @@ import trio
 from barnabas.client.admin import CreatedTopic, NewTopic
 from barnabas.client.blocking import Admin, Consumer, Producer
 from barnabas.client.errors import BrokerError, ClientClosed, ClientError, ConfigurationError
+from barnabas.client.producer.transactions import TransactionAborted
 from barnabas.testing import embedded
 
 pytestmark = pytest.mark.cluster
@@ -331,3 +332,20 @@ def test_pausing_halfway_through_batches_keeps_each_record_once_and_in_order(boo
                     read[wanted].append(record.offset)
                 assert consumer.consumed() == {place: len(offsets) for place, offsets in read.items()}
         assert list(read.values()) == [list(range(60))] * 2
+
+
+def test_a_missing_partition_aborts_the_transaction_unless_send_has_raised_the_error(bootstrap: str) -> None:
+    new_topic(bootstrap, "some")
+    with Producer(bootstrap, transactional_id="some") as producer:
+        with pytest.raises(TransactionAborted, match="some-7"), producer.transaction():  # noqa: PT012
+            producer.send_soon("some", b"no", partition=0)
+            producer.send_soon("some", b"no", partition=7)
+        with producer.transaction():
+            with pytest.raises(BrokerError, match="some-7"):
+                producer.send("some", b"no", partition=7)
+            with pytest.raises(BrokerError, match="some-7"):
+                producer.send_columns("some", [b"no", b"no"], partition=7)
+            producer.send_soon("some", b"yes", partition=0)
+    with Consumer(bootstrap, isolation_level="read_committed") as consumer:
+        consumer.assign({("some", 0): 0})
+        assert [record.value for record in consumer.read(10, 60)] == [b"yes"]
