@@ -6,6 +6,7 @@ tells it to (KIP-1102). Connection errors are handled here: a request is retried
 
 from __future__ import annotations
 
+import logging
 import random
 import re
 from collections import Counter
@@ -54,7 +55,10 @@ Address = tuple[str, int]
 Bootstrap = str | Address | Iterable[str | Address]
 """The brokers to begin with: "host:port", several with commas between them, or a list."""
 
+connection_log: Final = logging.getLogger("barnabas.client.connections")
 _CONNECT_TIMEOUT: Final = 10.0
+_LONG_CONNECT: Final = 1.0
+"""An attempt to connect has failed if its caller gives up after so many seconds."""
 _ANSWER_PATIENCE: Final = 5.0
 """Seconds after which another broker is asked for metadata, because this one may hang."""
 _WITNESS: Final = "witness"
@@ -125,6 +129,8 @@ class Cluster(TrioClient):
         self._credentials: Final = secured.credentials
         self._connections: Final[dict[tuple[Address, str], ClientConnection]] = {}
         self._traffic: Final[dict[Address, Traffic]] = {}
+        self._unreachable: Final[set[Address]] = set()
+        """The addresses that were reported, and have not answered since."""
         self._purposes = 0
         self._lasting: Final[set[str]] = set()
         self.asked: Final = trio.Event()
@@ -334,10 +340,10 @@ class Cluster(TrioClient):
         host, port = address
         if self._nursery is None:
             raise ClientClosed("the client is not open: use it inside its `async with` block")
-        traffic = self._traffic.setdefault(address, Traffic())
+        traffic, began = self._traffic.setdefault(address, Traffic()), trio.current_time()
         try:
             with trio.fail_after(_CONNECT_TIMEOUT):
-                return await connect(
+                connection = await connect(
                     self._network,
                     host,
                     port,
@@ -348,12 +354,29 @@ class Cluster(TrioClient):
                     stays_logged_in=lasting,
                     traffic=traffic,
                 )
-        except (CannotConnect, AuthenticationFailed):
+        except AuthenticationFailed:
             traffic.errors += 1
+            raise
+        except ConnectionLost as error:
+            traffic.errors += isinstance(error, CannotConnect)  # a connection that was open has counted its own end
+            self._report(address, error.why)
             raise
         except trio.TooSlowError:
             traffic.errors += 1
-            raise CannotConnect(host_port_text(host, port), f"no answer in {_CONNECT_TIMEOUT:g} s") from None
+            self._report(address, why := f"no answer in {_CONNECT_TIMEOUT:g} s")
+            raise CannotConnect(host_port_text(host, port), why) from None
+        except trio.Cancelled:
+            if (waited := trio.current_time() - began) >= _LONG_CONNECT:
+                self._report(address, f"no answer in {waited:.0f} s")
+            raise
+        self._unreachable.discard(address)
+        return connection
+
+    def _report(self, address: Address, why: str) -> None:
+        """Once for each outage, because clients try again every second."""
+        if address not in self._unreachable:
+            self._unreachable.add(address)
+            connection_log.warning("cannot connect to %s: %s", host_port_text(*address), why)
 
     def _forget_connection(self, key: tuple[Address, str], closed: ClientConnection) -> None:
         if self._connections.get(key) is closed:

@@ -12,7 +12,7 @@ from typing import Final, Protocol
 
 import trio
 
-from barnabas.client.cluster import Cluster
+from barnabas.client.cluster import UNKNOWN_TOPIC, Cluster
 from barnabas.client.coordinator import Coordinator
 from barnabas.client.errors import ClientError
 from barnabas.client.groups.assignors import Place
@@ -39,7 +39,7 @@ _log: Final = logging.getLogger("barnabas.client")
 _LOOK_AGAIN: Final = 10.0
 """Seconds between searches for new topics and partitions, unless `metadata_max_age` is shorter."""
 _LOOK_FOR_MISSING: Final = 1.0
-"""The same while a topic that was subscribed to by name does not exist."""
+"""The same while a topic that was subscribed to by name does not exist, or no broker responds."""
 
 
 class GroupHost(Protocol):
@@ -188,14 +188,16 @@ class GroupSession:
             self.member.assigned(taken, trio.current_time())
         self.changed()
 
-    async def _describe(self, topics: frozenset[str] | None) -> None:
+    async def _describe(self, topics: frozenset[str] | None) -> bool:
+        """Returns whether a broker has responded."""
         try:
             view = await self._cluster.refresh(topics)
         except ClientError as error:
             if not error.retriable:
                 self.member.refused(error)
-            return
+            return False
         self.member.described(known_topics(view), trio.current_time())
+        return True
 
     async def _watch_metadata(self) -> None:
         """Notice new topics, including those that match a pattern, and new partitions. `subscribe` restarts this."""
@@ -204,21 +206,27 @@ class GroupSession:
             with trio.CancelScope() as self._watching:
                 if not self.is_subscribed:
                     await trio.sleep_forever()
-                missing = await self._look_for_topics(missing)
+                names = self._topics
+                if has_response := await self._describe(None if callable(names) else names | self.member.watched):
+                    missing = self._note_topics(names, missing)
                 self.changed()
-                pause = min(self._metadata_max_age, _LOOK_FOR_MISSING if missing else _LOOK_AGAIN)
+                pause = min(self._metadata_max_age, _LOOK_AGAIN if has_response and not missing else _LOOK_FOR_MISSING)
                 await trio.sleep_until(next_round(trio.current_time(), pause))
 
-    async def _look_for_topics(self, were_missing: frozenset[str]) -> frozenset[str]:
-        """Returns the names that do not exist."""
-        names = self._topics
-        await self._describe(None if callable(names) else names | self.member.watched)
+    def _note_topics(self, names: frozenset[str] | TopicFilter, were_missing: frozenset[str]) -> frozenset[str]:
+        """A broker has described the subscription's topics. Returns the names that cannot be read yet."""
         if callable(names):
             self._tell_topics(knows_all_topics=True)
             return frozenset()
         missing = names.difference(known_topics(self._cluster.view))
         for topic in sorted(missing - were_missing):
-            _log.warning("subscribed topic %s does not exist; the consumer reads it as soon as it is created", topic)
+            known = self._cluster.view.topics.get(topic)
+            if known is None or known.error in UNKNOWN_TOPIC:
+                _log.warning(
+                    "subscribed topic %s does not exist; the consumer reads it as soon as it is created", topic
+                )
+            else:
+                _log.warning("subscribed topic %s cannot be read now: %s", topic, known.error.name)
         return missing
 
     async def leave(self) -> None:
