@@ -6,6 +6,8 @@ All of a client's state stays in the trio client. Other threads reach it in two 
 - A thread that holds `turn` may touch the client directly, as long as it wakes no task. The event loop gives up its
   turn only while it waits for I/O, so the holder sees what another task would see. This is a hundred times cheaper.
 
+The thread holds no reference to the blocking client. So the program can drop that, and the thread then closes its own.
+
 A forked child has no such thread. It must leave the parent's client alone, because both share its sockets.
 """
 
@@ -15,8 +17,9 @@ import os
 import select
 import sys
 import threading
+import weakref
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import AbstractAsyncContextManager, AsyncExitStack, contextmanager, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, ExitStack, contextmanager, suppress
 from contextvars import copy_context
 from functools import partial
 from types import TracebackType
@@ -125,8 +128,17 @@ def _has_cancellation(error: BaseException) -> bool:
 class ClientThread(Generic[C]):
     """A thread whose event loop holds one client open, once."""
 
-    def __init__(self, make: Callable[[], C], beside: Callable[[C], Awaitable[None]] | None = None) -> None:
-        """`make` is called in the thread. `beside` runs there until the client is closed."""
+    def __init__(
+        self,
+        make: Callable[[], C],
+        beside: Callable[[C], Awaitable[None]] | None = None,
+        when_dropped: Callable[[C], Awaitable[None]] | None = None,
+    ) -> None:
+        """`make` is called in the thread. `beside` runs there until the client is closed.
+
+        `when_dropped` finishes the work of a client that the program has dropped. Without it, such a client closes as
+        it does after an error, because nobody knows whether the program has finished its records.
+        """
         self.turn: Final = threading.RLock()
         self.pid: Final = os.getpid()
         """The process that has the thread."""
@@ -137,8 +149,12 @@ class ClientThread(Generic[C]):
         self.client: C
         self.awaited: Final[dict[int, trio.CancelScope]] = {}
         """The client's shielded waits for other threads, by their idents."""
+        self.hooks: Final = ExitStack()
+        """Takes back what was registered with the process for this client."""
         self._make: Final = make
         self._beside: Final = beside
+        self._when_dropped: Final = when_dropped
+        self._is_dropped = False
         self._started: Final = threading.Event()
         self._thread: Final = threading.Thread(target=self._run, name=_THREAD_NAME, daemon=True)
         self._token: trio.lowlevel.TrioToken | None = None
@@ -164,14 +180,23 @@ class ClientThread(Generic[C]):
             with suppress(ClientClosed):
                 self.soon(partial(setattr, wait, "shield", False))
         self._ask_to_leave(error)
-        with self._without_turn():
-            self._thread.join()
+        self.join()
         if self._error is not None and self._error is not self._leaving:
             raise self._error
 
     def leave(self) -> None:
         """Let the client close, without waiting for that."""
         self._ask_to_leave(None)
+
+    def drop(self) -> None:
+        """Nobody can close the client any more. The garbage collector calls this in any thread, so it never waits."""
+        self._is_dropped = True
+        self._ask_to_leave(None if self._when_dropped else ClientClosed("the program has dropped the client"))
+
+    def join(self) -> None:
+        """Wait until a client that is closing has ended."""
+        with self._without_turn():
+            self._thread.join()
 
     def _ask_to_leave(self, error: BaseException | None) -> None:
         self._leaving = self._leaving or error
@@ -243,6 +268,8 @@ class ClientThread(Generic[C]):
         finally:
             _threads.discard(self)
             self._started.set()
+            if self._is_dropped:
+                self.hooks.close()
 
     async def _main(self) -> None:
         self.client = self._make()
@@ -255,6 +282,8 @@ class ClientThread(Generic[C]):
                 self._started.set()
                 if self._leaving is None:
                     await self._stop.wait()
+                if self._is_dropped and self._when_dropped is not None:
+                    await self._when_dropped(self.client)
                 nursery.cancel_scope.cancel()
             if (error := self._leaving) is not None:  # `raise` would change it: a StopIteration even in its type
                 await stack.pop_all().__aexit__(type(error), error, error.__traceback__)
@@ -324,6 +353,9 @@ class BlockingClient(Generic[C]):
         if self._opened is not None:
             _inherited.append(self._opened)
         self._opened = thread
+        dropped = weakref.finalize(self, thread.drop)
+        dropped.atexit = False
+        thread.hooks.callback(dropped.detach)
 
     def _before_closing(self, error: BaseException | None) -> None:
         """Called at the end of the block, with its error."""
@@ -339,6 +371,7 @@ class BlockingClient(Generic[C]):
         if thread.pid != os.getpid():
             _inherited.append(thread)
             self._opened = None
+            thread.hooks.close()
             return
         if error is None and not isinstance(self._handled(), Exception):
             error = self._handled()  # the program is stopping
@@ -354,6 +387,7 @@ class BlockingClient(Generic[C]):
                 thread.close(error)
             finally:
                 self._opened = None
+                thread.hooks.close()
 
     @property
     def _thread(self) -> ClientThread[C]:

@@ -11,8 +11,9 @@ import atexit
 import logging
 import os
 import time
+import weakref
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from multiprocessing import parent_process, util
 from typing import TYPE_CHECKING, Any, Final, Generic, Self, TypeVar, Unpack
@@ -43,7 +44,6 @@ from barnabas.protocol.records.loops import plain_size
 
 if TYPE_CHECKING:
     from datetime import datetime
-    from multiprocessing.util import Finalize
 
     from barnabas.client.blocking.settings import ProducerSettings, WriteK, WriteV
     from barnabas.client.cluster import Bootstrap
@@ -86,7 +86,12 @@ class Receipt:
             await taken.wait()
             return taken
 
-        return self._thread.call(wait).result()
+        try:
+            return self._thread.call(wait).result()
+        except ClientClosed:  # a producer may deliver the record and end before this call does
+            if (receipt := self._parcel.receipt) is None or not receipt.ended:
+                raise
+        return receipt.result()
 
 
 class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV]):
@@ -101,8 +106,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         of_key, of_value = (None if codec is None else nouns.codec(codec, name) for name, codec in codecs)
         self._serializers: Final = serializers(of_key, of_value)
         self._outbox: Outbox
-        self._signals: Final = ExitStack()
-        self._last_flush: Finalize[None] | None = None
+        self._closes_at_exit = False
         self._known: set[tuple[str, int | None]] = set()
         """Partitions that have accepted records in this transaction. Later records for them need no waiting."""
         is_transactional = others.get("transactional_id") is not None
@@ -113,28 +117,33 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
 
     def _new_thread(self) -> ClientThread[AsyncProducer[Any, Any]]:
         outbox = Outbox(lambda do: thread.soon(do))
-        thread = ClientThread(self._make, outbox.carry)
+        thread = ClientThread(self._make, outbox.carry, partial(_deliver_unobserved, outbox))
         self._outbox, self._known = outbox, set()
         return thread
 
     def open(self) -> Self:
-        """Open the producer without a `with` block. If you do not `close` it, it closes when the program exits."""
+        """Open the producer without a `with` block. If you do not `close` it, it delivers its records and closes when
+        the program drops it or exits.
+        """
         super().open()
-        atexit.register(self.close)
+        self._closes_at_exit = True
         return self
 
     def _start(self) -> None:
         """A worker of `multiprocessing` skips Python's exit handlers, and runs only that package's own."""
         super()._start()
+        thread, producer = self._thread, weakref.ref(self)
         if self._why_not_in_child is None:  # an open transaction is aborted anyway
-            self._signals.enter_context(flushed_at_sigterm(partial(self._thread.call, self._deliver)))
+            thread.hooks.enter_context(flushed_at_sigterm(partial(thread.call, self._outbox.deliver)))
+        atexit.register(close := partial(_at_exit, producer, thread, Producer._close_at_exit))
+        thread.hooks.callback(atexit.unregister, close)
         if parent_process() is not None:
-            self._last_flush = util.Finalize(None, self.flush, exitpriority=0)
+            flush = partial(_at_exit, producer, thread, Producer.flush)
+            thread.hooks.callback(util.Finalize(None, flush, exitpriority=0).cancel)
 
-    async def _deliver(self, producer: AsyncProducer[Any, Any]) -> None:
-        await self._outbox.emptied()
-        await producer.flush()
-        self._outbox.check()
+    def _close_at_exit(self) -> None:
+        if self._closes_at_exit:
+            self.close()
 
     def _before_closing(self, error: BaseException | None) -> None:
         """The producer waits for its records in a call, which Ctrl-C can end."""
@@ -164,13 +173,6 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
                 raise
             _log.warning("the producer refused a record: %s", refusal)
             error.add_note(f"the producer refused a record: {refusal}")
-
-    def _close(self, error: BaseException | None) -> None:
-        atexit.unregister(self.close)
-        if self._last_flush is not None:
-            self._last_flush.cancel()
-        with self._signals:
-            super()._close(error)
 
     def _call(self, ask: Callable[[AsyncProducer[Any, Any]], Awaitable[T]]) -> T:
         """Make this call of the client, after everything that was sent before it."""
@@ -363,6 +365,25 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
     def send_offsets_of(self, group: str, member: Generation, offsets: Mapping[Place, int | OffsetAndMetadata]) -> None:
         """Like `send_offsets`, for a consumer that runs elsewhere and gave you its `group_metadata`."""
         self._call(lambda producer: producer.send_offsets_of(group, member, offsets))
+
+
+def _at_exit(
+    reference: weakref.ref[Producer[Any, Any]], thread: ClientThread[Any], end: Callable[[Producer[Any, Any]], None]
+) -> None:
+    """A producer that was dropped may still be delivering, and Python does not wait for its thread."""
+    if (producer := reference()) is not None:
+        end(producer)
+    elif thread.pid == os.getpid():
+        thread.drop()
+        thread.join()
+
+
+async def _deliver_unobserved(outbox: Outbox, producer: AsyncProducer[Any, Any]) -> None:
+    """No call is left that could raise the error of a refused record."""
+    try:
+        await outbox.deliver(producer)
+    except (ClientError, TypeError, ValueError) as refusal:
+        _log.warning("the producer refused a record: %s", refusal)
 
 
 async def _nothing(_: object) -> None:

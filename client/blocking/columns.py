@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from barnabas.client.blocking.client_thread import ClientThread
-from barnabas.client.errors import ClientError
+from barnabas.client.errors import ClientClosed, ClientError
 from barnabas.client.producer.column_receipts import ColumnsMetadata
 from barnabas.client.producer.column_receipts import ColumnsReceipt as AsyncReceipt
 
@@ -38,5 +38,9 @@ class ColumnsReceipt:
 
     def _when_ended(self) -> AsyncReceipt:
         if not self._receipt.ended:
-            self._thread.call(lambda _: self._receipt._wait())
+            try:
+                self._thread.call(lambda _: self._receipt._wait())
+            except ClientClosed:  # a producer may deliver the records and end before this call does
+                if not self._receipt.ended:
+                    raise
         return self._receipt

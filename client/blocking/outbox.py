@@ -147,6 +147,12 @@ class Outbox:
         while self._refused is not None:  # noqa: ASYNC110 - `check` wakes nobody
             await trio.sleep(_LOOK_AGAIN)
 
+    async def deliver(self, producer: Producer[Any, Any]) -> None:
+        """Wait until every record has its result. Raises the error of one that was refused."""
+        await self.emptied()
+        await producer.flush()
+        self.check()
+
     async def _take_all(self, producer: Producer[Any, Any]) -> None:
         for parcel in self._carrying:
             if producer._spans is None:

@@ -71,7 +71,8 @@ class ColumnConversation(Conversation):
         partition = self.rng.choice((None, 0, 1))
         keys = self.rng.choice((values, None))
         try:
-            await producer.cluster.topic(topic)
+            if self.rng.random() < 0.5:  # otherwise the records may have to wait for metadata
+                await producer.cluster.topic(topic)
             if self.stopping.is_set():
                 return  # there is a partition now that never gets a leader
             if len(values) == 1:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, Final, TypeVar
@@ -14,7 +15,7 @@ from barnabas.cli.connection.access import Access
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 from barnabas.client.background import Background
-from barnabas.client.cluster import Cluster
+from barnabas.client.cluster import Cluster, connection_log
 from barnabas.client.errors import BrokerError, NoBrokersAvailable
 from barnabas.client.metadata import TopicView
 from barnabas.client.network.connection import ConnectionLost
@@ -32,6 +33,8 @@ _SILENCE_SECONDS: Final = 1.0
 """Seconds without an answer before the user is told about the wait."""
 _NEWS_SECONDS: Final = 0.3
 """Time for all brokers of a healthy cluster to learn of a new topic."""
+
+connection_log.addHandler(logging.NullHandler())  # commands report a broker that does not answer in their own words
 
 
 def in_trio(work: Callable[..., Awaitable[T]], *arguments: Any) -> T:
