@@ -54,7 +54,7 @@ class ColumnConversation(Conversation):
         rng, first = self.rng, 0
         self.brokers.max_batch_bytes = rng.choice((_SMALL, 1 << 20))
         async with (
-            self._cluster() as cluster,
+            self._cluster(metadata_max_age=0.5) as cluster,
             Producer(
                 cluster, delivery_timeout=40.0, batch_size=rng.choice((200, 16384)), buffer_memory=3000
             ) as producer,
@@ -65,13 +65,13 @@ class ColumnConversation(Conversation):
                 values, first = [b"%06d" % number for number in range(first, first + count)], first + count
                 with trio.move_on_after(rng.random() * 5):
                     await self._begin(producer, nursery, topic, values)
-                await trio.sleep(rng.random() * self.pause * 4)
+                await trio.sleep(rng.choice((0, rng.random() * self.pause * 8)))
 
     async def _begin(self, producer: Producer, nursery: trio.Nursery, topic: str, values: list[bytes]) -> None:
         partition = self.rng.choice((None, 0, 1))
         keys = self.rng.choice((values, None))
         try:
-            if self.rng.random() < 0.5:  # otherwise the records may have to wait for metadata
+            if self.rng.random() < 0.2:  # otherwise the records may have to wait for metadata
                 await producer.cluster.topic(topic)
             if self.stopping.is_set():
                 return  # there is a partition now that never gets a leader

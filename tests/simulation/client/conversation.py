@@ -134,9 +134,9 @@ class Conversation:
 
     # The clients
 
-    def _cluster(self) -> Cluster:
+    def _cluster(self, **settings: Any) -> Cluster:
         rng = random.Random(self.rng.random())
-        return Cluster(self.brokers.addresses, network=self.brokers.network, request_timeout=5.0, rng=rng)
+        return Cluster(self.brokers.addresses, network=self.brokers.network, request_timeout=5.0, rng=rng, **settings)
 
     async def _write(self) -> None:
         number = 0

@@ -103,7 +103,7 @@ async def test_every_call_fails_in_time_and_every_client_closes(
     network: MemoryNetwork, autojump_clock: MockClock
 ) -> None:
     async with cluster_of(network) as cluster:
-        async with Producer(cluster) as producer:
+        async with Producer(cluster, delivery_timeout=REQUEST_TIMEOUT) as producer:
             await fails_in_time(producer.send("t", b"a"))
             start = trio.current_time()
         async with Consumer(cluster) as consumer:

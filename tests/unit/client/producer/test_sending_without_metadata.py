@@ -24,11 +24,11 @@ async def cluster(brokers):
         yield cluster
 
 
-@pytest.mark.parametrize("timeout", [3, 100])
+@pytest.mark.parametrize("seconds", [3, 100])
 @pytest.mark.parametrize("was_idle", [False, True])
-async def test_a_send_fails_at_its_delivery_timeout(brokers, cluster, timeout, was_idle, autojump_clock):
+async def test_a_send_fails_at_its_delivery_timeout(brokers, cluster, seconds, was_idle, autojump_clock):
     brokers.create("t")
-    async with Producer(cluster, delivery_timeout=timeout) as producer:
+    async with Producer(cluster, delivery_timeout=seconds) as producer:
         if was_idle:
             await brokers.start()
             await producer.send("t", b"a")
@@ -38,9 +38,9 @@ async def test_a_send_fails_at_its_delivery_timeout(brokers, cluster, timeout, w
         receipts = [await producer.send_soon("t", b"b"), await producer.send_columns_soon("t", [b"c"])]
         assert trio.current_time() == began
         for receipt in receipts:
-            with pytest.raises(TimedOut, match=rf"not delivered within {timeout} s; last: .*127.0.0.1:9092"):
+            with pytest.raises(TimedOut, match=rf"not delivered within {seconds} s; last: .*127.0.0.1:9092"):
                 await receipt.wait()
-        assert trio.current_time() - began == pytest.approx(timeout)
+        assert trio.current_time() - began == pytest.approx(seconds)
         assert producer.statistics().buffered_bytes == 0
 
 

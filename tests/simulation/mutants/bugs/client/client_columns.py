@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from barnabas.client.consumer.column_reader import ColumnReader
+from barnabas.client.producer.accumulator import Batcher
 from barnabas.client.producer.columns import Plain
 from barnabas.client.producer.producer_batch import Batch
 from tests.simulation.client.columns import run_columns_seed
@@ -25,6 +26,12 @@ def _backwards(original: Any, records: Plain, indexes: list[int]) -> Plain:
     return original(records, indexes)
 
 
+def _newest_first(original: Any, batcher: Batcher, topic: str, *arguments: Any, **named: Any) -> Any:
+    held = original(batcher, topic, *arguments, **named)
+    batcher.unplaced[topic].rotate()
+    return held
+
+
 def _bug(name: str, patch: Patch, **more: Any) -> Mutant:
     return Mutant(name, (patch,), seed=1, alone=run_columns_seed, **more)
 
@@ -43,6 +50,11 @@ MUTANTS: Final = (
     _bug(
         "columns that are split by key lose their order",
         wrapped(Plain, "_only", _backwards),
+        promise="has its records in another order",
+    ),
+    _bug(
+        "records that wait for metadata overtake each other",
+        wrapped(Batcher, "hold", _newest_first),
         promise="has its records in another order",
     ),
 )
