@@ -265,7 +265,7 @@ class Batcher:
     @property
     def pending_records(self) -> int:
         """The records in these batches."""
-        queues = chain((queue.batches for queue in self._open.values()), self.unplaced.values())
+        queues: list[Iterable[Batch]] = [*(queue.batches for queue in self._open.values()), *self.unplaced.values()]
         return sum(batch.count for batches in queues for batch in batches)
 
     @property

@@ -12,7 +12,7 @@ from typing import Any
 import trio
 
 from barnabas.client import BrokerError, ClientError, ColumnsMetadata, Consumer, ConsumerRecord, Producer, TimedOut
-from barnabas.client.producer import ColumnsReceipt
+from barnabas.client.producer import ColumnsReceipt, Receipt
 from barnabas.protocol.errors import ErrorCode
 from tests.simulation.client.conversation import TOPICS, Conversation, run_client_seed
 
@@ -76,13 +76,22 @@ class ColumnConversation(Conversation):
             if self.stopping.is_set():
                 return  # there is a partition now that never gets a leader
             if len(values) == 1:
-                await producer.send_soon(topic, values[0], partition=partition or 0)
+                nursery.start_soon(
+                    self._follow_one, await producer.send_soon(topic, values[0], partition=partition or 0)
+                )
             else:
                 receipt = await producer.send_columns_soon(topic, values, keys=keys, partition=partition)
                 self.ledger.under_way += 1
                 nursery.start_soon(self._follow, receipt, topic, values)
         except TimedOut:
             return
+
+    async def _follow_one(self, receipt: Receipt) -> None:
+        try:
+            await receipt.wait()
+        except ClientError as error:
+            if not self._is_excused(receipt._batch.topic, error):
+                self.brokers.violated(f"a record failed: {error}")
 
     async def _follow(self, receipt: ColumnsReceipt, topic: str, values: list[bytes]) -> None:
         try:

@@ -155,6 +155,8 @@ class Conversation:
                     nursery.start_soon(
                         self._send, producer, place, b"the last for %s-%d" % (place[0].encode(), place[1])
                     )
+        if not self.ledger.acknowledged:
+            self.brokers.violated("no send was acknowledged")
 
     async def _send(self, producer: Producer, place: Place, value: bytes) -> None:
         self.ledger.under_way += 1

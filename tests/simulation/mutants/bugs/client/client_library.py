@@ -53,13 +53,13 @@ MUTANTS: Final = (
         "a reset moves on from where the user was",
         (wrapped(Position, "go_to", _move_all_cursors),),
         promise="is committed up to .* is to be done",
-        seed=16,
+        seed=20,
         alone=run_cut_logs_seed,
     ),
     _bug(
         "requests are sent in the newest version",
         Patch(ConnectionCore, "choose_version", _newest),
-        promise="sends wait",
+        promise="no send was acknowledged",
         seed=2,
     ),
     _bug(
