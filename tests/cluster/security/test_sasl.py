@@ -14,10 +14,10 @@ import pytest
 import trio
 from confluent_kafka import Producer as Librdkafka
 
-from barnabas.client import Admin, Producer
+from barnabas.client import Admin, Producer, blocking
 from barnabas.client.errors import AuthenticationFailed
 from barnabas.client.security import SecuritySettings
-from barnabas.testing import cluster
+from barnabas.testing import cluster, embedded
 from barnabas.testing.processes import Cluster
 from tests.support.security.tls_cluster import encrypted
 from tests.support.waiting import SECONDS
@@ -153,3 +153,12 @@ def test_nobody_sends_large_requests_before_the_login(running: Cluster, director
     ):
         encrypted_socket.sendall((1 << 20).to_bytes(4, "big"))
         assert encrypted_socket.recv(1) == b""
+
+
+def test_the_longest_session_lets_clients_in():
+    settings = {"connections.max.reauth.ms": 2**63 - 1}
+    with (
+        embedded(secure=True, settings=settings) as access,
+        blocking.Admin(access.bootstrap, **access.barnabas) as admin,
+    ):
+        assert admin.list_topics() == []

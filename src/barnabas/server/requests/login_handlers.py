@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 import trio
 
 from barnabas.protocol.errors import ErrorCode
@@ -12,6 +14,9 @@ from barnabas.server.authentication.oauthbearer import KeysAreOld
 from barnabas.server.authentication.sasl import LoginRefused
 from barnabas.server.requests.connection import Connection
 from barnabas.server.requests.dispatch import Request
+
+_LONGEST_SESSION_MS: Final = 10**12
+"""Thirty years. The setting may be the largest long, and Java's client counts in nanoseconds."""
 
 
 def handle_handshake(request: Request[SaslHandshakeRequest]) -> None:
@@ -54,7 +59,7 @@ async def handle_authenticate(request: Request[SaslAuthenticateRequest]) -> None
         _record(connection, login, login.announced_refusal)
     if user is not None:
         connection.logged_in(user)
-    lifetime_ms = int(1000 * (lifetime or 0))
+    lifetime_ms = min(int(1000 * (lifetime or 0)), _LONGEST_SESSION_MS)
     request.reply(SaslAuthenticateResponse(error_message=None, auth_bytes=reply, session_lifetime_ms=lifetime_ms))
 
 
