@@ -58,6 +58,11 @@ def without_counts(offsets: Mapping[Place, OffsetAndMetadata]) -> dict[Place, Of
     return {place: at if count_in(at.metadata) is None else replace(at, metadata="") for place, at in offsets.items()}
 
 
+def must_drop_counts(code: int, offsets: Mapping[Place, OffsetAndMetadata]) -> bool:
+    """Whether to repeat a refused commit without its counts. A broker may allow less metadata than they need."""
+    return code == ErrorCode.OFFSET_METADATA_TOO_LARGE and without_counts(offsets) != offsets
+
+
 async def fetch_committed(
     coordinator: Coordinator,
     group: str,
@@ -137,6 +142,8 @@ async def commit(
             if p.error_code:
                 what = f"commit of {topic.name}-{p.partition_index} in group {group}"
                 refused[topic.name, p.partition_index] = BrokerError(p.error_code, what)
+    if any(must_drop_counts(error.code, offsets) for error in refused.values()):
+        return await commit(coordinator, group, without_counts(offsets), generation)
     return refused
 
 

@@ -27,7 +27,7 @@ import trio
 from barnabas.client.cluster import Cluster
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientClosed, ClientError, ConfigurationError
-from barnabas.client.groups.committed import CommitFailed, OffsetAndMetadata
+from barnabas.client.groups.committed import CommitFailed, OffsetAndMetadata, must_drop_counts, without_counts
 from barnabas.client.groups.member import Generation
 from barnabas.client.network.connection import ConnectionLost
 from barnabas.client.offsets import Place
@@ -262,7 +262,10 @@ class Transactions:
         code = _offsets_error(response)
         if code in _GROUP_REFUSES:
             raise CommitFailed(code, f"group {group}")
-        self._check(code)
+        if must_drop_counts(code, offsets):
+            await self._send_offsets(group, without_counts(offsets), member)
+        else:
+            self._check(code)
 
     async def end(self, *, commit: bool) -> None:
         """Commit or abort, after all records were acknowledged or have failed. Has no effect if no transaction is open.

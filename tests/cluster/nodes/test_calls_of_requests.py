@@ -6,6 +6,7 @@ docs/internals/data-path.md says where a new rule belongs. A count is exact, wha
 import queue
 import threading
 from contextlib import contextmanager
+from functools import partial
 
 import pytest
 
@@ -115,7 +116,9 @@ def test_a_small_request_makes_few_calls(settings, most):
             eventually(lambda it=requests: it.produce_to_all() and it.commit(), "the topic and the group")
             wire.ask(ApiVersionsRequest(), 0, ApiVersionsResponse)  # the pieces before this one have ended
             calls.forget()
-            usual = sorted((load(calls, requests, consumer) for _ in range(ROUNDS)), key=len)[ROUNDS // 2]
+            once = partial(load, calls, requests, consumer)
+            eventually(lambda it=once: "FirstRecords.look_at" not in it(), "the controller knows of the first records")
+            usual = sorted((once() for _ in range(ROUNDS)), key=len)[ROUNDS // 2]
             if len(usual) > bound:
                 too_many.append(f"{load.__name__} makes {len(usual)} calls, and may make {bound}: {' '.join(usual)}")
     assert not too_many, "\n\n".join(too_many)

@@ -49,8 +49,15 @@ def connect() -> Iterator[Connect]:
 
 
 @pytest.fixture
-def client(barnabas: Kafka, connect: Connect) -> SchemaRegistryClient:
-    return connect(barnabas.schema_registry)
+def url(barnabas: Kafka) -> Iterator[str]:
+    """A registry that stores its schemas in the cluster, unlike the fixture's own."""
+    with schema_registry(barnabas.bootstrap) as found:
+        yield found
+
+
+@pytest.fixture
+def client(url: str, connect: Connect) -> SchemaRegistryClient:
+    return connect(url)
 
 
 def test_avro_values_find_their_schema(client: SchemaRegistryClient) -> None:
@@ -70,11 +77,11 @@ def test_json_values_find_their_schema(client: SchemaRegistryClient) -> None:
     assert JSONDeserializer(None, schema_registry_client=client)(data, VALUE) == order
 
 
-def test_protobuf_values_find_their_schema(client: SchemaRegistryClient, connect: Connect, barnabas: Kafka) -> None:
+def test_protobuf_values_find_their_schema(client: SchemaRegistryClient, connect: Connect, url: str) -> None:
     pair = KeyValue(key="item")
     data = ProtobufSerializer(KeyValue, client, {"use.deprecated.format": False})(pair, VALUE)
     assert data is not None
-    reader = connect(barnabas.schema_registry)
+    reader = connect(url)
     assert ProtobufDeserializer(KeyValue, {"use.deprecated.format": False}, reader)(data, VALUE) == pair
     assert "message KeyValue {" in reader.get_latest_version("orders-value").schema.schema_str
 
@@ -177,9 +184,9 @@ def test_the_client_manages_subjects(client: SchemaRegistryClient) -> None:
     assert client.get_contexts() == ["."]
 
 
-def test_nodes_of_one_registry_never_give_out_an_id_twice(barnabas: Kafka, connect: Connect) -> None:
+def test_nodes_of_one_registry_never_give_out_an_id_twice(barnabas: Kafka, url: str, connect: Connect) -> None:
     with schema_registry(barnabas.bootstrap) as second, schema_registry(barnabas.bootstrap) as third:
-        urls = [barnabas.schema_registry, second, third]
+        urls = [url, second, third]
         clients = [connect(url) for url in urls]
 
         def register(number: int) -> tuple[int, str]:
@@ -196,9 +203,10 @@ def test_nodes_of_one_registry_never_give_out_an_id_twice(barnabas: Kafka, conne
 def test_a_registry_that_starts_again_goes_on(barnabas: Kafka, connect: Connect) -> None:
     with schema_registry(barnabas.bootstrap) as url:
         connect(url).register_schema("a", Schema('"int"', "AVRO"))
-    again = connect(barnabas.schema_registry)
-    assert again.get_latest_version("a").schema_id == 1
-    assert again.register_schema("a", Schema('"long"', "AVRO")) == 2
+    with schema_registry(barnabas.bootstrap) as url:
+        again = connect(url)
+        assert again.get_latest_version("a").schema_id == 1
+        assert again.register_schema("a", Schema('"long"', "AVRO")) == 2
 
 
 async def test_schemas_are_never_kept_in_a_topic_that_forgets(barnabas: Kafka) -> None:
@@ -216,7 +224,8 @@ def test_the_topic_of_another_registry_is_read(barnabas: Kafka, connect: Connect
     with Producer(barnabas.bootstrap) as producer:
         for key, value in CONFLUENT:
             producer.send("_schemas", None if value is None else value.encode(), key=key.encode())
-    client = connect(barnabas.schema_registry)
-    assert client.get_subjects() == [":.eu:orders-value", "box", "item", "orders-value"]
-    assert client.get_schema(4).references == [SchemaReference("item.proto", "item", 1)]
-    assert client.register_schema("new", Schema('"double"', "AVRO")) == 11
+    with schema_registry(barnabas.bootstrap) as url:
+        client = connect(url)
+        assert client.get_subjects() == [":.eu:orders-value", "box", "item", "orders-value"]
+        assert client.get_schema(4).references == [SchemaReference("item.proto", "item", 1)]
+        assert client.register_schema("new", Schema('"double"', "AVRO")) == 11
