@@ -94,8 +94,9 @@ def _complete(twin: Any, original: type) -> None:
 
 def _copy(original: Any) -> Any:
     """`copy.copy` does not see the fields of a C struct."""
-    new = type(original).__new__(type(original))
-    for cls in type(original).__mro__[:-1]:
+    kind: Any = type(original)
+    new = kind.__new__(kind)
+    for cls in kind.__mro__[:-1]:
         for name, value in vars(cls).items():
             if isinstance(value, GetSetDescriptorType | MemberDescriptorType):
                 setattr(new, name, getattr(original, name))
