@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from barnabas.client.columns import Columns as Columns
     from barnabas.client.consumer.consumer import Consumer as Consumer
     from barnabas.client.consumer.fetcher import ConsumerRecord as ConsumerRecord
+    from barnabas.client.consumer.health import ConsumerHealth as ConsumerHealth
     from barnabas.client.dead_letters.policy import DeadLetters as DeadLetters
     from barnabas.client.deserializer import UndecodableRecord as UndecodableRecord
     from barnabas.client.errors import AssignorFailed as AssignorFailed
@@ -84,6 +85,7 @@ _HOMES: Final = {
     "CommitFailed": "groups.committed",
     "ConfigurationError": "errors",
     "Consumer": "consumer.consumer",
+    "ConsumerHealth": "consumer.health",
     "ConsumerRecord": "consumer.fetcher",
     "ConsumerStatistics": "statistics",
     "DeadLetters": "dead_letters.policy",

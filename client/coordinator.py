@@ -27,7 +27,7 @@ COORDINATOR_MOVED: Final = frozenset(
     {ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.REQUEST_TIMED_OUT}
 )
 """After these errors, look for the coordinator again."""
-_REBALANCING: Final = frozenset({ApiKey.JOIN_GROUP, ApiKey.SYNC_GROUP})
+REBALANCING: Final = frozenset({ApiKey.JOIN_GROUP, ApiKey.SYNC_GROUP})
 _WAIT: Final = frozenset({ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.CONCURRENT_TRANSACTIONS})
 """After these errors, ask it again: it is loading, or the previous transaction is still ending."""
 
@@ -56,6 +56,11 @@ class Coordinator:
     def __str__(self) -> str:
         return f"{self._kind.name.lower()} {self._key}"
 
+    @property
+    def is_found(self) -> bool:
+        """Whether a broker was named as the coordinator, and has not failed since."""
+        return self._node is not None
+
     def forget(self) -> None:
         """This is no longer the coordinator. Look for it again at the next request."""
         self._node = None
@@ -81,7 +86,7 @@ class Coordinator:
         node = self._known() or await self.find()
         try:
             connection = await self._cluster.to(node, purpose=self._purpose)
-            while connection.waits_for(_REBALANCING) and not connection.waits_for({ApiKey.OFFSET_COMMIT}):
+            while connection.waits_for(REBALANCING) and not connection.waits_for({ApiKey.OFFSET_COMMIT}):
                 connection.retire()  # nothing on it starts before the other members have joined; commits keep order
                 connection = await self._cluster.to(node, purpose=self._purpose)
             return await self._cluster.request(connection, message, answer, version, request_timeout=patience)

@@ -15,6 +15,7 @@ from barnabas.client.blocking.methods import looks, waits
 from barnabas.client.callers.frames import CallSite
 from barnabas.client.columns import Columns
 from barnabas.client.consumer.consumer import Consumer as AsyncConsumer
+from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth
 from barnabas.client.consumer.in_columns import MAX_IN_COLUMNS
 from barnabas.client.consumer.iteration import MAX_RECORDS
 from barnabas.client.consumer.observing import Traceable
@@ -108,6 +109,11 @@ class Consumer(Reading, Generic[ReadK, ReadV]):
         from barnabas.client.blocking.handled import run_in_threads  # noqa: PLC0415 - saves 20 ms at start
 
         run_in_threads(self._thread, handler, dead_letters, concurrency)
+
+    def health(self) -> ConsumerHealth:
+        """As `barnabas.client.Consumer.health`. Any thread may call this, and it waits for no other."""
+        thread = self._opened
+        return thread.client.health() if thread is not None and thread.is_here else NOT_OPEN
 
     def drain(self) -> None:
         """Take no more records, as `barnabas.client.Consumer.drain` does. A signal handler may call this."""

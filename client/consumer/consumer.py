@@ -25,6 +25,7 @@ from barnabas.client.consumer.current_batch import BatchInHand, warn_of_doubt
 from barnabas.client.consumer.fetch_task import FetchConfig, FetchTask
 from barnabas.client.consumer.fetcher import Fetching, FetchingConfig, OffsetReset
 from barnabas.client.consumer.handled import Handled
+from barnabas.client.consumer.health import HealthCheck
 from barnabas.client.consumer.in_columns import InColumns
 from barnabas.client.consumer.positioning import Positioning
 from barnabas.client.consumer.subscribing import Subscribing, Topics
@@ -194,6 +195,11 @@ class Consumer(
                 on_lost=on_lost,
             )
         )
+        self._health_check = HealthCheck(
+            session_timeout=session_timeout,
+            request_timeout=self.cluster.request_timeout,
+            max_poll_interval=max_poll_interval,
+        )
         if topics is not None:
             self.subscribe(topics or _NO_TOPIC)
 
@@ -246,6 +252,8 @@ class Consumer(
         nursery.start_soon(self._fetch_task.run, nursery)
         if self._membership is not None:
             nursery.start_soon(self._membership.run)
+        self._health_clock = trio.lowlevel.current_clock().current_time
+        nursery.start_soon(self._watch_health)
         self._reading.open()
         self._watch_caller()
         return self

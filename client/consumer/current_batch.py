@@ -104,7 +104,7 @@ class BatchInHand(Generic[K, V]):
         self._dropped: frozenset[Place] = frozenset()
         """Partitions of topics that the user has dropped. They are given up later."""
         self._change: trio.Event | None = None
-        self._failure: ClientError | None = None
+        self.failure: ClientError | None = None
         self._failure_to_come: tuple[ClientError, _Rest | None] | None = None
         """An error that has ended a list, with its batch. An undecodable record is unread until the user gets it."""
         self._turn_ends = -inf
@@ -245,7 +245,7 @@ class BatchInHand(Generic[K, V]):
     def _check(self, hand: Hand) -> None:
         self.check_open()
         self._came_back()
-        if self.is_draining and self._failure is None:
+        if self.is_draining and self.failure is None:
             raise StopAsyncIteration
         if self._failure_to_come is not None:
             (error, rest), self._failure_to_come = self._failure_to_come, None
@@ -255,8 +255,8 @@ class BatchInHand(Generic[K, V]):
                 self.interrupted(hand, error)
                 rest.cursor.offset = error.record.offset + 1
                 raise error
-        if self._failure is not None:
-            raise self._failure.again()
+        if self.failure is not None:
+            raise self.failure.again()
         if not self.by_hand and not self.subscribed:
             raise ConfigurationError("nothing to read: subscribe to topics or assign partitions first")
 
@@ -482,10 +482,10 @@ class BatchInHand(Generic[K, V]):
 
     @property
     def progress(self) -> object:
-        """See `Reader`. The slowest caller counts."""
-        for attempt in self.attempts.values():
+        """See `Reader`. The slowest caller counts. Any thread may ask, so this iterates over copies."""
+        for attempt in self.attempts.copy().values():
             return attempt
-        for hand in self.hands.by_caller.values():
+        for hand in self.hands.by_caller.copy().values():
             if hand is not self._retrying and hand.end() is End.NOT_YET:
                 return hand, hand.offset, hand.attempt
         return None if self._waiting or self._retrying else self._visits
@@ -500,5 +500,5 @@ class BatchInHand(Generic[K, V]):
 
     def fail(self, error: ClientError) -> None:
         """See `Reader`."""
-        self._failure = error
+        self.failure = error
         self.something_arrived()

@@ -107,6 +107,7 @@ class Fetching:
         """The number of records in the last batch that was returned."""
         self._failures: deque[ClientError] = deque()
         self.counts: Final = FetchCounts()
+        self._successes = 0
         self.waits_for_user = False
         """Whether the last `drain` has put work off until more of the fetched records are read."""
 
@@ -203,6 +204,12 @@ class Fetching:
     def buffered(self) -> int:
         """The bytes that were fetched and not returned yet."""
         return self._fetched.size
+
+    @property
+    def progress(self) -> int | None:
+        """Changes with each fetch that succeeds. None while no fetch is due. Any thread may ask."""
+        is_due = not self.waits_for_user and any(map(self._wants_more, self._positions.copy().values()))
+        return self._successes if is_due else None
 
     def reads(self, position: Position) -> bool:
         """Whether this position is still the current one for its partition."""
@@ -328,10 +335,12 @@ class Fetching:
         return self._fetched.size - self._fetched.paused_size >= self._config.max_buffered
 
     def _idle(self, position: Position) -> bool:
+        return not position.busy and position.error is None and self._wants_more(position)
+
+    def _wants_more(self, position: Position) -> bool:
         if self.withheld and position.place in self.withheld:
             return False
-        more = position.end is None or position.fetch_offset < position.end
-        return more and not position.busy and not position.paused and position.error is None
+        return not position.paused and (position.end is None or position.fetch_offset < position.end)
 
     def next_deadline(self, now: float) -> float:
         """The next time to retry or poll a partition; infinity if none waits for that."""
@@ -393,6 +402,7 @@ class Fetching:
 
     def _take(self, position: Position, answer: FetchResponse.PartitionData, now: float) -> None:
         position.attempts, position.warned = 0, False
+        self._successes += 1
         if answer.high_watermark >= 0:
             position.log_offsets = (answer.log_start_offset, answer.high_watermark, answer.last_stable_offset)
         if not position.topic_ids and position.asked_id != ZERO_UUID:

@@ -34,6 +34,7 @@ from barnabas.client.consumer.group_config import GroupConfig as GroupConfig
 from barnabas.client.consumer.group_config import GroupProtocol as GroupProtocol
 from barnabas.client.consumer.group_config import RebalanceCallback as RebalanceCallback
 from barnabas.client.consumer.group_config import make_member
+from barnabas.client.consumer.health import Stall
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import (
     BrokerError,
@@ -57,7 +58,7 @@ from barnabas.client.groups.committed import (
 )
 from barnabas.client.groups.member import AssignorCall, Generation, Member
 from barnabas.client.groups.session import GroupSession, TopicFilter
-from barnabas.client.offsets import ListedOffset, ask_for_offsets, list_offsets
+from barnabas.client.offsets import ListedOffset, OffsetSpec, ask_for_offsets, list_offsets
 from barnabas.client.positions import UNKNOWN
 from barnabas.client.retries import next_round, retry_pause
 from barnabas.protocol.errors import ErrorCode
@@ -186,6 +187,11 @@ class Membership:
         return None if self._session is None else self._session.member
 
     @property
+    def progress(self) -> int | None:
+        """Changes with each response of the coordinator. None while no response is due."""
+        return None if self._session is None or self._user_is_away else self._session.progress
+
+    @property
     def group(self) -> str:
         """The group's name."""
         return self._config.group
@@ -297,16 +303,14 @@ class Membership:
     async def _watch_user(self, session: GroupSession) -> None:
         """Leave the group if the user does not come back in time, so that others can take its partitions."""
         limit = self._config.max_poll_interval
-        seen, seen_at = self._reader.progress, trio.current_time()
+        stall = Stall(self._reader.progress, trio.current_time())
         with self._watching:
             while True:
                 await trio.sleep_until(next_round(trio.current_time(), limit / _LOOKS))
                 progress, now = self._reader.progress, trio.current_time()
                 is_member = session.is_subscribed or self._fetching.assigned
-                if progress is None or progress != seen or not is_member:
-                    seen, seen_at = progress, now
-                elif now - seen_at >= limit and not self._user_is_away:
-                    self._user_is_away, seen_at = True, now
+                if stall.age(progress if is_member else None, now) >= limit and not self._user_is_away:
+                    self._user_is_away, stall = True, Stall(progress, now)
                     _log.warning(_AWAY, self._config.group, limit)
                     session.depart()
                     self._waiting_for_user.cancel()
@@ -393,7 +397,7 @@ class Membership:
         """
         offsets = dict.fromkeys(sorted(fresh), OffsetAndMetadata(UNKNOWN))
         if self._config.offset_reset != "none" and fresh:
-            points = {place: self._first_point(place) for place in offsets}
+            points: dict[Place, OffsetSpec] = {place: self._first_point(place) for place in offsets}
             found = await ask_for_offsets(
                 self._cluster, points, read_committed=self._config.read_committed, patience=_START_PATIENCE
             )
@@ -412,7 +416,7 @@ class Membership:
         if fresh and self._config.offset_reset == "none":
             raise _no_start(min(fresh))
         if fresh:
-            points = {place: self._first_point(place) for place in sorted(fresh)}
+            points: dict[Place, OffsetSpec] = {place: self._first_point(place) for place in sorted(fresh)}
             found = await list_offsets(self._cluster, points, read_committed=self._config.read_committed)
             for place, offset in found.items():
                 if not isinstance(offset, ListedOffset):

@@ -1,15 +1,19 @@
-"""The consumer's methods for statistics and traces."""
+"""The consumer's methods for statistics, health and traces."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Any
 
+import trio
+
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.columns import Columns
+from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth, HealthCheck
 from barnabas.client.consumer.parts import ConsumerParts
 from barnabas.client.positions import ConsumerRecord, K, Place, Position, V
+from barnabas.client.retries import next_round
 
 if TYPE_CHECKING:
     from barnabas.client.spans import Spans
@@ -24,6 +28,9 @@ class Observing(ConsumerParts[K, V]):
     """A part of `Consumer`."""
 
     _spans: Spans | None = None
+    _health_check: HealthCheck
+    _health_clock: Callable[[], float]
+    """The event loop's clock, in a form that other threads can read."""
 
     def traced(self, records: Traceable) -> AbstractContextManager[None]:
         """`with consumer.traced(record):` continues the producer's trace in the block, as an OpenTelemetry span.
@@ -31,6 +38,26 @@ class Observing(ConsumerParts[K, V]):
         The span for a list or for columns links to the records' traces. Does nothing unless the consumer traces.
         """
         return nullcontext() if self._spans is None else self._spans.processing(records)
+
+    def health(self) -> ConsumerHealth:
+        """Whether heartbeats, fetches and your work on records all make progress, for example for a Kubernetes probe.
+
+        An idle topic and a rebalance are healthy. This never blocks and asks no broker, and any thread may call it.
+        """
+        if not self._reading.is_open:
+            return NOT_OPEN
+        return self._health_check.look(
+            self._health_clock(),
+            heartbeat=None if self._membership is None else self._membership.progress,
+            fetch=self._fetching.progress,
+            record=self._reading.progress,
+            failure=self._reading.failure,
+        )
+
+    async def _watch_health(self) -> None:
+        while True:
+            await trio.sleep_until(next_round(trio.current_time(), self._health_check.interval))
+            self.health()
 
     def statistics(self) -> ConsumerStatistics:
         """The consumer's figures, with its lag as the last fetches have shown it. No broker is asked."""

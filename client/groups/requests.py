@@ -7,7 +7,7 @@ from typing import Final, Protocol
 
 import trio
 
-from barnabas.client.coordinator import Coordinator
+from barnabas.client.coordinator import REBALANCING, Coordinator
 from barnabas.client.errors import ClientError
 from barnabas.client.groups.member import Send
 from barnabas.client.network.connection import ConnectionLost
@@ -43,11 +43,19 @@ class Requests:
         self._coordinator: Final = coordinator
         self._member: Final = member
         self._sent: Final[deque[float]] = deque(maxlen=_MOST_REQUESTS)
+        self._responses = 0
+        self._is_joining = False
+
+    @property
+    def progress(self) -> int | None:
+        """Changes with each response of the coordinator. None while it holds one back until a rebalance ends."""
+        return None if self._is_joining and self._coordinator.is_found else self._responses
 
     async def send(self, action: Send) -> None:
         """Send the request once."""
         member, request = self._member, action.request
         await self._keep_pace()
+        self._is_joining = request.API_KEY in REBALANCING
         try:
             response = await self._coordinator.request(
                 request, ResponseMessage, version=action.version, patience=action.timeout
@@ -62,6 +70,10 @@ class Requests:
         else:
             if member.answered(request, response, trio.current_time()):
                 self._coordinator.forget()
+            else:
+                self._responses += 1
+        finally:
+            self._is_joining = False
 
     async def _keep_pace(self) -> None:
         """Pause between requests, whatever the coordinator answers."""

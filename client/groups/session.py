@@ -100,6 +100,11 @@ class GroupSession:
         """Whether the consumer wants to be in the group."""
         return bool(self._topics)
 
+    @property
+    def progress(self) -> int | None:
+        """Changes with each response of the coordinator. None while no response is due."""
+        return self._requests.progress if self.is_subscribed else None
+
     def wants(self, topic: str) -> bool:
         """Whether the subscription covers this topic."""
         return self._topics(topic) if callable(self._topics) else topic in self._topics

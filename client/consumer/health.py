@@ -1,0 +1,84 @@
+"""Decides whether a consumer is healthy, from its heartbeats, its fetches and its oldest unfinished record. A core.
+
+Each of the three has a *mark*: a value that changes with its progress, and is None while no progress is due. Its age is
+the time for which the mark was seen unchanged. So no record costs a look at the clock, and no age is too high.
+
+Any thread may look, without a lock.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+
+@dataclass(frozen=True, slots=True)
+class ConsumerHealth:
+    """The result of `Consumer.health`. It is true if the consumer is healthy, and `str` gives a line for a probe.
+
+    Ages are in seconds, and may be a few seconds too low.
+    """
+
+    problems: tuple[str, ...]
+    """Why the consumer is not healthy. Empty if it is."""
+    heartbeat_age: float = 0.0
+    """Since the group's coordinator last responded. 0 outside a group, and while a rebalance waits for others."""
+    fetch_age: float = 0.0
+    """Since a fetch last succeeded, with or without records. 0 while there is nothing to fetch, or no room for it."""
+    record_age: float = 0.0
+    """Since the program began its oldest unfinished record, or else last read. 0 while it waits for records."""
+
+    def __bool__(self) -> bool:
+        return not self.problems
+
+    def __str__(self) -> str:
+        return "; ".join(self.problems) or "healthy"
+
+
+NOT_OPEN: Final = ConsumerHealth(("the consumer is not open",))
+
+
+class Stall:
+    """Measures for how long a mark has not changed."""
+
+    def __init__(self, mark: object = None, now: float = 0.0) -> None:
+        self._seen = mark, now
+
+    def age(self, mark: object, now: float) -> float:
+        seen, since = self._seen
+        if mark is not None and mark == seen:
+            return max(now - since, 0.0)
+        self._seen = mark, now
+        return 0.0
+
+
+class HealthCheck:
+    """Holds the three ages against the consumer's settings."""
+
+    def __init__(self, *, session_timeout: float, request_timeout: float, max_poll_interval: float) -> None:
+        self._session_timeout: Final = session_timeout
+        self._fetch_timeout: Final = 2 * request_timeout
+        """Time for a request to a broker that hangs, and for another to its successor."""
+        self._max_poll_interval: Final = max_poll_interval
+        self._heartbeat, self._fetch, self._record = Stall(), Stall(), Stall()
+        self.interval: Final = max(min(session_timeout, self._fetch_timeout, max_poll_interval) // 4, 1.0)
+        """Seconds between the consumer's own looks, so that even the first probe finds a stall."""
+
+    def look(
+        self, now: float, *, heartbeat: object, fetch: object, record: object, failure: Exception | None
+    ) -> ConsumerHealth:
+        """Takes the three marks, and the error that has ended the consumer's reading."""
+        heartbeat_age = self._heartbeat.age(heartbeat, now)
+        fetch_age = self._fetch.age(fetch, now)
+        record_age = self._record.age(record, now)
+        problems = [] if failure is None else [f"the consumer has failed: {failure}"]
+        if heartbeat_age > self._session_timeout:
+            problems.append(f"the group's coordinator has not responded for {heartbeat_age:.0f} s")
+        if fetch_age > self._fetch_timeout:
+            problems.append(f"no fetch has succeeded for {fetch_age:.0f} s")
+        if record_age > self._max_poll_interval:
+            problems.append(
+                f"the program has spent {record_age:.0f} s on a record, or without reading "
+                f"(max_poll_interval={self._max_poll_interval:g})"
+            )
+        return ConsumerHealth(tuple(problems), heartbeat_age, fetch_age, record_age)
