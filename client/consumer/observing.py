@@ -55,7 +55,8 @@ class Observing(ConsumerParts[K, V]):
         )
 
     async def _watch_health(self) -> None:
-        while True:
+        """The consumers of our services rest when idle. They have health checks of their own."""
+        while not self._fetch_task.wait_at_rest:
             await trio.sleep_until(next_round(trio.current_time(), self._health_check.interval))
             self.health()
 
