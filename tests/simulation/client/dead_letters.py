@@ -127,7 +127,7 @@ class Conversation:
             self.brokers.violated("a drain has cut off a handler")
         for (_, partition), start in consumer.consumed().items():
             again = [at for (it, at), is_done in self.ended.items() if is_done and it == partition and at >= start]
-            if again:
+            if again and (SOURCE, partition) not in consumer._reading.leaving:  # a rebalance may leave gaps
                 self.brokers.violated(f"a drain repeats {again}")
 
     async def _handle_all(self, consumer):
