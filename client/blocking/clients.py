@@ -368,7 +368,9 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
 
 
 def _at_exit(
-    reference: weakref.ref[Producer[Any, Any]], thread: ClientThread[Any], end: Callable[[Producer[Any, Any]], None]
+    reference: Callable[[], Producer[Any, Any] | None],
+    thread: ClientThread[Any],
+    end: Callable[[Producer[Any, Any]], None],
 ) -> None:
     """A producer that was dropped may still be delivering, and Python does not wait for its thread."""
     if (producer := reference()) is not None:

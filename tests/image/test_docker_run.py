@@ -66,5 +66,7 @@ def test_tools_are_where_other_images_have_them(tool: str) -> None:
 
 
 def test_it_has_the_compiled_module_and_the_operator() -> None:
-    assert "(with the compiled module; nodes run the compiled data path)" in shell("podman run barnabas barnabas --version")
+    assert "(with the compiled module; nodes run the compiled data path)" in shell(
+        "podman run barnabas barnabas --version"
+    )
     assert "kind: Deployment" in shell("podman run barnabas barnabas operator manifests --image barnabas")

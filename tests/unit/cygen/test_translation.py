@@ -3,7 +3,6 @@
 from textwrap import dedent
 
 import pytest
-
 from cygen.sources import Package
 from cygen.translation import write
 

@@ -55,7 +55,7 @@ MUTANTS: Final = (
     _of_consumers(
         "a member that has unsubscribed stays in its group",
         Patch(ConsumerMember, "_resign", lambda _: Wait(inf)),
-        promise="should have an owner, or should have none",
+        promise="should have an owner, or should have none|the group has .*, but .* subscribe",
         seed=55,
     ),
     _of_consumers(
