@@ -54,6 +54,8 @@ class MetadataInvariants:
         self._offsets: dict[Life, int] = {}
         self._leaders: dict[tuple[Key, int], int] = {}
         self._epochs: dict[Key, tuple[int, int]] = {}
+        self._all_were_back: set[tuple[Key, int]] = set()
+        """The partitions and leader epochs in which all replicas could compare their logs. One may die afterwards."""
         self._newest: Any = None
         self.leader_epochs = 0
         """How many were seen."""
@@ -132,6 +134,12 @@ class MetadataInvariants:
         if image is before or (before is not None and image.offset <= before.offset):
             return
         self._newest = image
+        self._all_were_back.update(
+            (state.key, state.leader_epoch)
+            for topic in image.topics.by_id.values()
+            for state in topic.partitions.values()
+            if state.leader == NO_LEADER and all(map(image.cluster.is_active, state.replicas))
+        )
         if self._balancer is not None:
             self._balancer.check(before, image)
         for topic in image.topics.by_id.values():
@@ -162,6 +170,7 @@ class MetadataInvariants:
             return False
         is_unclean = after.leader_recovery_state == LeaderRecoveryState.RECOVERING
         all_respond = all(map(image.cluster.is_active, before.replicas))
+        all_respond |= (before.key, before.leader_epoch) in self._all_were_back
         is_allowed = all_respond and (image.features.has_release(Release.SIXTH) or not before.last_known_elr)
         return is_unclean and is_allowed
 
