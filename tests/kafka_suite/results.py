@@ -1,0 +1,36 @@
+"""The outcome of each case, and the table that keeps them."""
+
+import threading
+from typing import NamedTuple
+
+
+class Result(NamedTuple):
+    test_class: str
+    case: str
+    """The method, and after a space its variant. `(class)` if the class itself has failed."""
+    outcome: str
+    """`passed`, `failed`, or `skipped` by the test's own choice."""
+    seconds: str
+    reason: str
+
+    @property
+    def method(self):
+        return self.case.partition(" ")[0]
+
+
+class Table:
+    """A file with a line for each try of a case. The last try counts."""
+
+    def __init__(self, path):
+        self._path, self._lock = path, threading.Lock()
+        lines = path.read_text().split("\n")[:-1] if path.exists() else []
+        self.tries = [Result(*line.split("\t")) for line in lines]
+
+    def add(self, result):
+        with self._lock, self._path.open("a") as file:
+            file.write("\t".join(result) + "\n")
+            self.tries.append(result)
+
+    def last(self):
+        with self._lock:
+            return list({(it.test_class, it.case): it for it in self.tries}.values())

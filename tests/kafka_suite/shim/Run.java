@@ -1,0 +1,145 @@
+package shim;
+
+import java.io.*;
+import java.util.*;
+import java.util.concurrent.ConcurrentSkipListSet;
+import org.junit.jupiter.api.extension.*;
+import org.junit.platform.engine.FilterResult;
+import org.junit.platform.engine.TestExecutionResult;
+import org.junit.platform.engine.discovery.DiscoverySelectors;
+import org.junit.platform.engine.support.descriptor.MethodSource;
+import org.junit.platform.launcher.*;
+import org.junit.platform.launcher.core.*;
+
+/**
+ * Runs JUnit for runners.py. Tabs separate the words of all lines.
+ *
+ * <p>Each line of the input has a class, a pattern of methods, and the cases to leave out. The output has "started" and
+ * the case, then "ended" with case, outcome, seconds and reason. "done" follows the last case.
+ */
+public class Run implements TestExecutionListener, ExecutionCondition {
+    private static final PrintStream REPORT = System.out;
+    private static final Set<String> ISOLATED = new HashSet<>(), REMARKS = new ConcurrentSkipListSet<>();
+    private static List<String> leftOut;
+    private static String current;
+    private static volatile long started;
+    private static volatile TestIdentifier running;
+
+    public static void main(String[] arguments) throws Exception {
+        var input = new BufferedReader(new InputStreamReader(System.in));
+        System.setIn(InputStream.nullInputStream());
+        System.setOut(System.err);
+        // The tests' search for leaked threads allows this prefix.
+        Thread main = Thread.currentThread(), watch = new Thread(() -> watch(main), "ForkJoinPool-watch");
+        watch.setDaemon(true);
+        watch.start();
+        Launcher launcher = LauncherFactory.create(LauncherConfig.builder().enablePostDiscoveryFilterAutoRegistration(false).build());
+        for (String line; (line = input.readLine()) != null; ) {
+            List<String> words = List.of(line.split("\t"));
+            current = words.get(0);
+            leftOut = words.subList(2, words.size());
+            ISOLATED.clear();
+            try {
+                launcher.execute(LauncherDiscoveryRequestBuilder.request().selectors(DiscoverySelectors.selectClass(current))
+                    .filters((PostDiscoveryFilter) it -> FilterResult.includedIf(
+                        !(it.getSource().orElse(null) instanceof MethodSource source) || source.getMethodName().matches(words.get(1))))
+                    .configurationParameter("junit.jupiter.extensions.autodetection.enabled", "true")
+                    // The tests' own limits suit only a quick machine. The watch has another.
+                    .configurationParameter("junit.jupiter.execution.timeout.mode", "disabled")
+                    .configurationParameter("junit.jupiter.params.displayname.default", "{argumentsWithNames}").build(), new Run());
+            } catch (RuntimeException | LinkageError error) {
+                report("(class)", "failed", error);
+            }
+            Node.killAll();
+            REPORT.println("done");
+        }
+        Runtime.getRuntime().halt(0);
+    }
+
+    /** Adds to the reason, should the running test fail. */
+    static void remark(String text) {
+        REMARKS.add(text);
+    }
+
+    /** Interrupts a test that takes too long. If that does not help, the JVM ends. */
+    private static void watch(Thread main) {
+        try {
+            for (TestIdentifier interrupted = null; ; Thread.sleep(1000)) {
+                long seconds = (System.nanoTime() - started) / 1_000_000_000, limit = Long.getLong("shim.seconds");
+                if (running == null || seconds < limit) continue;
+                if (interrupted != running) main.interrupt();
+                interrupted = running;
+                if (seconds > limit + 45) Runtime.getRuntime().halt(3);
+            }
+        } catch (InterruptedException error) {
+            throw new IllegalStateException(error);
+        }
+    }
+
+    private static String name(TestIdentifier test) {
+        String method = test.getSource().orElse(null) instanceof MethodSource it ? it.getMethodName() : "(class)";
+        return name(method, test.getDisplayName());
+    }
+
+    private static String name(String method, String shown) {
+        String variant = shown.replace(method, "").replaceAll("\\s+", " ")
+            .replaceAll("MetadataVersion=[^,]*,?|\\w+SecurityProtocol=PLAINTEXT,?|\\w+ListenerName=[^,]*,?", "").trim();
+        return variant.isEmpty() || variant.equals("()") ? method : method + " " + variant;
+    }
+
+    /** A node in both roles is one process, which the tests cannot stop by halves. So separate nodes have priority. */
+    @Override
+    public ConditionEvaluationResult evaluateExecutionCondition(ExtensionContext context) {
+        if (context.getTestMethod().isEmpty()) return ConditionEvaluationResult.enabled("");
+        String method = context.getRequiredTestMethod().getName(), shown = context.getDisplayName();
+        if (shown.contains("Raft-Isolated")) ISOLATED.add(method);
+        boolean isTwin = shown.contains("Raft-Combined") && ISOLATED.contains(method);
+        boolean isLeftOut = leftOut.contains(name(method, shown));
+        return isTwin || isLeftOut ? ConditionEvaluationResult.disabled("") : ConditionEvaluationResult.enabled("");
+    }
+
+    @Override
+    public void executionStarted(TestIdentifier test) {
+        started = System.nanoTime();
+        Internals.last = null;
+        REMARKS.clear();
+        if (!test.isTest()) return;
+        running = test;
+        REPORT.println("started\t" + name(test));
+    }
+
+    @Override
+    public void executionFinished(TestIdentifier test, TestExecutionResult result) {
+        running = null;
+        Thread.interrupted();
+        Throwable error = result.getThrowable().orElse(null);
+        if (!test.isTest() && error == null) return;
+        report(name(test), error == null ? "passed" : result.getStatus() == TestExecutionResult.Status.ABORTED ? "skipped" : "failed", error);
+        Node.forgetStopped();
+    }
+
+    private static void report(String test, String outcome, Throwable error) {
+        String reason = error == null ? "" : reason(error);
+        if (outcome.equals("failed")) {
+            StringWriter trace = new StringWriter();
+            error.printStackTrace(new PrintWriter(trace));
+            System.err.println("=== " + current + " " + test + " " + Node.KNOWN.keySet().stream().map(it -> it.clusterId()).distinct().toList()
+                + "\n" + trace.toString().replaceAll("(?m)^\\s+at (org.junit|java.base|scala).*\\n", ""));
+        }
+        String seconds = String.format(Locale.ROOT, "%.1f", (System.nanoTime() - started) / 1e9);
+        REPORT.println(String.join("\t", "ended", test, outcome, seconds, reason.replaceAll("\\s+", " ")));
+    }
+
+    private static String reason(Throwable error) {
+        StringBuilder reason = new StringBuilder();
+        if (Internals.last != null) reason.append("[needs ").append(Internals.last).append("] ");
+        for (String remark : REMARKS) reason.append("[").append(remark).append("] ");
+        for (Throwable it = error; it != null && reason.length() < 800; it = it.getCause()) {
+            String text = String.valueOf(it.getMessage());
+            reason.append(it.getClass().getSimpleName()).append(": ").append(text, 0, Math.min(text.length(), 500)).append(" ");
+        }
+        Arrays.stream(error.getStackTrace()).filter(it -> it.getClassName().matches(".*Test(\\$.*)?")).limit(2)
+            .forEach(it -> reason.append(" @").append(it.getFileName()).append(":").append(it.getLineNumber()));
+        return reason.toString();
+    }
+}
