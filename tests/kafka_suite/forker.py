@@ -4,7 +4,9 @@ Usage: forker.py SOCKET. A caller sends one line of words that tabs separate: lo
 the arguments of `barnabas format`, if any. It gets the process id. The node is killed when the caller hangs up.
 """
 
+import importlib
 import os
+import pkgutil
 import re
 import signal
 import socket
@@ -24,6 +26,9 @@ from barnabas.runtime.settings.settings import Settings, SettingsError  # noqa: 
 
 def serve(path):
     _command().get_command(None, "format")  # built once, for all nodes
+    for package in ("barnabas.broker", "barnabas.controller", "barnabas.replicated", "barnabas.server.handlers"):
+        for module in pkgutil.walk_packages(importlib.import_module(package).__path__, f"{package}."):
+            importlib.import_module(module.name)
     preload()
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     listener = socket.socket(socket.AF_UNIX)

@@ -300,7 +300,7 @@ final class Node {
         try (var out = Files.newOutputStream(file)) {
             properties.store(out, null);
         }
-        String options = Stream.of("java.security.auth.login.config", "java.security.krb5.conf")
+        String options = Stream.of("java.security.auth.login.config", "java.security.krb5.conf", "org.apache.kafka.sasl.oauthbearer.allowed.urls")
             .filter(it -> System.getProperty(it) != null).map(it -> "-D" + it + "=" + System.getProperty(it)).collect(Collectors.joining(" "));
         List<String> words = new ArrayList<>(List.of(log.toString(), options, file.toString()));
         Set<String> folders = new TreeSet<>(config.logDirs());
