@@ -12,6 +12,7 @@ class Result(NamedTuple):
     """`passed`, `failed`, or `skipped` by the test's own choice."""
     seconds: str
     reason: str
+    """Why it has failed. `no node` if it has passed without a node of Barnabas."""
 
     @property
     def method(self):

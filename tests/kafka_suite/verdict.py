@@ -49,8 +49,9 @@ class Verdict:
         return [it for it in self._known if it.test.partition("#")[0] in classes and it not in used]
 
     def counts(self):
-        """A case that races counts as failed, so that each run has the same figures."""
+        """The cases that have judged a node. One that races counts as failed, so that each run has the same figures."""
         return Counter(
             entry.kind if entry and (it.outcome == "failed" or entry.races) else it.outcome
             for it, entry in self._judged
+            if it.outcome != "skipped" and it.reason != "no node"
         )

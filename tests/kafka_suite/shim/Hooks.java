@@ -19,6 +19,7 @@ import org.apache.kafka.controller.ResultOrError;
 import org.apache.kafka.metadata.BrokerState;
 import org.apache.kafka.metadata.storage.Formatter;
 import org.apache.kafka.server.authorizer.Authorizer;
+import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.LogOffsetMetadata;
 import org.apache.kafka.storage.internals.log.UnifiedLog;
 import shim.Stub.Answers;
@@ -37,6 +38,8 @@ public class Hooks {
         }
         if (Set.of("sharedServer", "config", "time", "metrics", "logContext", "msgWithLogIdent").contains(name)) {
             if (name.equals("metrics") && Node.KNOWN.containsKey(shared(self))) throw new Internals("metrics");
+            Node node = name.equals("config") && self instanceof BrokerServer ? Node.KNOWN.get(shared(self)) : null;
+            if (node != null && node.brokerRuns && Run.isCalledByTest()) node.refreshConfig();
             return original.call();
         }
         Object answer = answer(Node.of(shared(self), name.equals("startup")), self, name, arguments);
@@ -194,6 +197,10 @@ public class Hooks {
 
     private static Optional<UnifiedLog> log(Node node, TopicPartition it) {
         return node.folder(it).map(folder -> Stub.of(UnifiedLog.class, (name, arguments, method) -> switch (name) {
+            case "config" -> {
+                var topic = new ConfigResource(ConfigResource.Type.TOPIC, it.topic());
+                yield new LogConfig(node.settings(topic, Set.of(1, 2, 3, 4)), node.settings(topic, Set.of(1)).stringPropertyNames());
+            }
             case "dir" -> folder;
             case "parentDir" -> folder.getParent();
             case "topicPartition" -> it;

@@ -49,6 +49,7 @@ final class Node {
     final SharedServer shared;
     final KafkaConfig config;
     final int id;
+    private final Map<String, Object> originals;
     volatile boolean brokerRuns;
     private boolean controllerRuns;
     private final Map<String, Integer> ports = new ConcurrentHashMap<>();
@@ -68,6 +69,7 @@ final class Node {
         this.shared = shared;
         config = shared.brokerConfig();
         id = shared.nodeId();
+        originals = config.originals();
     }
 
     static Object field(Object owner, String name) throws ReflectiveOperationException {
@@ -151,7 +153,7 @@ final class Node {
 
     private Map<String, String> given() {
         Map<String, String> given = new TreeMap<>();
-        config.originals().forEach((name, value) -> {
+        originals.forEach((name, value) -> {
             if (value != null) given.put(name, value instanceof Password it ? it.value() : value instanceof Class<?> it ? it.getName()
                 : value instanceof Collection<?> it ? it.stream().map(String::valueOf).collect(Collectors.joining(",")) : value.toString());
         });
@@ -292,6 +294,7 @@ final class Node {
 
     private void launch() throws Exception {
         if (process != null && process.isAlive()) return;
+        Run.hasNodes = true;
         Properties properties = new Properties();
         properties.putAll(settings());
         Files.createDirectories(LOGS);
@@ -437,12 +440,25 @@ final class Node {
         return lastView = view;
     }
 
+    /** The tests read a broker's dynamic settings from its KafkaConfig. */
+    void refreshConfig() {
+        Map<Object, Object> all = new HashMap<>(originals);
+        all.putAll(settings(new ConfigResource(ConfigResource.Type.BROKER, String.valueOf(id)), Set.of(2, 3)));
+        if (all.equals(config.originals())) return;
+        config.updateCurrentConfig(new KafkaConfig(all, false));
+    }
+
     Properties ownSettings(ConfigResource resource) {
+        return settings(resource, Set.of(1, 2, 7, 8));
+    }
+
+    /** The values from these sources, which have the numbers of DescribeConfigs. */
+    Properties settings(ConfigResource resource, Set<Integer> sources) {
         var request = new DescribeConfigsRequestData().setResources(List.of(new DescribeConfigsRequestData.DescribeConfigsResource()
             .setResourceType(resource.type().id()).setResourceName(resource.name()).setConfigurationKeys(null)));
         Properties own = new Properties();
         for (var it : ((DescribeConfigsResponseData) ask(request, 4)).results().get(0).configs())
-            if (Set.of(1, 2, 7, 8).contains((int) it.configSource()) && it.value() != null) own.put(it.name(), it.value());
+            if (sources.contains((int) it.configSource()) && it.value() != null) own.put(it.name(), it.value());
         return own;
     }
 

@@ -22,6 +22,7 @@ public class Run implements TestExecutionListener, ExecutionCondition {
     private static final Set<String> ISOLATED = new HashSet<>(), REMARKS = new ConcurrentSkipListSet<>();
     private static List<String> leftOut;
     private static String current;
+    static volatile boolean hasNodes;
     private static volatile long started;
     private static volatile TestIdentifier running;
 
@@ -59,6 +60,11 @@ public class Run implements TestExecutionListener, ExecutionCondition {
     /** Adds to the reason, should the running test fail. */
     static void remark(String text) {
         REMARKS.add(text);
+    }
+
+    /** Whether the test's own class has called the hook, and not Kafka's harness. */
+    static boolean isCalledByTest() {
+        return StackWalker.getInstance().walk(frames -> frames.limit(4).anyMatch(it -> it.getClassName().startsWith(current)));
     }
 
     /** Interrupts a test that takes too long. If that does not help, the JVM ends. */
@@ -103,6 +109,8 @@ public class Run implements TestExecutionListener, ExecutionCondition {
         started = System.nanoTime();
         Internals.last = null;
         REMARKS.clear();
+        Node.forgetStopped();
+        hasNodes = !Node.KNOWN.isEmpty();
         if (!test.isTest()) return;
         running = test;
         REPORT.println("started\t" + name(test));
@@ -115,11 +123,10 @@ public class Run implements TestExecutionListener, ExecutionCondition {
         Throwable error = result.getThrowable().orElse(null);
         if (!test.isTest() && error == null) return;
         report(name(test), error == null ? "passed" : result.getStatus() == TestExecutionResult.Status.ABORTED ? "skipped" : "failed", error);
-        Node.forgetStopped();
     }
 
     private static void report(String test, String outcome, Throwable error) {
-        String reason = error == null ? "" : reason(error);
+        String reason = error != null ? reason(error) : hasNodes ? "" : "no node";
         if (outcome.equals("failed")) {
             StringWriter trace = new StringWriter();
             error.printStackTrace(new PrintWriter(trace));
