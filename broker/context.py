@@ -212,6 +212,7 @@ class BrokerContext:
             for peers in self._peers:
                 peers.disconnect(broker_id)
         if delta.configs:
+            self.config_view.log_unknown(delta.configs)
             self.changeable.configure(image.configs)
         if self.lifecycle.failure is None:
             ReplicaChanges(self.replicas, delta, image).apply()

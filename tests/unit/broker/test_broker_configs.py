@@ -26,6 +26,7 @@ from barnabas.runtime.settings.settings import Settings
 from barnabas.server.configs.node_configs import dynamic_broker_configs
 from barnabas.server.handlers.describe_configs import DescribeConfigsHandler
 from barnabas.storage.config import LogConfig
+from tests.support.logs import capture_logs
 
 TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP = 2, 4, 8, 16, 32
 OWN, EVERY_BROKER, STATIC, DEFAULT, TOPIC_SOURCE = 2, 3, 4, 5, 1
@@ -327,3 +328,45 @@ def test_what_has_a_configuration_is_listed_by_type() -> None:
     assert listed(version=0) == []
     assert listed(GROUP, version=0) == ErrorCode.UNSUPPORTED_VERSION
     assert listed(3) == ErrorCode.UNSUPPORTED_VERSION
+
+
+@pytest.mark.parametrize(("owner", "source"), [("7", OWN), ("", EVERY_BROKER)])
+def test_an_unknown_name_is_shown_without_its_value_and_with_a_warning(owner: str, source: int) -> None:
+    node = Node(setting(BROKER, owner, "my.own", "s3cret"))
+    for resource in {"7", owner}:
+        entry = node.entry(BROKER, resource, "my.own")
+        assert (entry.value, entry.is_sensitive, synonyms(entry)) == (None, True, [("my.own", None, source)])
+        assert entry.documentation == "Has no effect: Barnabas has no such setting."
+
+
+def test_a_broker_logs_the_unknown_names_that_are_set_for_it() -> None:
+    node = Node(setting(BROKER, "7", "removed", "1"))
+    delta = MetadataDelta(node.cache.image)
+    known = ("log.retention.ms", "leader.replication.throttled.rate", "listener.name.a.max.connections")
+    for owner, name in (("7", "my.own"), ("", "for.all"), ("8", "of.another"), *(("7", name) for name in known)):
+        delta.replay(setting(BROKER, owner, name, "12345"))
+    delta.replay(ConfigRecord(resource_type=BROKER, resource_name="7", name="removed", value=None))
+    with capture_logs() as events:
+        node.view.log_unknown(delta.configs)
+    assert [(event["log_level"], event["settings"]) for event in events] == [("warning", ["for.all", "my.own"])]
+    assert "12345" not in str(events)
+
+
+def test_a_broker_shows_a_listeners_limit_for_all_brokers_once() -> None:
+    name = "listener.name.a.max.connections"
+    for more in ([], [setting(BROKER, "7", name, "5")]):
+        entry = Node(setting(BROKER, "", name, "5"), *more).entry(BROKER, "7", name)
+        assert (entry.value, entry.documentation) == ("5", None)
+
+
+def test_a_listeners_setting_has_the_general_one_as_a_synonym() -> None:
+    name, jaas = "listener.name.a.ssl.keystore.type", "listener.name.a.plain.sasl.jaas.config"
+    node = Node(
+        setting(BROKER, "7", name, "PEM"), **{"ssl.keystore.type": "PKCS12", jaas: "x", "sasl.jaas.config": "y"}
+    )
+    assert synonyms(node.entry(BROKER, "7", name)) == [
+        (name, "PEM", OWN),
+        ("ssl.keystore.type", "PKCS12", STATIC),
+        ("ssl.keystore.type", "JKS", DEFAULT),
+    ]
+    assert synonyms(node.entry(BROKER, "7", jaas)) == [(jaas, None, STATIC), ("sasl.jaas.config", None, STATIC)]

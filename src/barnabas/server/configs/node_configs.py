@@ -11,15 +11,19 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from barnabas.metadata.configs import ConfigsImage
+from barnabas.metadata.configs import ConfigsDelta, ConfigsImage
 from barnabas.metadata.image import MetadataImage
+from barnabas.metadata.records import ResourceType
 from barnabas.metadata.topic_configs import BrokerConfigs, ConfigSource, effective_config, topic_configs
+from barnabas.runtime.logging import get_logger
 from barnabas.runtime.settings.definitions import Definition, node_definitions, value_text
 from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authorization.setup import ALLOW_WITHOUT_ACL, SUPER_USERS
-from barnabas.server.configs.reconfiguration import CHANGEABLE, OF_LISTENER
+from barnabas.server.configs.reconfiguration import CHANGEABLE, OF_LISTENER, is_listeners
 from barnabas.server.configs.throttle_rates import RATES
 from barnabas.server.settings.static_configs import static_configs
+
+log = get_logger("barnabas.broker.changeable_settings")
 
 _OF_AUTHORIZER: Final = (SUPER_USERS, ALLOW_WITHOUT_ACL)
 _SYNONYMS: Final = (
@@ -105,6 +109,8 @@ class NodeConfigs:
     def _places(self, name: str) -> Iterator[Synonym]:
         groups = () if name in _NO_WAY_BACK else _SYNONYMS
         names = next((group for group in groups if name in group), (name,))
+        if name.startswith(OF_LISTENER) and (general := definition_of(name)) is not None:
+            names = (name, general.name)
         for values, source in self.broker_configs().layers():
             for synonym in names:
                 if synonym in values:
@@ -123,8 +129,15 @@ class NodeConfigs:
         yield from (name for name in definitions if name in self._static or name not in _OF_AUTHORIZER)
         yield from (name for name in self._static if name not in definitions)
         configs = self.broker_configs()
-        yield from (name for name in RATES if name in configs.own or name in configs.default)
-        yield from (name for name in configs.own if name.startswith(OF_LISTENER) and name not in self._static)
+        requested = {*configs.own, *(name for name in configs.default if not is_listeners(name))}
+        yield from sorted(name for name in requested if name not in definitions and name not in self._static)
+
+    def log_unknown(self, delta: ConfigsDelta) -> None:
+        """Warn of the unknown names that this change sets for this broker. Their values may be secrets."""
+        changes = [delta.changed.get((ResourceType.BROKER, owner), {}) for owner in ("", str(self.broker_id))]
+        names = {name for each in changes for name, value in each.items() if value is not None and is_unknown(name)}
+        if names:
+            log.warning("unknown dynamic settings have no effect", settings=sorted(names))
 
 
 def parse_broker_id(name: str) -> int | None:
@@ -144,6 +157,11 @@ def definition_of(name: str) -> Definition | None:
         return definitions.get(name)
     _, _, own = name.removeprefix(OF_LISTENER).partition(".")
     return definitions.get(own) or definitions.get(own.partition(".")[2])  # or after a SASL mechanism's name
+
+
+def is_unknown(name: str) -> bool:
+    """Whether no broker reads a dynamic setting of this name. Requests may set it, as for a plugin of Apache Kafka."""
+    return name not in node_definitions() and name not in RATES and not name.startswith(OF_LISTENER)
 
 
 def is_secret(name: str) -> bool:

@@ -27,6 +27,7 @@ from barnabas.server.configs.node_configs import (
     definition_of,
     dynamic_broker_configs,
     is_secret,
+    is_unknown,
     parse_broker_id,
 )
 from barnabas.server.configs.reconfiguration import WITHOUT_EFFECT, is_changeable
@@ -42,6 +43,7 @@ _Entry = DescribeConfigsResponse.DescribeConfigsResourceResult
 DYNAMIC_BROKER_LOGGER_CONFIG: Final = 6
 _MOST_CHARACTERS: Final = 8000
 """Even in UTF-8, this fits into a text of the protocol."""
+_OF_REQUESTS: Final = (ConfigSource.DYNAMIC_BROKER_CONFIG, ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG)
 _TEXTS: Final = ("STRING", "LIST", "CLASS")
 _PUBLISHED: Final = ("advertised.listeners", "controller.quorum.bootstrap.servers", "controller.quorum.voters")
 """Addresses that clients get anyway, from Metadata and DescribeQuorum."""
@@ -124,6 +126,8 @@ class DescribeConfigsHandler:
                 entry.documentation = explain(configs, resource, entry.name, unusable[entry.name])
             elif resource[0] == ResourceType.BROKER and entry.name in WITHOUT_EFFECT:
                 entry.documentation = f"Has no effect while the broker runs: {WITHOUT_EFFECT[entry.name]}."
+            elif entry.config_source in _OF_REQUESTS and resource[0] == ResourceType.BROKER and is_unknown(entry.name):
+                entry.documentation = "Has no effect: Barnabas has no such setting."
 
     def _topic(self, name: str, synonyms: bool) -> list[_Entry]:
         reason = reason_invalid(name)
