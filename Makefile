@@ -26,7 +26,7 @@ SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-w
 
 KINDS := hosts restored upgrades permissions clients streams connect sql power replays shapes standard journeys mirror lineages year
 LINTERS := $(addprefix lint-,format ruff mypy security-events database-to-lake pyright imports)
-PROOFS := $(addprefix proof-,lint tests rest pure-python compiled simulations mutants fuzz copies interop django hosts image lowest newest)
+PROOFS := $(addprefix proof-,lint tests rest pure-python compiled simulations mutants fuzz copies interop kafka django hosts image lowest newest)
 
 .PHONY: run demo lake help test plan costs test-long test-proofs interop hosts lint format check simulate mutants fuzz copies migrations proofs
 .PHONY: edited bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(LINTERS) $(PROOFS) $(KINDS:%=simulate-%)
@@ -135,6 +135,9 @@ proof-copies: copies migrations ## many drawn tables through every converter and
 
 proof-interop: ## interop, with Apache Kafka itself in place of its recordings
 	SOAK=60 $(MAKE) interop OPTIONS=--ask-kafka
+
+proof-kafka: $(VENV)/installed-gssapi ## Apache Kafka's own tests; TESTS=TopicCommandTest; needs root, Java and Maven
+	$(BIN)/python -m tests.kafka_suite $(OPTIONS) $(foreach test,$(value TESTS),'$(test)')
 
 proof-django: ## the backend for Django's tasks, on the newest Python; Django 6 does not run on 3.11
 	.barnabas/newest/bin/python -m pytest -q --no-skips tests/interop/django

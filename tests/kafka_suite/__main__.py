@@ -8,9 +8,10 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections import Counter
 from pathlib import Path
 
-from tests.kafka_suite import build, runners
+from tests.kafka_suite import build, figures, runners
 from tests.kafka_suite.results import Table
 from tests.kafka_suite.runners import Selection
 from tests.kafka_suite.verdict import FAILURES, KINDS, Verdict, entries
@@ -28,6 +29,7 @@ def main():
     parser.add_argument("--tries", type=int, default=TRIES, help="how often a case with an unexplained failure runs")
     parser.add_argument("--results", type=Path, default=build.HOME / "results", help="the folder for results and logs")
     parser.add_argument("--resume", action="store_true", help="keep that folder, and go on where its run has ended")
+    parser.add_argument("--publish", action="store_true", help="write the counts of all classes into the manual")
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     selections = [it for test in options.tests or CLASSES for it in _selected(test) or parser.error(f"no class {test}")]
@@ -39,7 +41,16 @@ def main():
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     known = [] if options.on_kafka else entries(FAILURES.read_text())
     table = _run(selections, known, class_path, options)
-    sys.exit(_report(table, known, {it.test_class for it in selections if it.methods == ".*"}, options.results))
+    verdict = Verdict(table.last(), known)
+    problems = _problems(verdict, {it.test_class for it in selections if it.methods == ".*"})
+    if not (problems or options.tests or options.on_kafka):
+        for page, text in figures.outdated(verdict.counts()).items():
+            if options.publish:
+                page.write_text(text)
+            else:
+                problems.append(f"OTHER COUNTS in {page}: run again with --resume --publish")
+    _report(table, verdict, problems, options)
+    sys.exit(bool(problems))
 
 
 def _selected(test):
@@ -88,21 +99,23 @@ def _to_repeat(results, known):
     ]
 
 
-def _report(table, known, whole_classes, logs):
-    verdict = Verdict(table.last(), known)
-    failed_once = {it[:2] for it in table.tries if it.outcome == "failed"}
-    for it in table.last():
-        if it.outcome == "passed" and it[:2] in failed_once:
-            print(f"passed in a later try: {it.test_class}#{it.case}")
-    problems = [
+def _problems(verdict, whole_classes):
+    return [
         *(f"FAILED {it.test_class}#{it.case}\n    {it.reason}" for it in verdict.unexplained),
         *(f"PASSES, but {FAILURES.name} lists it: {it.test_class}#{it.case}" for it in verdict.passing),
         *(f"NO SUCH CASE, but {FAILURES.name} lists it: {it.test}" for it in verdict.unused(whole_classes)),
     ]
-    print(*problems, f"{len(table.last())} cases; the logs are in {logs}", sep="\n")
-    for outcome, count in verdict.counts().most_common():
+
+
+def _report(table, verdict, problems, options):
+    failed_once = {it[:2] for it in table.tries if it.outcome == "failed"}
+    for it in table.last():
+        if it.outcome == "passed" and it[:2] in failed_once:
+            print(f"passed in a later try: {it.test_class}#{it.case}")
+    print(*problems, f"The logs are in {options.results}. Of the cases:", sep="\n")
+    counts = Counter(it.outcome for it in table.last()) if options.on_kafka else verdict.counts()
+    for outcome, count in counts.most_common():
         print(f"{count:6} {KINDS.get(outcome, outcome)}")
-    return bool(problems)
 
 
 if __name__ == "__main__":

@@ -42,7 +42,7 @@ def serve(path):
             try:
                 listener.close()
                 code = _node(caller)
-            except BaseException:  # the child must not return into the parent's loop
+            except BaseException:  # noqa: BLE001 - the child must not return into the parent's loop
                 traceback.print_exc()
             finally:
                 sys.stdout.flush()

@@ -53,10 +53,12 @@ def run(selections, table, *, class_path, scratch, logs, jobs):
         with (logs / f"runner-{job}.log").open("a") as log:
             while not waiting.empty():
                 pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": log}
-                with subprocess.Popen([*command, "shim.Run"], **pipes, cwd=scratch, text=True) as jvm:
-                    with contextlib.suppress(queue.Empty):
-                        while _run_class(jvm, waiting.get_nowait(), table, waiting):
-                            pass
+                with (
+                    subprocess.Popen([*command, "shim.Run"], **pipes, cwd=scratch, text=True) as jvm,
+                    contextlib.suppress(queue.Empty),
+                ):
+                    while _run_class(jvm, waiting.get_nowait(), table, waiting):
+                        pass
 
     with ThreadPoolExecutor(jobs) as pool:
         list(pool.map(work, range(jobs)))

@@ -1,0 +1,71 @@
+"""The verdict of `make proof-kafka`, and its list of explained failures."""
+
+from collections import Counter
+
+import pytest
+
+from tests.kafka_suite import figures
+from tests.kafka_suite.__main__ import CLASSES
+from tests.kafka_suite.results import Result, Table
+from tests.kafka_suite.verdict import FAILURES, KINDS, Entry, Verdict, entries
+from tests.support.kafka.apache_kafka import ROOT
+
+
+def result(case, outcome, reason=""):
+    return Result("a.Test", case, outcome, "1.0", reason)
+
+
+@pytest.mark.parametrize(
+    ("test", "unexplained"),
+    [
+        ("a.Test", []),
+        ("a.Test#testOne", ["testOneMore"]),
+        ("a.Test#testOne =classic", ["testOne protocol=consumer", "testOneMore"]),
+        ("a.TestToo", ["testOne protocol=classic", "testOne protocol=consumer", "testOneMore"]),
+    ],
+)
+def test_an_entry_explains_only_what_it_names(test, unexplained):
+    results = [result(it, "failed") for it in ("testOne protocol=classic", "testOne protocol=consumer", "testOneMore")]
+    assert [it.case for it in Verdict(results, [Entry(test, "plugin", "")]).unexplained] == unexplained
+
+
+def test_an_entry_must_not_pass_unless_it_races():
+    results = [result("testOne", "passed"), result("testTwo", "passed")]
+    verdict = Verdict(
+        results, [Entry("a.Test#testOne", "plugin", ""), Entry("a.Test#testTwo", "kafka", "", races=True)]
+    )
+    assert verdict.passing == results[:1]
+    assert verdict.counts() == {"passed": 1, "kafka": 1}
+
+
+def test_an_entry_must_name_a_case_of_a_class_that_ran():
+    known = [Entry("a.Test#testGone", "plugin", ""), Entry("b.Test", "plugin", "")]
+    assert Verdict([result("testOne", "passed")], known).unused({"a.Test"}) == known[:1]
+
+
+def test_only_cases_that_judge_a_node_count():
+    results = [result("one", "passed"), result("two", "passed", "no node"), result("three", "skipped")]
+    assert Verdict(results, []).counts() == {"passed": 1}
+
+
+def test_the_last_try_counts_also_after_a_resume(tmp_path):
+    Table(tmp_path / "results").add(result("one", "failed", "a reason"))
+    Table(tmp_path / "results").add(result("one", "passed"))
+    assert Table(tmp_path / "results").last() == [result("one", "passed")]
+
+
+def test_each_entry_has_a_class_and_a_reason():
+    differences = (ROOT / "docs" / "reference" / "differences.md").read_text()
+    known = entries(FAILURES.read_text())
+    assert len({it.test for it in known}) == len(known) > 0
+    for it in known:
+        assert it.test.partition("#")[0] in CLASSES, it
+        assert it.kind in KINDS, it
+        assert (it.kind == "difference") == (f"# {it.heading}\n" in differences), it
+
+
+def test_other_counts_outdate_both_pages():
+    readme, manual = figures.outdated(Counter(passed=1234, plugin=5)).values()
+    assert "**1,234 of 1,239**" in readme
+    assert "**1,234 of 1,239**" in manual
+    assert f"|\n| 5 | {KINDS['plugin']} |\n\n" in manual
