@@ -25,7 +25,8 @@ from barnabas.runtime.settings.settings import Settings, SettingsError  # noqa: 
 
 
 def serve(path):
-    _command().get_command(None, "format")  # built once, for all nodes
+    # Reading the command's options imports more than all the rest of a node's start. This does it once, for all nodes.
+    _command().get_command(None, "format").make_context("format", ["--config", os.devnull, "--cluster-id=none"])
     for package in ("barnabas.broker", "barnabas.controller", "barnabas.replicated", "barnabas.server.handlers"):
         for module in pkgutil.walk_packages(importlib.import_module(package).__path__, f"{package}."):
             importlib.import_module(module.name)

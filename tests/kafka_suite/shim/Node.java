@@ -198,6 +198,12 @@ final class Node {
         boolean hasBuilder = !builder.contains("Default");
         if (hasAuthorizer()) all.merge("super.users", "User:shim", (old, own) -> old + ";" + own);
         if (isBroker) allowUnsignedTokens(all, protocols);
+        // With these plugins, a test only checks the settings of tiered topics.
+        if (all.getOrDefault("remote.log.storage.manager.class.name", "").endsWith(".NoOpRemoteStorageManager")) {
+            all.keySet().removeIf(it -> it.matches("remote\\.log\\.\\w+\\.manager\\.class\\.name"));
+            if ("true".equals(all.get("remote.log.storage.system.enable")))
+                all.put("barnabas.remote.storage.url", "file://" + Files.createDirectories(Path.of(System.getProperty("java.io.tmpdir"), shared.clusterId())));
+        }
         if (hasBuilder) imitate(builder, all, protocols, isBroker);
         if (!isBroker) return all;
         var plain = ports.keySet().stream().filter(it -> !config.controllerListenerNames().contains(it) && "PLAINTEXT".equals(protocols.get(it))).sorted().findFirst();
