@@ -27,9 +27,11 @@ from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.alter_client_quotas import AlterClientQuotasRequest, AlterClientQuotasResponse
 from barnabas.replicated.runtime import Result
 
+_MAX_LONG: Final = float(2**63 - 1)
+"""Values arrive as doubles, which round this one up."""
 _MOST_OF_CLIENTS: Final = {
-    PRODUCER_BYTE_RATE: 2**63 - 1,
-    CONSUMER_BYTE_RATE: 2**63 - 1,
+    PRODUCER_BYTE_RATE: _MAX_LONG,
+    CONSUMER_BYTE_RATE: _MAX_LONG,
     REQUEST_PERCENTAGE: math.inf,
     CONTROLLER_MUTATION_RATE: math.inf,
 }

@@ -142,3 +142,9 @@ def test_clients_that_do_not_know_the_error_only_pause() -> None:
     cluster = limited_cluster()
     assert create(cluster, 22, 10, version=5) == [0, 0]
     assert cluster.mutations.pause == 5
+
+
+def test_the_largest_long_is_a_legal_rate(cluster: ControllerHarness) -> None:
+    """Java's programs write it for no limit."""
+    largest = float(2**63 - 1)
+    assert alter(cluster, entry(ALICE, producer_byte_rate=largest, consumer_byte_rate=largest)) == [0]
