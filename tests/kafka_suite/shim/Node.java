@@ -468,6 +468,13 @@ final class Node {
         return own;
     }
 
+    void catchUp() throws Exception {
+        for (Node other : cluster()) {
+            long offset = other.controllerRuns ? other.metadataOffset() : -1;
+            await("broker " + id + " has the newest metadata", () -> metadataOffset() >= offset);
+        }
+    }
+
     Optional<File> folder(TopicPartition partition) {
         return config.logDirs().stream().map(it -> new File(it, partition.toString()).getAbsoluteFile()).filter(File::isDirectory).findFirst();
     }

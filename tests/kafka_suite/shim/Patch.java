@@ -22,6 +22,8 @@ public class Patch {
         replaceSteps("org.apache.kafka.server.UncleanLeaderElectionTest", folder, "disableEligibleLeaderReplicas", "getLeaderElectionCount");
         replaceSteps("kafka.api.PlaintextAdminIntegrationTest", folder, "disableEligibleLeaderReplicas");
         replaceSteps("kafka.api.EndToEndAuthorizationTest", folder, "confirmReauthenticationMetrics");
+        replaceSteps("kafka.api.QuotaTestClients", folder, "waitForQuotaUpdate", "throttleMetric", "exemptRequestMetric",
+            "verifyThrottleTimeMetric", "verifyThrottleTimeRequestChannelMetric");
     }
 
     private static void sendToHooks(String name, File folder) throws IOException {

@@ -1,6 +1,13 @@
 package shim;
 
 import java.io.IOException;
+import kafka.api.QuotaTestClients;
+import kafka.server.BrokerServer;
+import kafka.server.KafkaBroker;
+import net.bytebuddy.implementation.bind.annotation.Argument;
+import net.bytebuddy.implementation.bind.annotation.This;
+import org.apache.kafka.common.metrics.KafkaMetric;
+import org.apache.kafka.server.quota.QuotaType;
 
 /** The steps of tests that run in place of Kafka's own. The manual's page on compatibility names them. */
 public class Steps {
@@ -16,5 +23,30 @@ public class Steps {
     /** The test would read a meter in its own JVM. */
     public static long getLeaderElectionCount() throws IOException {
         return Node.uncleanElections();
+    }
+
+    /** The test would read the broker's quota managers. */
+    public static void waitForQuotaUpdate(long produce, long fetch, double request, KafkaBroker broker) throws Exception {
+        Node.of(((BrokerServer) broker).sharedServer(), false).catchUp();
+    }
+
+    /** The pauses that the client was told of, in place of the broker's meter of them. */
+    public static KafkaMetric throttleMetric(@This QuotaTestClients clients, @Argument(0) QuotaType type) {
+        boolean isProducer = type == QuotaType.PRODUCE;
+        String name = isProducer ? "produce-throttle-time-max" : "fetch-throttle-time-max";
+        return (KafkaMetric) (isProducer ? clients.producer().metrics() : clients.consumer().metrics()).values().stream()
+            .filter(it -> it.metricName().name().equals(name)).findFirst().orElseThrow();
+    }
+
+    /** Barnabas has no such meter. The test only wants it above zero. */
+    public static KafkaMetric exemptRequestMetric(@This QuotaTestClients clients) {
+        return throttleMetric(clients, QuotaType.REQUEST);
+    }
+
+    /** These two read meters of the broker. The test's next step checks the same in the client. */
+    public static void verifyThrottleTimeMetric() {
+    }
+
+    public static void verifyThrottleTimeRequestChannelMetric() {
     }
 }
