@@ -8,11 +8,12 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from barnabas.metadata.configs import CORDONED
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.setting_values import list_items
 from barnabas.metadata.topic_configs import BrokerConfigs, effective_config, topic_configs
 from barnabas.runtime.settings.settings import Settings
-from barnabas.server.configs.node_configs import CORDONED, NodeConfigs
+from barnabas.server.configs.node_configs import NodeConfigs
 from barnabas.server.configs.reconfiguration import ChangeableSettings
 from barnabas.server.settings.log_dirs import own_log_directories
 from barnabas.server.settings.remote_storage import ENABLE, has_bucket

@@ -14,13 +14,14 @@ from typing import Final
 
 from barnabas.controller.partitions.election import changes_after_min_isr
 from barnabas.controller.partitions.topics import check_count
-from barnabas.controller.state.context import Policy, RequestContext
+from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
-from barnabas.metadata.configs import CLUSTER_DEFAULT, AlterOperation, ConfigsDelta, ResourceKey, changed_list
+from barnabas.metadata.configs import CLUSTER_DEFAULT, CORDONED, AlterOperation, ConfigsDelta, ResourceKey, changed_list
 from barnabas.metadata.group_configs import validate_group_configs
 from barnabas.metadata.mirror_tombstones import backdated
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, ResourceType
 from barnabas.metadata.restored_topics import check_restore_change
+from barnabas.metadata.setting_values import list_items
 from barnabas.metadata.tiered_topics import (
     HAS_BUCKET,
     check_local_retention,
@@ -58,9 +59,7 @@ def handle_incremental_alter_configs(
     state: ControllerState, request: IncrementalAlterConfigsRequest, context: RequestContext, *, by_link: bool = False
 ) -> Result[MetadataRecord, IncrementalAlterConfigsResponse]:
     """A resource that is named twice fails, and so does one with a duplicate key."""
-    batch = _Batch(
-        state, context.policy, ((resource.resource_type, resource.resource_name) for resource in request.resources)
-    )
+    batch = _Batch(state, context, ((resource.resource_type, resource.resource_name) for resource in request.resources))
     response = IncrementalAlterConfigsResponse()
     for resource in request.resources:
         answer = IncrementalAlterConfigsResponse.AlterConfigsResourceResponse(
@@ -82,9 +81,7 @@ def handle_alter_configs(
     state: ControllerState, request: AlterConfigsRequest, context: RequestContext
 ) -> Result[MetadataRecord, AlterConfigsResponse]:
     """Settings that the request does not name are removed."""
-    batch = _Batch(
-        state, context.policy, ((resource.resource_type, resource.resource_name) for resource in request.resources)
-    )
+    batch = _Batch(state, context, ((resource.resource_type, resource.resource_name) for resource in request.resources))
     response = AlterConfigsResponse()
     for resource in request.resources:
         answer = AlterConfigsResponse.AlterConfigsResourceResponse(
@@ -104,9 +101,9 @@ def handle_alter_configs(
 class _Batch:
     """The changes of one request, resource by resource."""
 
-    def __init__(self, state: ControllerState, policy: Policy, resources: Iterable[ResourceKey]) -> None:
+    def __init__(self, state: ControllerState, context: RequestContext, resources: Iterable[ResourceKey]) -> None:
         self._state = state
-        self._policy = policy
+        self._context = context
         self._times = Counter(resources)
         self._records: list[ConfigRecord] = []
 
@@ -144,6 +141,8 @@ class _Batch:
             if any(name.startswith(_OF_TIERS) for name in changes):
                 _check_defaults_of_tiers(state, brokers)
             _check_min_isr(state, resource, changes)
+            if not self._context.is_forwarded:
+                _check_no_new_cordon(in_effect, after)
         _check_exists(state, resource)
         records = [
             ConfigRecord(resource_type=resource[0], resource_name=resource[1], name=name, value=value)
@@ -151,7 +150,7 @@ class _Batch:
             # Brokers get unchanged values too, because this makes them reload a renewed key store.
             if value != current.get(name) or resource[0] == ResourceType.BROKER
         ]
-        self._policy.check(state, records)
+        self._context.policy.check(state, records)
         self._records += records
 
     def records(self) -> list[MetadataRecord]:
@@ -297,6 +296,14 @@ def _check_broker_values(changes: Changes) -> None:
                 raise WireError(
                     ErrorCode.INVALID_CONFIG, f"Invalid value {value} for configuration {name}: {error}"
                 ) from error
+
+
+def _check_no_new_cordon(before: Mapping[str, str], after: Mapping[str, str]) -> None:
+    """Only a broker knows the paths of its log directories. A cordon of another path would have no effect."""
+    if not set(list_items(after.get(CORDONED, ""))) <= set(list_items(before.get(CORDONED, ""))):
+        raise WireError(
+            ErrorCode.INVALID_CONFIG, f"A controller can only lift a cordon. To add to {CORDONED}, ask the broker."
+        )
 
 
 def _check_defaults_of_tiers(state: ControllerState, brokers: BrokerConfigs) -> None:

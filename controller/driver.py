@@ -134,6 +134,8 @@ class ControllerDriver:
         request_id: bytes = ZERO_UUID,
         principal: Principal = ANONYMOUS,
         client_id: str = "",
+        *,
+        is_forwarded: bool = False,
     ) -> None:
         """Decide a request. `reply` gets the response once it is committed, or the error in the API's own format.
 
@@ -142,7 +144,7 @@ class ControllerDriver:
         started = trio.current_time()
         quotas = self.controller.image.quotas
         mutations = self._mutations.of_request(quotas, principal.name, client_id, request.API_KEY, version, started)
-        context = RequestContext(version, started, principal, self._clock_ms(), mutations)
+        context = RequestContext(version, started, principal, self._clock_ms(), mutations, is_forwarded=is_forwarded)
 
         def decide(context: RequestContext) -> Decision:
             return handle_once(self.controller, request_id, request, context, self._quorum.end_offset)

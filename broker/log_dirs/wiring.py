@@ -15,10 +15,10 @@ from barnabas.broker.log_dirs.replica_moves import ReplicaMoves
 from barnabas.broker.logs.loading import LogLoader
 from barnabas.broker.logs.ownership import LogOwnership
 from barnabas.broker.replicas.restored_metadata import RestoredMetadata
+from barnabas.metadata.configs import CORDONED
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.setting_values import list_items
-from barnabas.server.configs.node_configs import CORDONED
 from barnabas.server.configs.throttle_rates import MOVE_RATE
 
 

@@ -16,6 +16,15 @@ def make_handler(parts: ControllerParts) -> Callable[[Request], None]:
     def handle(request: Request) -> None:
         request_id = request.id if isinstance(request, ForwardedRequest) else ZERO_UUID
         client_id = request.header.client_id or ""
-        submit(request.body, request.version, request.reply, request_id, request.principal, client_id)
+        is_forwarded = isinstance(request, ForwardedRequest)
+        submit(
+            request.body,
+            request.version,
+            request.reply,
+            request_id,
+            request.principal,
+            client_id,
+            is_forwarded=is_forwarded,
+        )
 
     return handle

@@ -37,3 +37,5 @@ class RequestContext(msgspec.Struct, frozen=True):
     mutations: Mutations = msgspec.field(default_factory=Mutations)
     """Counts the partitions that the client creates and deletes."""
     policy: Policy = Policy()
+    is_forwarded: bool = False
+    """A broker has checked the request and passed it on."""

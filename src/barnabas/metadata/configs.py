@@ -19,6 +19,7 @@ ResourceKey = tuple[int, str]
 """A `ResourceType` and a resource's name; the name is '' for the default of all brokers."""
 
 CLUSTER_DEFAULT: ResourceKey = (ResourceType.BROKER, "")
+CORDONED = "cordoned.log.dirs"
 
 _NOTHING: Map[str, str] = Map()
 

@@ -90,12 +90,21 @@ class ControllerHarness:
             self.runtime.replay_committed([decode_record(record)], offset, 1)
         self.activate()
 
-    def request(self, request: RequestMessage, version: int | None = None, principal: Principal = ANONYMOUS) -> Any:
+    def request(
+        self,
+        request: RequestMessage,
+        version: int | None = None,
+        principal: Principal = ANONYMOUS,
+        *,
+        is_forwarded: bool = False,
+    ) -> Any:
         """The response, once committed. Raises the `WireError` where the request is refused as a whole."""
         version = request.VERSIONS[1] if version is None else version
         quotas = self.image.quotas
         self.mutations = self._mutation_quota.of_request(quotas, "u", "c", request.API_KEY, version, self.now)
-        context = RequestContext(version, self.now, principal, round(1000 * self.now), self.mutations, self.policy)
+        context = RequestContext(
+            version, self.now, principal, round(1000 * self.now), self.mutations, self.policy, is_forwarded
+        )
         return self._submit(lambda: self.controller.handle(request, context, len(self.log.records)))
 
     def advance(self, seconds: float) -> None:

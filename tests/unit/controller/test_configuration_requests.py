@@ -365,3 +365,21 @@ def test_a_new_cluster_starts_with_what_it_was_formatted_with() -> None:
         FeatureLevelRecord(name="barnabas.version", feature_level=2),
         ConfigRecord(resource_type=ResourceType.BROKER, resource_name="", name="min.insync.replicas", value="2"),
     ]
+
+
+def test_a_controller_lifts_a_cordon_but_only_a_broker_adds_one(cluster):
+    def directly(operation, value):
+        return alter(cluster, ("cordoned.log.dirs", operation, value), kind=BROKER, name="1")[0]
+
+    def through_broker(value):
+        cordon = Config(name="cordoned.log.dirs", config_operation=SET, value=value)
+        resource = Resource(resource_type=BROKER, resource_name="1", configs=[cordon])
+        request = IncrementalAlterConfigsRequest(resources=[resource])
+        return cluster.request(request, is_forwarded=True).responses[0].error_code
+
+    assert directly(SET, "/a") == ErrorCode.INVALID_CONFIG
+    assert through_broker("/a,/b") == ErrorCode.NONE
+    assert directly(APPEND, "/c") == ErrorCode.INVALID_CONFIG
+    assert directly(SET, "/b,/a") == directly(SUBTRACT, "/a") == ErrorCode.NONE
+    assert cluster.image.configs.of_broker(1)["cordoned.log.dirs"] == "/b"
+    assert directly(SET, "") == directly(DELETE, None) == ErrorCode.NONE

@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from barnabas.metadata.configs import ConfigsDelta, ConfigsImage
+from barnabas.metadata.configs import CORDONED, ConfigsDelta, ConfigsImage
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import ResourceType
 from barnabas.metadata.topic_configs import BrokerConfigs, ConfigSource, effective_config, topic_configs
@@ -41,9 +41,6 @@ _BROKER_ID: Final = re.compile(r"[+-]?0*[0-9]{1,10}")
 
 Synonym = tuple[str, str | None, ConfigSource]
 """A name, its value as text, and the place where it is set."""
-
-
-CORDONED: Final = "cordoned.log.dirs"
 
 
 def dynamic_broker_configs() -> frozenset[str]:
