@@ -87,7 +87,7 @@ public class Hooks {
             case "loader":
                 return (Answers) (n, a, m) -> n.equals("lastAppliedOffset") ? (Object) node.metadataOffset() : UNKNOWN;
             case "raftManager":
-                return (Answers) (n, a, m) -> !n.equals("raftLog") ? UNKNOWN
+                return (Answers) (n, a, m) -> n.equals("client") ? quorum(node) : !n.equals("raftLog") ? UNKNOWN
                     : (Answers) (n2, a2, m2) -> !n2.equals("endOffset") ? UNKNOWN
                     : new org.apache.kafka.raft.LogOffsetMetadata(node.metadataOffset() + 1);
             case "controller":
@@ -115,6 +115,10 @@ public class Hooks {
             default:
                 return UNKNOWN;
         }
+    }
+
+    private static Answers quorum(Node node) {
+        return (name, arguments, method) -> name.equals("leaderAndEpoch") ? node.quorumLeader() : UNKNOWN;
     }
 
     private static Answers controller(Node node) {
@@ -169,11 +173,11 @@ public class Hooks {
 
     private static Answers replicas(Node node) {
         return (name, arguments, method) -> switch (name) {
-            case "liveLogDirs" -> List.of();
+            case "liveLogDirs" -> node.brokerRuns ? List.of() : node.config.logDirs().stream().map(java.io.File::new).toList();
             case "logManager" -> replicas(node);
             case "metadataCache" -> cache(node);
-            case "getLog", "localLog" -> log(node, (TopicPartition) arguments[0]);
-            case "localLogOrException" -> log(node, (TopicPartition) arguments[0]).orElseThrow();
+            case "getLog", "localLog" -> log(node, (TopicPartition) arguments[0], arguments.length > 1 && (boolean) arguments[1]);
+            case "localLogOrException" -> log(node, (TopicPartition) arguments[0], false).orElseThrow();
             case "onlinePartition" -> partition(node, (TopicPartition) arguments[0]);
             case "getPartitionOrException" -> partition(node, (TopicPartition) arguments[0]).orElseThrow();
             default -> UNKNOWN;
@@ -184,7 +188,7 @@ public class Hooks {
         if (!node.brokerRuns) return Optional.empty();
         Callable<Boolean> leads = () -> node.view(it.topic()).getLeaderAndIsr(it.topic(), it.partition())
             .filter(state -> state.leader() == node.id).isPresent();
-        return log(node, it).map(log -> Stub.of(Partition.class, (name, arguments, method) -> switch (name) {
+        return log(node, it, false).map(log -> Stub.of(Partition.class, (name, arguments, method) -> switch (name) {
             case "isLeader" -> leads.call();
             case "leaderLogIfLocal" -> leads.call() ? Optional.of(log) : Optional.empty();
             case "log" -> Optional.of(log);
@@ -195,8 +199,8 @@ public class Hooks {
         }));
     }
 
-    private static Optional<UnifiedLog> log(Node node, TopicPartition it) {
-        return node.folder(it).map(folder -> Stub.of(UnifiedLog.class, (name, arguments, method) -> switch (name) {
+    private static Optional<UnifiedLog> log(Node node, TopicPartition it, boolean isFuture) {
+        return node.folder(it, isFuture).map(folder -> Stub.of(UnifiedLog.class, (name, arguments, method) -> switch (name) {
             case "config" -> {
                 var topic = new ConfigResource(ConfigResource.Type.TOPIC, it.topic());
                 yield new LogConfig(node.settings(topic, Set.of(1, 2, 3, 4)), node.settings(topic, Set.of(1)).stringPropertyNames());
@@ -204,6 +208,7 @@ public class Hooks {
             case "dir" -> folder;
             case "parentDir" -> folder.getParent();
             case "topicPartition" -> it;
+            case "renameDir" -> node.brokerRuns ? UNKNOWN : folder.renameTo(new java.io.File(folder.getParent(), (String) arguments[0]));
             case "logStartOffset" -> node.offset(it, -2, -2);
             case "logEndOffset" -> node.offset(it, -1, -2);
             case "logEndOffsetMetadata" -> new LogOffsetMetadata(node.offset(it, -1, -2));

@@ -59,7 +59,7 @@ final class Node {
     private SocketChannel forker;
     private volatile ProcessHandle process;
     private Path log;
-    private volatile KRaftMetadataCache lastView;
+    private final Map<String, KRaftMetadataCache> lastViews = new ConcurrentHashMap<>();
 
     static Node of(SharedServer shared, boolean create) {
         return create ? KNOWN.computeIfAbsent(shared, Node::new) : KNOWN.get(shared);
@@ -416,6 +416,12 @@ final class Node {
         return send(request, version).data();
     }
 
+    org.apache.kafka.raft.LeaderAndEpoch quorumLeader() {
+        var request = DescribeQuorumRequest.singletonRequest(new TopicPartition("__cluster_metadata", 0));
+        var quorum = ((DescribeQuorumResponseData) anyBroker().ask(request, 1)).topics().get(0).partitions().get(0);
+        return new org.apache.kafka.raft.LeaderAndEpoch(quorum.errorCode() == 0 ? OptionalInt.of(quorum.leaderId()) : OptionalInt.empty(), quorum.leaderEpoch());
+    }
+
     short featureLevel(String name) {
         var answer = (ApiVersionsResponseData) ask(new ApiVersionsRequestData().setClientSoftwareName("shim").setClientSoftwareVersion("1"), 4);
         var feature = answer.finalizedFeatures().find(name);
@@ -425,7 +431,7 @@ final class Node {
     /** What this broker answers to Metadata, for one topic or all. A stopped broker keeps its last answer. */
     KRaftMetadataCache view(String topic) {
         var view = new KRaftMetadataCache(id, () -> KRaftVersion.KRAFT_VERSION_1);
-        if (!process.isAlive()) return lastView == null ? view : lastView;
+        if (!process.isAlive()) return lastViews.getOrDefault(topic == null ? "" : topic, lastViews.getOrDefault("", view));
         var answer = (MetadataResponseData) ask(new MetadataRequestData().setAllowAutoTopicCreation(false)
             .setTopics(topic == null ? null : List.of(new MetadataRequestData.MetadataRequestTopic().setName(topic))), 12);
         var delta = new MetadataDelta.Builder().setImage(MetadataImage.EMPTY).build();
@@ -443,7 +449,8 @@ final class Node {
                 .setLeader(it.leaderId()).setLeaderEpoch(it.leaderEpoch()).setReplicas(it.replicaNodes()).setIsr(it.isrNodes()));
         }
         view.setImage(delta.apply(MetadataProvenance.EMPTY));
-        return lastView = view;
+        lastViews.put(topic == null ? "" : topic, view);
+        return view;
     }
 
     /** The tests read a broker's dynamic settings from its KafkaConfig. */
@@ -475,8 +482,10 @@ final class Node {
         }
     }
 
-    Optional<File> folder(TopicPartition partition) {
-        return config.logDirs().stream().map(it -> new File(it, partition.toString()).getAbsoluteFile()).filter(File::isDirectory).findFirst();
+    Optional<File> folder(TopicPartition partition, boolean isFuture) {
+        String name = Pattern.quote(partition.toString()) + (isFuture ? "\\.\\w+-future" : "");
+        return config.logDirs().stream().flatMap(it -> Stream.ofNullable(new File(it).getAbsoluteFile().listFiles())).flatMap(Arrays::stream)
+            .filter(it -> it.getName().matches(name) && it.isDirectory()).findFirst();
     }
 
     long offset(TopicPartition it, long time, int replica) {

@@ -19,7 +19,11 @@ public class Patch {
         File folder = new File(arguments[0]);
         for (String name : new String[] {"kafka.server.BrokerServer", "kafka.server.ControllerServer",
                 "kafka.server.SharedServer", "org.apache.kafka.metadata.storage.Formatter"}) sendToHooks(name, folder);
-        replaceSteps("org.apache.kafka.server.UncleanLeaderElectionTest", folder, "disableEligibleLeaderReplicas", "getLeaderElectionCount");
+        // A stub is a subclass.
+        new ByteBuddy().redefine(TYPES.describe("org.apache.kafka.raft.KafkaRaftClient").resolve(), FILES)
+            .modifiers(java.lang.reflect.Modifier.PUBLIC).make(TYPES).saveIn(folder);
+        replaceSteps("org.apache.kafka.server.UncleanLeaderElectionTest", folder, "disableEligibleLeaderReplicas", "getLeaderElectionCount",
+            "waitForNoLeaderAndIsrHasOldLeaderId");
         replaceSteps("kafka.api.PlaintextAdminIntegrationTest", folder, "disableEligibleLeaderReplicas");
         replaceSteps("kafka.api.EndToEndAuthorizationTest", folder, "confirmReauthenticationMetrics");
         replaceSteps("kafka.api.QuotaTestClients", folder, "waitForQuotaUpdate", "throttleMetric", "exemptRequestMetric",

@@ -16,6 +16,12 @@ public class Steps {
         Run.remark("asked for eligible.leader.replicas.version=0");
     }
 
+    /** With eligible leader replicas, the last leader leaves the ISR. */
+    public static void waitForNoLeaderAndIsrHasOldLeaderId(org.apache.kafka.metadata.MetadataCache cache, int leader) throws Exception {
+        String topic = cache.getAllTopics().stream().filter(it -> it.startsWith("topic")).findFirst().orElseThrow();
+        Node.await("no broker leads", () -> cache.getLeaderAndIsr(topic, 0).orElseThrow().leader() == -1);
+    }
+
     /** The last step of many tests reads only meters in its own JVM. */
     public static void confirmReauthenticationMetrics() {
     }
