@@ -40,6 +40,15 @@ def test_a_partition_is_assigned_only_once_it_has_state(h):
     assert (h.told_of(answer), answer.member_epoch, h.wants_state) == (["t0", "t1"], 3, False)
 
 
+def test_an_idle_group_skips_the_interval_only_if_there_is_a_partition_to_assign(h):
+    joined = h.beat("a", ["later"]).member_epoch
+    h.create("later", 1)
+    assert (h.beat("a").member_epoch, h.wants_state) == (joined, True)
+    h.finish(h.begin_initialize())
+    answer = h.beat("a")
+    assert (h.told_of(answer), answer.member_epoch) == (["later0"], joined + 1)
+
+
 def test_a_settled_heartbeat_writes_nothing(h):
     h.settle(a=["t"])
     before = len(h.log)

@@ -73,7 +73,8 @@ class Heartbeats:
             resubscribed = member.topic_names != before.topic_names
             group_epoch = self._group_epoch(group, names, settings.min_readers, draft, resubscribed=resubscribed)
             is_due = may_assign(group.assigned_at_ms, settings.assignment_interval_ms, draft.now_ms)
-            if group_epoch > epoch and (is_due or not any(target.values())):  # an idle group has no work to disturb
+            is_idle = not any(target.values())  # so there is no work to disturb
+            if group_epoch > epoch and (is_due or (is_idle and _has_unread(group, names, image))):
                 epoch, target = group_epoch, self._new_target(group, members, group_epoch, settings.min_readers, draft)
             lacks_state = bool(without_state(group, names, image))
             if not draft.records and not lacks_state and epoch == group_epoch:
