@@ -86,7 +86,9 @@ class ShareGroupHeartbeatHandler:
             request.reply(response)
             return
         again = partial(self._beat, request, replace(body, member_epoch=response.member_epoch))
-        self._parts.spawn(_after, initialized, min(_LONGEST_WAIT_SECONDS, response.heartbeat_interval_ms / 1000), again)
+        # The session has run since before the commit, and may be barely longer than a whole interval.
+        longest = min(_LONGEST_WAIT_SECONDS, response.heartbeat_interval_ms / 1000 / 2)
+        self._parts.spawn(_after, initialized, longest, again)
 
 
 async def _after(event: trio.Event, longest: float, then: Callable[[], None]) -> None:

@@ -16,8 +16,8 @@ from tests.support.coordinators.group_harness import GroupHarness
 class ShareHarness(GroupHarness):
     """The group is "g". A topic's id is its name, padded."""
 
-    def __init__(self, max_size=200, min_readers=1, **topics):
-        given = {"barnabas.share.min.readers": min_readers}
+    def __init__(self, max_size=200, min_readers=1, node_settings=None, **topics):
+        given = {"barnabas.share.min.readers": min_readers, **(node_settings or {})}
         settings = ShareSettings(lambda name: given.get(name) or node_definitions()[name].default, 1)
         super().__init__(GroupConfig(share=ShareConfig(max_size=max_size, settings_of=settings.of_group)))
         self.epochs = {}
