@@ -85,6 +85,7 @@ public class Hooks {
             case "authorizerPlugin":
                 return authorizer(node);
             case "loader":
+                if (node.hasStopped()) return null;
                 return (Answers) (n, a, m) -> n.equals("lastAppliedOffset") ? (Object) node.metadataOffset() : UNKNOWN;
             case "raftManager":
                 return (Answers) (n, a, m) -> n.equals("client") ? quorum(node) : !n.equals("raftLog") ? UNKNOWN
@@ -174,6 +175,8 @@ public class Hooks {
     private static Answers replicas(Node node) {
         return (name, arguments, method) -> switch (name) {
             case "liveLogDirs" -> node.brokerRuns ? List.of() : node.config.logDirs().stream().map(java.io.File::new).toList();
+            case "cleaner" -> (Answers) (called, given, how) -> called.equals("awaitCleaned")
+                ? node.awaitCleaned((TopicPartition) given[0], (long) given[1]) : UNKNOWN;
             case "logManager" -> replicas(node);
             case "metadataCache" -> cache(node);
             case "getLog", "localLog" -> log(node, (TopicPartition) arguments[0], arguments.length > 1 && (boolean) arguments[1]);
@@ -205,6 +208,7 @@ public class Hooks {
                 var topic = new ConfigResource(ConfigResource.Type.TOPIC, it.topic());
                 yield new LogConfig(node.settings(topic, Set.of(1, 2, 3, 4)), node.settings(topic, Set.of(1)).stringPropertyNames());
             }
+            case "roll" -> it.topic().equals("__consumer_offsets") ? node.rollOffsets() : UNKNOWN;
             case "dir" -> folder;
             case "parentDir" -> folder.getParent();
             case "topicPartition" -> it;

@@ -44,6 +44,8 @@ final class Node {
     static final ListenerName ANY = new ListenerName("ANY");
     static final Path LOGS = Path.of(System.getProperty("shim.logs", "."));
     private static final String PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required ";
+    /** The builder of ControllerMutationQuotaTest changes to these while the node runs. */
+    private static final String LATER_USERS = " user_ThrottledPrincipal=\"x\" user_UnboundedPrincipal=\"x\"";
     private static int nextPort = Integer.getInteger("shim.ports", 20000);
 
     final SharedServer shared;
@@ -240,7 +242,7 @@ final class Node {
         all.put("listener.security.protocol.map", protocols.entrySet().stream().map(it -> it.getKey() + ":" + it.getValue()).collect(Collectors.joining(",")));
         String prefix = "listener.name." + listener.toLowerCase() + ".";
         all.put(prefix + "sasl.enabled.mechanisms", "PLAIN");
-        all.put(prefix + "plain.sasl.jaas.config", PLAIN + "username=\"" + user + "\" password=\"x\" user_" + user + "=\"x\";");
+        all.put(prefix + "plain.sasl.jaas.config", PLAIN + "username=\"" + user + "\" password=\"x\" user_" + user + "=\"x\"" + LATER_USERS + ";");
     }
 
     /** A test's principal builder names users after listeners. A relay on each listener logs in under that name. */
@@ -253,19 +255,22 @@ final class Node {
             int port = listener.getValue();
             if (!config.controllerListenerNames().contains(name)) {
                 advertised.add(name + "://localhost:" + port);
+                Callable<String> current = () -> Utils.newInstance(builder, KafkaPrincipalBuilder.class)
+                    .build(new PlaintextAuthenticationContext(InetAddress.getLoopbackAddress(), name)).getName();
                 try {
-                    user = Utils.newInstance(builder, KafkaPrincipalBuilder.class)
-                        .build(new PlaintextAuthenticationContext(InetAddress.getLoopbackAddress(), name)).getName();
+                    user = current.call();
                 } catch (Exception error) {
                     throw new Internals("plugin: " + builder);
                 }
-                relay(port, port = freshPort(), user);
+                relay(port, port = freshPort(), current);
                 needsLogin(all, protocols, name, user);
             }
             listeners.add(name + "://localhost:" + port);
         }
-        needsLogin(all, protocols, config.controllerListenerNames().get(0), "shim");
-        all.put("sasl.mechanism.controller.protocol", "PLAIN");
+        if (cluster().stream().allMatch(it -> !it.controllerRuns || it.given().containsKey("principal.builder.class"))) {
+            needsLogin(all, protocols, config.controllerListenerNames().get(0), "shim");
+            all.put("sasl.mechanism.controller.protocol", "PLAIN");
+        }
         all.put("listeners", String.join(",", listeners));
         if (!isBroker) return;
         all.put("advertised.listeners", String.join(",", advertised));
@@ -280,7 +285,7 @@ final class Node {
         thread.start();
     }
 
-    private void relay(int from, int to, String user) throws IOException {
+    private void relay(int from, int to, Callable<String> user) throws IOException {
         ServerSocket listener = new ServerSocket(from, 50, InetAddress.getLoopbackAddress());
         relays.add(listener);
         inBackground(() -> {
@@ -288,7 +293,7 @@ final class Node {
                 Socket client = listener.accept();
                 client.setTcpNoDelay(true);
                 inBackground(() -> {
-                    try (client; Socket server = connect(to, user)) {
+                    try (client; Socket server = connect(to, user.call())) {
                         server.setSoTimeout(0);
                         inBackground(() -> { try (client) { server.getInputStream().transferTo(client.getOutputStream()); } });
                         client.getInputStream().transferTo(server.getOutputStream());
@@ -369,6 +374,10 @@ final class Node {
     private long gauge(String name) throws IOException {
         return Pattern.compile("(?m)^" + name + "(?:\\{.*})? (\\S+)").matcher(page("/metrics")).results()
             .mapToLong(it -> (long) Double.parseDouble(it.group(1))).min().orElseThrow();
+    }
+
+    boolean hasStopped() {
+        return process != null && !process.isAlive();
     }
 
     long metadataOffset() throws IOException {
@@ -492,6 +501,25 @@ final class Node {
         var request = new ListOffsetsRequestData().setReplicaId(replica).setTopics(List.of(new ListOffsetsRequestData.ListOffsetsTopic().setName(it.topic())
             .setPartitions(List.of(new ListOffsetsRequestData.ListOffsetsPartition().setPartitionIndex(it.partition()).setTimestamp(time)))));
         return ((ListOffsetsResponseData) ask(request, 7)).topics().get(0).partitions().get(0).offset();
+    }
+
+    /** With the least compaction lag, one more commit closes the segment, and the cleaner takes it. */
+    Object rollOffsets() throws Exception {
+        String topic = "__consumer_offsets", lag = "max.compaction.lag.ms";
+        var resource = new ConfigResource(ConfigResource.Type.TOPIC, topic);
+        try (var admin = org.apache.kafka.clients.admin.Admin.create(Map.of("bootstrap.servers", "localhost:" + ownPort))) {
+            admin.incrementalAlterConfigs(Map.of(resource, List.of(new org.apache.kafka.clients.admin.AlterConfigOp(
+                new org.apache.kafka.clients.admin.ConfigEntry(lag, "1"), org.apache.kafka.clients.admin.AlterConfigOp.OpType.SET)))).all().get();
+            await("the lag applies", () -> ownSettings(resource).containsKey(lag));
+            admin.alterConsumerGroupOffsets("shim", Map.of(new TopicPartition(topic, 0), new org.apache.kafka.clients.consumer.OffsetAndMetadata(0))).all().get();
+        }
+        return null;
+    }
+
+    boolean awaitCleaned(TopicPartition it, long offset) throws Exception {
+        var round = Pattern.compile("\"" + it.topic() + "\", \"partition\": " + it.partition() + ", \"up_to\": (\\d+).*log cleaned");
+        await(it + " is compacted", () -> round.matcher(Files.readString(log)).results().anyMatch(found -> Long.parseLong(found.group(1)) >= offset));
+        return true;
     }
 
     Collection<TokenInformation> tokens() {

@@ -26,6 +26,7 @@ public class Patch {
             "waitForNoLeaderAndIsrHasOldLeaderId");
         replaceSteps("kafka.api.PlaintextAdminIntegrationTest", folder, "disableEligibleLeaderReplicas");
         replaceSteps("kafka.api.EndToEndAuthorizationTest", folder, "confirmReauthenticationMetrics");
+        replaceSteps("kafka.server.ControllerMutationQuotaTest", folder, "waitUserQuota");
         replaceSteps("kafka.api.QuotaTestClients", folder, "waitForQuotaUpdate", "throttleMetric", "exemptRequestMetric",
             "verifyThrottleTimeMetric", "verifyThrottleTimeRequestChannelMetric");
     }

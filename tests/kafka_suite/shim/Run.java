@@ -64,7 +64,8 @@ public class Run implements TestExecutionListener, ExecutionCondition {
 
     /** Whether the test's own class has called the hook, and not Kafka's harness. */
     static boolean isCalledByTest() {
-        return StackWalker.getInstance().walk(frames -> frames.limit(4).anyMatch(it -> it.getClassName().startsWith(current)));
+        return StackWalker.getInstance(StackWalker.Option.SHOW_HIDDEN_FRAMES)
+            .walk(frames -> frames.limit(4).anyMatch(it -> it.getClassName().startsWith(current)));
     }
 
     /** Interrupts a test that takes too long. If that does not help, the JVM ends. */

@@ -36,6 +36,10 @@ public class Steps {
         Node.of(((BrokerServer) broker).sharedServer(), false).catchUp();
     }
 
+    /** The test would read the controller's quota manager. A controller applies a quota before it responds. */
+    public static void waitUserQuota() {
+    }
+
     /** The pauses that the client was told of, in place of the broker's meter of them. */
     public static KafkaMetric throttleMetric(@This QuotaTestClients clients, @Argument(0) QuotaType type) {
         boolean isProducer = type == QuotaType.PRODUCE;
