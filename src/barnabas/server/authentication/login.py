@@ -185,6 +185,11 @@ class Login:
         return self._user is not None
 
     @property
+    def is_under_way(self) -> bool:
+        """Whether the client has named a mechanism for its first login, and has not finished it."""
+        return self._exchange is not None and self._user is None
+
+    @property
     def is_withdrawn(self) -> bool:
         """A SCRAM login ends with its user or its delegation token. A new password does not end it."""
         user = self._user

@@ -324,6 +324,10 @@ class ApiTable:
         # v3 added the client's software and features, v4 features whose lowest level is 0 (KAFKA-17492), and v5 the
         # node that the client expects.
         version, body = request.version, request.body
+        if (login := request.connection.login) is not None and login.is_under_way:
+            request.reply(ApiVersionsResponse(error_code=ErrorCode.ILLEGAL_SASL_STATE))
+            request.connection.drain()
+            return
         if version >= 3:
             name, software_version = body.client_software_name, body.client_software_version
             names_half_a_node = (body.cluster_id is None) != (body.node_id == _ANY_NODE)

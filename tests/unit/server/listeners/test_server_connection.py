@@ -530,6 +530,14 @@ async def test_a_login_must_not_take_for_ever(
     assert closings(events) == ["no login within 10 s"]
 
 
+async def test_api_versions_in_the_middle_of_a_login_ends_the_connection(harness: ServerHarness) -> None:
+    client = await with_login(harness)
+    assert (await client.request(ApiVersionsRequest(), 0)).error_code == ErrorCode.NONE
+    await client.request(SaslHandshakeRequest(mechanism="PLAIN"), 1)
+    assert (await client.request(ApiVersionsRequest(), 0)).error_code == ErrorCode.ILLEGAL_SASL_STATE
+    assert await client.receive() is None
+
+
 async def test_a_wrong_password_costs_time_also_without_headers(
     harness: ServerHarness, events: Events, autojump_clock: trio.testing.MockClock
 ) -> None:
