@@ -74,7 +74,9 @@ public class Hooks {
             case "isShutdown":
                 return !node.brokerRuns;
             case "brokerState":
-                return node.brokerRuns ? BrokerState.RUNNING : BrokerState.NOT_RUNNING;
+                return !node.brokerRuns ? BrokerState.NOT_RUNNING : node.hasStopped() ? BrokerState.SHUTTING_DOWN : BrokerState.RUNNING;
+            case "logDirFailureChannel":
+                return (Answers) (n, a, m) -> n.equals("hasOfflineLogDir") ? node.isOffline((String) a[0]) : UNKNOWN;
             case "boundPort":
                 return node.port((ListenerName) arguments[0]);
             case "socketServer":
@@ -150,6 +152,7 @@ public class Hooks {
             if (Set.of("features", "metadataVersion", "describeClientQuotas", "describeScramCredentials", "getAliveBrokerEpoch",
                 "currentImage", "getImage").contains(name)) return UNKNOWN;
             if (name.equals("config")) return node.ownSettings((ConfigResource) arguments[0]);
+            if (name.equals("getTopicMetadata")) return node.topics((Set<String>) arguments[0]);
             if (name.equals("topicConfig")) return node.ownSettings(new ConfigResource(ConfigResource.Type.TOPIC, (String) arguments[0]));
             if (name.equals("groupConfig")) return node.ownSettings(new ConfigResource(ConfigResource.Type.GROUP, (String) arguments[0]));
             String topic = Set.of("numPartitions", "getLeaderAndIsr", "getPartitionLeaderEndpoint").contains(name) ? (String) arguments[0] : null;
@@ -178,6 +181,7 @@ public class Hooks {
             case "cleaner" -> (Answers) (called, given, how) -> called.equals("awaitCleaned")
                 ? node.awaitCleaned((TopicPartition) given[0], (long) given[1]) : UNKNOWN;
             case "logManager" -> replicas(node);
+            case "checkpointHighWatermarks" -> null;
             case "metadataCache" -> cache(node);
             case "getLog", "localLog" -> log(node, (TopicPartition) arguments[0], arguments.length > 1 && (boolean) arguments[1]);
             case "localLogOrException" -> log(node, (TopicPartition) arguments[0], false).orElseThrow();
@@ -197,6 +201,7 @@ public class Hooks {
             case "log" -> Optional.of(log);
             case "leaderReplicaIdOpt" -> Optional.of(node.view(it.topic()).getLeaderAndIsr(it.topic(), it.partition()).orElseThrow().leader());
             case "localLogOrException" -> log;
+            case "inSyncReplicaIds" -> scala.jdk.javaapi.CollectionConverters.asScala(node.view(it.topic()).getLeaderAndIsr(it.topic(), it.partition()).orElseThrow().isr()).toSet();
             case "getLeaderEpoch" -> node.view(it.topic()).getLeaderAndIsr(it.topic(), it.partition()).orElseThrow().leaderEpoch();
             default -> UNKNOWN;
         }));
@@ -209,6 +214,8 @@ public class Hooks {
                 yield new LogConfig(node.settings(topic, Set.of(1, 2, 3, 4)), node.settings(topic, Set.of(1)).stringPropertyNames());
             }
             case "roll" -> it.topic().equals("__consumer_offsets") ? node.rollOffsets() : UNKNOWN;
+            case "highWatermark" -> new org.apache.kafka.storage.internals.checkpoint.OffsetCheckpointFile(
+                new java.io.File(folder.getParent(), "replication-offset-checkpoint"), null).read().getOrDefault(it, 0L);
             case "dir" -> folder;
             case "parentDir" -> folder.getParent();
             case "topicPartition" -> it;

@@ -208,6 +208,7 @@ final class Node {
         }
         if (hasBuilder) imitate(builder, all, protocols, isBroker);
         if (!isBroker) return all;
+        all.remove("replica.high.watermark.checkpoint.interval.ms");  // tests that raise it ask for each checkpoint
         var plain = ports.keySet().stream().filter(it -> !config.controllerListenerNames().contains(it) && "PLAINTEXT".equals(protocols.get(it))).sorted().findFirst();
         ownLogin = hasAuthorizer() || plain.isEmpty() || "SHIM".equals(all.get("inter.broker.listener.name"));
         ownPort = ownLogin ? freshPort() : ports.get(plain.get());
@@ -429,6 +430,15 @@ final class Node {
         var request = DescribeQuorumRequest.singletonRequest(new TopicPartition("__cluster_metadata", 0));
         var quorum = ((DescribeQuorumResponseData) anyBroker().ask(request, 1)).topics().get(0).partitions().get(0);
         return new org.apache.kafka.raft.LeaderAndEpoch(quorum.errorCode() == 0 ? OptionalInt.of(quorum.leaderId()) : OptionalInt.empty(), quorum.leaderEpoch());
+    }
+
+    boolean isOffline(String directory) {
+        return ((DescribeLogDirsResponseData) ask(new DescribeLogDirsRequestData(), 4)).results().stream()
+            .anyMatch(it -> it.logDir().equals(directory) && it.errorCode() != 0);
+    }
+
+    List<MetadataResponseData.MetadataResponseTopic> topics(Set<String> names) {
+        return List.copyOf(((MetadataResponseData) ask(new MetadataRequest.Builder(List.copyOf(names), false).build().data(), 12)).topics());
     }
 
     short featureLevel(String name) {

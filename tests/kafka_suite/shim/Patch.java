@@ -24,6 +24,7 @@ public class Patch {
             .modifiers(java.lang.reflect.Modifier.PUBLIC).make(TYPES).saveIn(folder);
         replaceSteps("org.apache.kafka.server.UncleanLeaderElectionTest", folder, "disableEligibleLeaderReplicas", "getLeaderElectionCount",
             "waitForNoLeaderAndIsrHasOldLeaderId");
+        replaceSteps("kafka.server.LogDirFailureTest", folder, "causeLogDirFailure");
         replaceSteps("kafka.api.PlaintextAdminIntegrationTest", folder, "disableEligibleLeaderReplicas");
         replaceSteps("kafka.api.EndToEndAuthorizationTest", folder, "confirmReauthenticationMetrics");
         replaceSteps("kafka.server.ControllerMutationQuotaTest", folder, "waitUserQuota");

@@ -22,6 +22,16 @@ public class Steps {
         Node.await("no broker leads", () -> cache.getLeaderAndIsr(topic, 0).orElseThrow().leader() == -1);
     }
 
+    /** The test would make the broker write to the directory. Barnabas finds the failure by itself. */
+    public static java.io.File causeLogDirFailure(@Argument(1) KafkaBroker broker, @Argument(2) org.apache.kafka.common.TopicPartition partition) throws Exception {
+        Node node = Node.of(((BrokerServer) broker).sharedServer(), false);
+        var directory = node.folder(partition, false).orElseThrow().getParentFile();
+        org.apache.kafka.common.utils.Utils.delete(directory);
+        directory.createNewFile();
+        Node.await(directory + " is offline", () -> node.isOffline(directory.getPath()));
+        return directory;
+    }
+
     /** The last step of many tests reads only meters in its own JVM. */
     public static void confirmReauthenticationMetrics() {
     }
