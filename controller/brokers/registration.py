@@ -239,13 +239,12 @@ def _check_knows_links(state: ControllerState, features: tuple[FeatureRange, ...
 
 
 def _check_features(state: ControllerState, features: tuple[FeatureRange, ...]) -> None:
-    """The broker must support every finalised feature. If it does not name metadata.version, it supports only its first
-    level.
-    """
+    """The broker must support every finalised feature."""
     supported = {feature.name: (feature.min_supported, feature.max_supported) for feature in features}
+    if METADATA_VERSION not in supported:
+        raise WireError(ErrorCode.INVALID_REGISTRATION, f"The broker names no levels of {METADATA_VERSION}.")
     for name, level in sorted(state.image.features.levels.items()):
-        first = 1 if name == METADATA_VERSION else 0
-        lowest, highest = supported.get(name, (first, first))
+        lowest, highest = supported.get(name, (0, 0))
         if not lowest <= level <= highest:
             raise WireError(
                 ErrorCode.UNSUPPORTED_VERSION,

@@ -100,9 +100,14 @@ def test_directories_are_checked(cluster: ControllerHarness, directories: list[b
 
 
 def test_a_broker_must_support_what_is_final(cluster: ControllerHarness) -> None:
-    error = refusal(cluster, 4, features=[])
+    old = BrokerRegistrationRequest.Feature(name="metadata.version", min_supported_version=7, max_supported_version=8)
+    error = refusal(cluster, 4, features=[old])
     assert error.code == ErrorCode.UNSUPPORTED_VERSION
     assert "finalized version" in str(error.message)
+
+
+def test_a_broker_must_name_its_metadata_versions(cluster):
+    assert refusal(cluster, 4, features=[]).code == ErrorCode.INVALID_REGISTRATION
 
 
 def test_a_controller_registers(cluster: ControllerHarness) -> None:
