@@ -147,6 +147,7 @@ public class Hooks {
         return CompletableFuture.completedFuture(some);
     }
 
+    @SuppressWarnings("unchecked")
     private static Answers cache(Node node) {
         return (name, arguments, method) -> {
             if (Set.of("features", "metadataVersion", "describeClientQuotas", "describeScramCredentials", "getAliveBrokerEpoch",

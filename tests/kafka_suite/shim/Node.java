@@ -310,8 +310,10 @@ final class Node {
         Properties properties = new Properties();
         properties.putAll(settings());
         Files.createDirectories(LOGS);
-        log = LOGS.resolve(shared.clusterId() + "-" + id + ".log");
-        Path file = LOGS.resolve(shared.clusterId() + "-" + id + ".properties");
+        // Some classes have a fixed cluster id, and another JVM may run one at the same time.
+        String name = shared.clusterId() + "-" + id + "-" + ProcessHandle.current().pid();
+        log = LOGS.resolve(name + ".log");
+        Path file = LOGS.resolve(name + ".properties");
         try (var out = Files.newOutputStream(file)) {
             properties.store(out, null);
         }
