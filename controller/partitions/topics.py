@@ -209,11 +209,14 @@ def _placed(state: ControllerState, wanted: _Wanted) -> list[tuple[int, ...]]:
 
 
 def place(state: ControllerState, count: int, replication_factor: int) -> list[tuple[int, ...]]:
-    """Choose replicas for this many new partitions. Each gets at least one active broker."""
+    """Choose replicas for this many new partitions. Each gets at least one active broker.
+
+    A broker that is stopping gets none. Once it is fenced, it counts like any other that is down.
+    """
     usable = [
         UsableBroker(broker.id, broker.rack, broker.fenced, state.loads.is_full(broker), broker.host)
         for _, broker in sorted(state.image.cluster.brokers.items())
-        if not broker.in_controlled_shutdown and not broker.is_cordoned
+        if (broker.fenced or not broker.in_controlled_shutdown) and not broker.is_cordoned
     ]
     try:
         return place_replicas(usable, count, replication_factor, state.random)

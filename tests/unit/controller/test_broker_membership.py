@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.controller.partitions.topics import place
 from barnabas.metadata import features
 from barnabas.metadata.records import NO_LEADER, LeaderRecoveryState, RegisterControllerRecord
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -397,3 +398,15 @@ def test_a_shutdown_that_a_new_controller_finds_goes_on(cluster: ControllerHarne
 
 def test_the_cluster_id_of_the_harness_is_checked() -> None:
     assert ControllerHarness().register(1, cluster_id=CLUSTER_ID) > 0
+
+
+def test_a_broker_that_has_stopped_cleanly_counts_for_the_replication_factor(cluster):
+    assert cluster.heartbeat(1, want_shut_down=True).should_shut_down
+    cluster.create("led", [3, 2])
+    cluster.heartbeat(3, want_shut_down=True)
+    with pytest.raises(WireError):
+        place(cluster.controller.state, 1, 3)  # broker 3 is still stopping
+    cluster.heartbeat(2)
+    assert cluster.heartbeat(3, want_shut_down=True).should_shut_down
+    assert cluster.image.cluster.brokers[3].in_controlled_shutdown
+    assert sorted(*place(cluster.controller.state, 1, 3)) == [1, 2, 3]
