@@ -61,9 +61,7 @@ def _selected(test):
 
 def _run(selections, known, class_path, options):
     logs = options.results.resolve()
-    if not options.resume and (logs / "results.tsv").exists():
-        shutil.rmtree(logs)
-    logs.mkdir(parents=True, exist_ok=True)
+    _prepare(logs, options)
     table = Table(logs / "results.tsv")
     selections = [it._replace(left_out=_cases(it.test_class, table.last())) for it in selections]
     with _memory_folder() as scratch, runners.forker(scratch):
@@ -72,6 +70,18 @@ def _run(selections, known, class_path, options):
             runners.run(selections, table, class_path=class_path, scratch=scratch, logs=logs, jobs=jobs)
             selections = _to_repeat(table.last(), known)
     return table
+
+
+def _prepare(logs, options):
+    """Results of another commit, or of Kafka's nodes, must not pass for this run's."""
+    stamp, commit = logs / "subject", subprocess.check_output(["git", "rev-parse", "HEAD"], text=True).strip()
+    subject = "Apache Kafka" if options.on_kafka else f"Barnabas {commit}"
+    if stamp.exists() and not options.resume:
+        shutil.rmtree(logs)
+    if stamp.exists() and stamp.read_text() != subject:
+        sys.exit(f"{logs} has the results of {stamp.read_text()}, and this is {subject}. Run without --resume.")
+    logs.mkdir(parents=True, exist_ok=True)
+    stamp.write_text(subject)
 
 
 @contextlib.contextmanager
@@ -101,7 +111,7 @@ def _to_repeat(results, known):
 
 def _problems(verdict, whole_classes):
     return [
-        *(f"FAILED {it.test_class}#{it.case}\n    {it.reason}" for it in verdict.unexplained),
+        *(f"FAILED {it.test_class}#{it.case}, at {it.stopped_at}\n    {it.reason}" for it in verdict.unexplained),
         *(f"PASSES, but {FAILURES.name} lists it: {it.test_class}#{it.case}" for it in verdict.passing),
         *(f"NO SUCH CASE, but {FAILURES.name} lists it: {it.test}" for it in verdict.unused(whole_classes)),
     ]
@@ -112,7 +122,7 @@ def _report(table, verdict, problems, options):
     for it in table.last():
         if it.outcome == "passed" and it[:2] in failed_once:
             print(f"passed in a later try: {it.test_class}#{it.case}")
-    print(*problems, f"The logs are in {options.results}. Of the cases:", sep="\n")
+    print(*problems, f"{options.results} has results.tsv and the logs. Of the cases:", sep="\n")
     counts = Counter(it.outcome for it in table.last()) if options.on_kafka else verdict.counts()
     for outcome, count in counts.most_common():
         print(f"{count:6} {KINDS.get(outcome, outcome)}")

@@ -1,5 +1,6 @@
 """The outcome of each case, and the table that keeps them."""
 
+import re
 import threading
 from typing import NamedTuple
 
@@ -17,6 +18,12 @@ class Result(NamedTuple):
     @property
     def method(self):
         return self.case.partition(" ")[0]
+
+    @property
+    def stopped_at(self):
+        """The line of the test's source at which it has failed, or else the first word of the reason."""
+        line = re.search(r" @(\w+\.(?:java|scala):\d+)", self.reason)
+        return line[1] if line else re.sub(r"^(\[.*?\] )*", "", self.reason).partition(":")[0]
 
 
 class Table:

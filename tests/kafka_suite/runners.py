@@ -73,6 +73,7 @@ def _run_class(jvm, selection, table, waiting):
             case ["started", case]:
                 running = case
             case ["ended", *words]:
+                assert all(it.case != words[0] for it in ended), f"{selection.test_class} has two cases {words[0]}"
                 ended.append(Result(selection.test_class, *words))
                 table.add(ended[-1])
                 running = None

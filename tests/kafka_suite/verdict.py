@@ -2,6 +2,7 @@
 
 import tomllib
 from collections import Counter
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -20,6 +21,8 @@ class Entry(NamedTuple):
     """`CLASS`, `CLASS#METHOD`, or `CLASS#METHOD TEXT` for the variants whose name has the text."""
     kind: str
     why: str
+    at: Sequence[str]
+    """Where the cases stop, as in `Result.stopped_at`. A failure elsewhere has another cause."""
     heading: str | None = None
     """For a difference: where differences.md describes it."""
     races: bool = False
@@ -28,7 +31,8 @@ class Entry(NamedTuple):
     def covers(self, result):
         test_class, _, case = self.test.partition("#")
         method, _, variant = case.partition(" ")
-        return test_class == result.test_class and method in ("", result.method) and variant in result.case
+        is_named = test_class == result.test_class and method in ("", result.method) and variant in result.case
+        return is_named and (result.outcome != "failed" or result.stopped_at in self.at)
 
 
 def entries(text):
@@ -45,11 +49,11 @@ class Verdict:
 
     def unused(self, classes):
         """The entries of these classes that name no case."""
-        used = {entry for _, entry in self._judged}
-        return [it for it in self._known if it.test.partition("#")[0] in classes and it not in used]
+        used = {entry.test for _, entry in self._judged if entry}
+        return [it for it in self._known if it.test.partition("#")[0] in classes and it.test not in used]
 
     def counts(self):
-        """The cases that have judged a node. One that races counts as failed, so that each run has the same figures."""
+        """A pass counts only with a node. A case that races counts as failed, so that each run has the same figures."""
         return Counter(
             entry.kind if entry and (it.outcome == "failed" or entry.races) else it.outcome
             for it, entry in self._judged

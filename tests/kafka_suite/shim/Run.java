@@ -101,6 +101,8 @@ public class Run implements TestExecutionListener, ExecutionCondition {
         String method = context.getRequiredTestMethod().getName(), shown = context.getDisplayName();
         if (shown.contains("Raft-Isolated")) ISOLATED.add(method);
         boolean isTwin = shown.contains("Raft-Combined") && ISOLATED.contains(method);
+        // These variants differ only in a setting that the shim leaves out.
+        isTwin |= current.endsWith(".ShareFetchAcknowledgeRequestTest") && shown.contains("[2]");
         boolean isLeftOut = leftOut.contains(name(method, shown));
         return isTwin || isLeftOut ? ConditionEvaluationResult.disabled("") : ConditionEvaluationResult.enabled("");
     }

@@ -11,8 +11,12 @@ from tests.kafka_suite.verdict import FAILURES, KINDS, Entry, Verdict, entries
 from tests.support.kafka.apache_kafka import ROOT
 
 
-def result(case, outcome, reason=""):
+def result(case, outcome, reason="Error: no @Test.java:7 @Test.java:3"):
     return Result("a.Test", case, outcome, "1.0", reason)
+
+
+def entry(test, kind="plugin", **more):
+    return Entry(test, kind, "a reason", ["Test.java:7", "NoSuchMethodError"], **more)
 
 
 @pytest.mark.parametrize(
@@ -26,20 +30,31 @@ def result(case, outcome, reason=""):
 )
 def test_an_entry_explains_only_what_it_names(test, unexplained):
     results = [result(it, "failed") for it in ("testOne protocol=classic", "testOne protocol=consumer", "testOneMore")]
-    assert [it.case for it in Verdict(results, [Entry(test, "plugin", "")]).unexplained] == unexplained
+    assert [it.case for it in Verdict(results, [entry(test)]).unexplained] == unexplained
+
+
+@pytest.mark.parametrize(
+    ("reason", "is_explained"),
+    [
+        ("[needs metrics] Internals: metrics @Test.java:7", True),
+        ("[asked for share.version=0] NoSuchMethodError: roll", True),
+        ("InterruptedException: sleep interrupted @Test.java:70", False),
+        ("the JVM ended with 137", False),
+    ],
+)
+def test_an_entry_explains_no_failure_elsewhere(reason, is_explained):
+    assert is_explained != bool(Verdict([result("testOne", "failed", reason)], [entry("a.Test")]).unexplained)
 
 
 def test_an_entry_must_not_pass_unless_it_races():
     results = [result("testOne", "passed"), result("testTwo", "passed")]
-    verdict = Verdict(
-        results, [Entry("a.Test#testOne", "plugin", ""), Entry("a.Test#testTwo", "kafka", "", races=True)]
-    )
+    verdict = Verdict(results, [entry("a.Test#testOne"), entry("a.Test#testTwo", "kafka", races=True)])
     assert verdict.passing == results[:1]
     assert verdict.counts() == {"passed": 1, "kafka": 1}
 
 
 def test_an_entry_must_name_a_case_of_a_class_that_ran():
-    known = [Entry("a.Test#testGone", "plugin", ""), Entry("b.Test", "plugin", "")]
+    known = [entry("a.Test#testGone"), entry("b.Test")]
     assert Verdict([result("testOne", "passed")], known).unused({"a.Test"}) == known[:1]
 
 
