@@ -173,6 +173,11 @@ def test_values_of_brokers_are_checked(cluster: ControllerHarness) -> None:
     assert {config.name: config.value for config in result.configs}["retention.ms"] == "5"
 
 
+def test_a_list_is_stored_without_its_last_comma(cluster):
+    assert alter(cluster, ("log.cleanup.policy", SET, "compact,"), kind=BROKER, name="")[0] == 0
+    assert cluster.state.image.configs.of_all_brokers()["log.cleanup.policy"] == "compact"
+
+
 # -- min.insync.replicas and eligible leader replicas -----------------------------------------------------------------
 
 
