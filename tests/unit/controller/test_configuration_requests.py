@@ -175,7 +175,7 @@ def test_values_of_brokers_are_checked(cluster: ControllerHarness) -> None:
 
 def test_a_list_is_stored_without_its_last_comma(cluster):
     assert alter(cluster, ("log.cleanup.policy", SET, "compact,"), kind=BROKER, name="")[0] == 0
-    assert cluster.state.image.configs.of_all_brokers()["log.cleanup.policy"] == "compact"
+    assert cluster.image.configs.of_all_brokers()["log.cleanup.policy"] == "compact"
 
 
 # -- min.insync.replicas and eligible leader replicas -----------------------------------------------------------------
