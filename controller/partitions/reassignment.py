@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from barnabas.controller.partitions.election import rules_for
 from barnabas.controller.partitions.partition_change import change_partition
 from barnabas.controller.partitions.reassignment_steps import arriving_replicas, planned, planned_factor, taken_back
-from barnabas.controller.partitions.topics import check_count, check_replicas
+from barnabas.controller.partitions.topics import check_count, check_not_cordoned, check_replicas
 from barnabas.controller.state.context import Policy, RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.records import MetadataRecord, PartitionChangeRecord
@@ -89,6 +89,7 @@ class _Changes:
     def _planned(self, partition: PartitionImage, replicas: list[int]) -> PartitionChangeRecord | None:
         state = self._state
         check_replicas(state, replicas)
+        check_not_cordoned(state, (each for each in replicas if each not in partition.replicas))
         change = begun(state, partition, replicas)
         # The policy comes first, so that a plan can ask it with a request that may not change the factor.
         self._policy.check(state, [] if change is None else [change])

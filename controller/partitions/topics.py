@@ -154,6 +154,7 @@ def _assigned(state: ControllerState, wanted: _Wanted) -> list[tuple[int, ...]]:
 def check_assignment(state: ControllerState, index: int, replicas: tuple[int, ...], replication_factor: int) -> None:
     """Raises INVALID_REPLICA_ASSIGNMENT if the new partition may not have these replicas."""
     check_replicas(state, replicas)
+    check_not_cordoned(state, replicas)
     reason = None
     if len(replicas) != replication_factor:
         reason = (
@@ -167,6 +168,16 @@ def check_assignment(state: ControllerState, index: int, replicas: tuple[int, ..
         )
     if reason is not None:
         raise WireError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, reason)
+
+
+def check_not_cordoned(state: ControllerState, broker_ids: Iterable[int]) -> None:
+    """Raises INVALID_REPLICA_ASSIGNMENT if one of these registered brokers takes no new replicas."""
+    for broker_id in broker_ids:
+        if state.image.cluster.brokers[broker_id].is_cordoned:
+            raise WireError(
+                ErrorCode.INVALID_REPLICA_ASSIGNMENT,
+                f"All log directories of broker {broker_id} are cordoned. See cordoned.log.dirs.",
+            )
 
 
 def check_replicas(state: ControllerState, replicas: Sequence[int]) -> None:

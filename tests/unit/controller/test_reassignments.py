@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.controller.partitions.topics import check_assignment
 from barnabas.metadata.features import METADATA_VERSION
 from barnabas.metadata.records import FeatureLevelRecord
 from barnabas.metadata.topics import PartitionImage
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.messages.alter_partition_reassignments import AlterPartitionReassignmentsRequest
 from barnabas.protocol.messages.list_partition_reassignments import (
     ListPartitionReassignmentsRequest,
     ListPartitionReassignmentsResponse,
@@ -214,3 +216,22 @@ def test_a_move_to_more_replicas_leaves_the_acknowledged_records_with_those_that
     assert (cluster.partition("u").isr, cluster.partition("u").elr) == ((), (1,))
     cluster.start(1, previous_broker_epoch=cluster.epoch(1))
     assert cluster.partition("u").leader == 1
+
+
+def test_a_cordoned_broker_keeps_its_replicas_but_is_assigned_no_more():
+    cluster = ControllerHarness()
+    cluster.start(1, 2, 3)
+    cluster.create("t", [1, 2])
+    for broker_id in (2, 3):
+        cluster.heartbeat(broker_id, cordoned_log_dirs=cluster.image.cluster.brokers[broker_id].directories)
+    state = cluster.controller.state
+    with pytest.raises(WireError, match="broker 3 are cordoned"):
+        check_assignment(state, 0, (1, 3), 2)
+
+    def error_of(*replicas):
+        new = AlterPartitionReassignmentsRequest
+        topic = new.ReassignableTopic(name="t", partitions=[new.ReassignablePartition(replicas=list(replicas))])
+        return cluster.request(new(topics=[topic])).responses[0].partitions[0].error_code
+
+    assert error_of(1, 3) == ErrorCode.INVALID_REPLICA_ASSIGNMENT
+    assert error_of(2, 1) == ErrorCode.NONE
