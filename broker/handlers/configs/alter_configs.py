@@ -8,8 +8,11 @@ A broker that is down cannot judge anything. Any other broker may remove its set
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Container, Iterable, Iterator, Mapping
+from functools import partial
 from typing import Any, Final, TypeAlias
+
+import trio
 
 from barnabas.broker.channels.controller_channel import ControllerUnavailable
 from barnabas.broker.channels.forwarding import Forwarder, Origin, UnsupportedByController
@@ -18,7 +21,8 @@ from barnabas.broker.fetch.replication_throttle import parse_rate
 from barnabas.broker.handlers.configs.alter_loggers import alter_loggers
 from barnabas.broker.handlers.forward import error_of
 from barnabas.broker.parts import BrokerParts
-from barnabas.metadata.configs import AlterOperation, ConfigsDelta, ResourceKey, changed_list
+from barnabas.metadata.configs import CORDONED, AlterOperation, ConfigsDelta, ResourceKey, changed_list
+from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
 from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.alter_configs import AlterConfigsRequest, AlterConfigsResponse
@@ -38,18 +42,37 @@ AlterResource: TypeAlias = (
 )
 AlterableConfig: TypeAlias = AlterConfigsRequest.AlterableConfig | IncrementalAlterConfigsRequest.AlterableConfig
 
+_CORDON_SECONDS: Final = 2.0
 _OF_EVERY_LISTENER: Final = ("ssl.", "sasl.")
 _Incremental: TypeAlias = IncrementalAlterConfigsRequest.AlterConfigsResource
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    return AlterConfigsHandler(parts.forwarder, parts.config_view).handle
+    return AlterConfigsHandler(parts.forwarder, parts.config_view, partial(_until_cordon_is_known, parts)).handle
+
+
+async def _until_cordon_is_known(parts: BrokerParts) -> None:
+    """The controller learns of a cordon from a heartbeat, which the client's next request must not overtake."""
+
+    def is_known(image: MetadataImage) -> bool:
+        own = image.cluster.broker(parts.config_view.broker_id)
+        cordoned = {each.directory_id for each in parts.directories.logs.online if each.cordoned}
+        return own is None or set(own.cordoned) == cordoned
+
+    with trio.move_on_after(_CORDON_SECONDS):
+        await parts.cache.wait_until(is_known)
 
 
 class AlterConfigsHandler:
     """Serves both APIs."""
 
-    def __init__(self, forwarder: Forwarder, view: ConfigView) -> None:
+    def __init__(
+        self,
+        forwarder: Forwarder,
+        view: ConfigView,
+        until_cordon_is_known: Callable[[], Awaitable[None]] = trio.lowlevel.checkpoint,
+    ) -> None:
+        self._until_cordon_is_known = until_cordon_is_known
         self._forwarder = forwarder
         self._view = view
 
@@ -62,6 +85,8 @@ class AlterConfigsHandler:
         if remaining:
             try:
                 errors.update(await self._forward(request, remaining))
+                if any(config.name == CORDONED for resource in remaining for config in _configs(resource)):
+                    await self._until_cordon_is_known()
             except ControllerUnavailable as error:
                 code, reason = error_of(error), str(error)
                 errors.update({_key(resource): WireError(code, reason) for resource in remaining})
