@@ -115,7 +115,11 @@ class PendingShareFetch:
                 ready[key] = share
         allowed = None if self._quota is None else self._quota()
         most = self._max_bytes if allowed is None else min(self._max_bytes, allowed)
-        is_last |= not waiting or not most or (self._body.min_bytes <= 0 and len(ready) == len(waiting))
+        # A partition without state stays so until the group's next heartbeat, and Java's consumer does not back off.
+        lacks_state = any(error.code == ErrorCode.UNKNOWN_SERVER_ERROR for error in errors.values())
+        is_last |= (
+            not (waiting or lacks_state) or not most or (self._body.min_bytes <= 0 and len(ready) == len(waiting))
+        )
         taken = self._take(ready, most, errors) if most and (is_last or self._has_enough(ready, most)) else []
         if taken or is_last or len(errors) + len(waiting) > len(session.partitions):
             self._tell(ready, errors)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 
 import pytest
+import trio
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.alter_client_quotas import AlterClientQuotasRequest
@@ -15,7 +16,7 @@ from barnabas.protocol.records.batch import RecordBatch, iter_batches
 from barnabas.protocol.records.builder import build_batch, build_end_txn_marker
 from barnabas.storage.disk.real_disk import RealFile
 from tests.cluster.shares.queues import new_queue
-from tests.support.clusters.in_process import until
+from tests.support.clusters.in_process import READY_SECONDS, until
 from tests.support.clusters.share_requests import ACCEPT, REJECT, RELEASE, acquired, parts
 
 
@@ -279,3 +280,20 @@ async def test_a_consumer_quota_limits_what_is_acquired(tmp_path):
         answer = await (await queue.member("a")).fetch()
         assert acquired(answer) == [(0, 0, 1)]
         assert answer.throttle_time_ms > 0
+
+
+async def test_a_partition_without_state_fails_once_and_then_lets_fetches_wait(tmp_path):
+    """Java's consumer fetches a topic that was made anew before its group has state there, and never backs off."""
+    async with new_queue(tmp_path) as queue:
+        await queue.put(1)
+        assert await queue.state("delete") is None
+        member = await queue.member("a")
+        assert [each.error_code for each in parts(await member.fetch())] == [ErrorCode.UNKNOWN_SERVER_ERROR]
+        for _ in range(2):
+            began = trio.current_time()
+            await member.fetch(max_wait_ms=200)
+            assert trio.current_time() - began >= 0.19
+        assert await queue.state("initialize", 2, 0) is None
+        with trio.fail_after(READY_SECONDS):
+            while not acquired(await member.fetch(max_wait_ms=200)):
+                pass
