@@ -287,3 +287,13 @@ def test_a_lost_join_of_a_removed_member_is_answered() -> None:
     waits = h.ask(join("c-1"))
     h.ask(leave("c-1"))
     assert waits.code == ErrorCode.UNKNOWN_MEMBER_ID
+
+
+@pytest.mark.parametrize(("topics", "generation"), [("ba", 1), ("abc", 2), ("a", 2)])
+def test_a_static_member_that_restarts_with_other_topics_starts_a_rebalance(topics: str, generation: int) -> None:
+    h = harness()
+    joined(h, instance="i", protocols=(("range", subscription("a", "b")),))
+    h.ask(sync("i-1", 1, {"i-1": b"x"}, instance="i"))
+    again = h.ask(join(instance="i", protocols=(("range", subscription(*topics)),)))
+    h.advance(0)
+    assert again.response.generation_id == generation

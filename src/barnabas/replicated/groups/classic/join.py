@@ -3,8 +3,8 @@
 A new dynamic member first gets a member id to join with (from v4 on). So if the answer is lost and the client asks
 again, it does not become a second member. The id is valid for one session timeout. A static member
 (`group.instance.id`) gets its id at once. After a restart it takes its old place under a new id, and the old id is
-fenced. A stable group does not rebalance for this if it would choose the same protocol again. The new id is recorded,
-and then the member learns its generation.
+fenced. A stable group does not rebalance for this if it would choose the same protocol again, and the member reads the
+same topics. The new id is recorded, and then the member learns its generation.
 
 If a member joins again without changes while the group is stable or waits for the leader's assignments, it gets the
 current generation again. The leader is the exception: it joins again to start a rebalance.
@@ -25,6 +25,7 @@ from barnabas.replicated.groups.classic.rebalance import Rebalances, described_m
 from barnabas.replicated.groups.classic.records import group_record
 from barnabas.replicated.groups.config import GroupConfig
 from barnabas.replicated.groups.draft import Draft
+from barnabas.replicated.groups.embedded_protocol import subscribed_topics
 from barnabas.replicated.groups.group import Caller
 
 _FIRST_VERSION_WITH_REQUIRED_ID: Final = 4
@@ -70,6 +71,10 @@ def check_join(request: JoinGroupRequest, config: GroupConfig) -> None:
 def refusal(error: ErrorCode, member_id: str = "") -> JoinGroupResponse:
     """The answer to a JoinGroup that is refused."""
     return JoinGroupResponse(error_code=error, protocol_name=None, member_id=member_id)
+
+
+def _topics(group: ClassicGroup, member: ClassicMember) -> frozenset[str] | None:
+    return subscribed_topics([member.metadata(group.protocol)]) if group.is_of_consumers else None
 
 
 class ClassicJoins:
@@ -171,7 +176,8 @@ class ClassicJoins:
         new.protocols = join.protocols
         new.rebalance_timeout_ms = join.request.rebalance_timeout_ms
         new.session_timeout_ms = join.request.session_timeout_ms
-        if group.state is ClassicState.STABLE and group.choose_protocol(instead=(old, new)) == group.protocol:
+        is_stable = group.state is ClassicState.STABLE and group.choose_protocol(instead=(old, new)) == group.protocol
+        if is_stable and _topics(group, old) == _topics(group, new):
             self._record_replacement(group, old, new, join, draft)
         else:
             self._replace(group, old, new, join, draft)
