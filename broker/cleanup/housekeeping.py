@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.disk.waiting import Steps
 
-_PRODUCER_EXPIRATION_INTERVAL: Final = 600.0
 _RELEASE_INTERVAL: Final = 60.0
 _SYNC_PAUSE: Final = 0.1
 
@@ -41,6 +40,8 @@ class HousekeepingConfig(msgspec.Struct, frozen=True):
     """`log.initial.task.delay.ms`: the delay before retention first runs, unless its interval is shorter"""
     producer_expiration_ms: int = 86_400_000
     """`producer.id.expiration.ms`"""
+    producer_expiration_interval: float = 600.0
+    """`producer.id.expiration.check.interval.ms`"""
 
 
 class LogHousekeeping:
@@ -71,7 +72,7 @@ class LogHousekeeping:
         config = self._config
         self._every(config.checkpoint_interval, self.checkpoint)
         self._every(config.retention_interval, self.apply_retention, first=config.retention_delay)
-        self._every(_PRODUCER_EXPIRATION_INTERVAL, self.expire_producers)
+        self._every(config.producer_expiration_interval, self.expire_producers)
         self._every(_RELEASE_INTERVAL, self.release_idle)
 
     def _every(self, interval: float, call: Callable[[], object], *, first: float = inf) -> None:

@@ -49,4 +49,5 @@ def housekeeping_config(settings: Settings) -> HousekeepingConfig:
         retention_interval=settings.seconds("log.retention.check.interval.ms"),
         retention_delay=settings.seconds("log.initial.task.delay.ms"),
         producer_expiration_ms=settings.int("producer.id.expiration.ms"),
+        producer_expiration_interval=settings.seconds("producer.id.expiration.check.interval.ms"),
     )

@@ -116,12 +116,12 @@ def test_retention_begins_soon_after_the_start(broker: BrokerHarness) -> None:
 
 def test_idle_files_are_closed_and_idle_producers_forgotten(broker: BrokerHarness) -> None:
     broker.create_topic()
-    config = HousekeepingConfig(producer_expiration_ms=1000)
+    config = HousekeepingConfig(producer_expiration_ms=1000, producer_expiration_interval=60.0)
     LogHousekeeping(broker.manager, config).start()
     broker.produce(("t", 0, batch(b"a", producer_id=5, producer_epoch=0, base_sequence=0)))
     assert len(broker.partition().log.producers) == 1
     broker.now_ms += 5000
-    broker.advance(610.0)
+    broker.advance(70.0)
     assert len(broker.partition().log.producers) == 0
     assert not broker.produce(("t", 0, batch(b"b"))).waits
 
