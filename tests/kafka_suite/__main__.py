@@ -8,11 +8,11 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections import Counter
+from collections import Counter, defaultdict
 from pathlib import Path
 
 from tests.kafka_suite import build, figures, runners
-from tests.kafka_suite.results import Table
+from tests.kafka_suite.results import WHOLE_CLASS, Table
 from tests.kafka_suite.runners import Selection
 from tests.kafka_suite.verdict import FAILURES, KINDS, Verdict, entries
 
@@ -99,14 +99,13 @@ def _cases(test_class, results):
 
 
 def _to_repeat(results, known):
-    failed = [it for it in Verdict(results, known).unexplained if it.method != "(class)"]
+    """A whole class may fail because an earlier one has left threads in its JVM."""
+    failed = Verdict(results, known).unexplained
     settled = [it for it in results if it not in failed]
-    return [
-        Selection(
-            name, "|".join({re.escape(it.method) for it in failed if it.test_class == name}), _cases(name, settled)
-        )
-        for name in dict.fromkeys(it.test_class for it in failed)
-    ]
+    methods = defaultdict(set)
+    for it in failed:
+        methods[it.test_class].add(".*" if it.case == WHOLE_CLASS else re.escape(it.method))
+    return [Selection(name, "|".join(patterns), _cases(name, settled)) for name, patterns in methods.items()]
 
 
 def _problems(verdict, whole_classes):

@@ -4,11 +4,13 @@ import re
 import threading
 from typing import NamedTuple
 
+WHOLE_CLASS = "(class)"
+
 
 class Result(NamedTuple):
     test_class: str
     case: str
-    """The method, and after a space its variant. `(class)` if the class itself has failed."""
+    """The method, and after a space its variant. WHOLE_CLASS if the class itself has failed."""
     outcome: str
     """`passed`, `failed`, or `skipped` by the test's own choice."""
     seconds: str
@@ -40,5 +42,8 @@ class Table:
             self.tries.append(result)
 
     def last(self):
-        with self._lock:
-            return list({(it.test_class, it.case): it for it in self.tries}.values())
+        last = {}
+        for it in list(self.tries):
+            last.pop((it.test_class, WHOLE_CLASS), None)  # the class has run since
+            last[it.test_class, it.case] = it
+        return list(last.values())

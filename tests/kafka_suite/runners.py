@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.kafka_suite.results import Result
+from tests.kafka_suite.results import WHOLE_CLASS, Result
 
 JVM = ("-Xmx1500m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Djava.net.preferIPv4Stack=true")
 OPENS = ("java.base/java.lang", "java.base/java.util", "java.security.jgss/sun.security.krb5")
@@ -79,11 +79,11 @@ def _run_class(jvm, selection, table, waiting):
                 running = None
             case ["done"]:
                 if not ended and not selection.left_out:
-                    table.add(Result(selection.test_class, "(class)", "failed", "0", "no test has run"))
+                    table.add(Result(selection.test_class, WHOLE_CLASS, "failed", "0", "no test has run"))
                 failed = sum(it.outcome == "failed" for it in ended)
                 print(f"{selection.test_class}: {len(ended)} ran, {failed} failed", flush=True)
                 return True
-    table.add(Result(selection.test_class, running or "(class)", "failed", "0", f"the JVM ended with {jvm.wait()}"))
+    table.add(Result(selection.test_class, running or WHOLE_CLASS, "failed", "0", f"the JVM ended with {jvm.wait()}"))
     if running:
         waiting.put(selection._replace(left_out=(*selection.left_out, *(it.case for it in ended), running)))
     return False

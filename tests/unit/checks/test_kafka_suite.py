@@ -69,6 +69,14 @@ def test_the_last_try_counts_also_after_a_resume(tmp_path):
     assert Table(tmp_path / "results").last() == [result("one", "passed")]
 
 
+def test_a_class_has_failed_until_one_of_its_cases_runs(tmp_path):
+    table, broken = Table(tmp_path / "results"), result("(class)", "failed")
+    table.add(broken)
+    assert table.last() == [broken]
+    table.add(result("one", "passed"))
+    assert table.last() == [result("one", "passed")]
+
+
 def test_each_entry_has_a_class_and_a_reason():
     differences = (ROOT / "docs" / "reference" / "differences.md").read_text()
     known = entries(FAILURES.read_text())
