@@ -200,6 +200,8 @@ final class Node {
         boolean hasBuilder = !builder.contains("Default");
         if (hasAuthorizer()) all.merge("super.users", "User:shim", (old, own) -> old + ";" + own);
         if (isBroker) allowUnsignedTokens(all, protocols);
+        // Each case would first wait a minute for its tiered topic.
+        if (Run.current.endsWith(".TransactionsWithTieredStoreTest")) throw new Internals("plugin: LocalTieredStorage");
         // With these plugins, a test only checks the settings of tiered topics.
         if (all.getOrDefault("remote.log.storage.manager.class.name", "").endsWith(".NoOpRemoteStorageManager")) {
             all.keySet().removeIf(it -> it.matches("remote\\.log\\.\\w+\\.manager\\.class\\.name"));

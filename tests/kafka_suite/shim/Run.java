@@ -21,7 +21,7 @@ public class Run implements TestExecutionListener, ExecutionCondition {
     private static final PrintStream REPORT = System.out;
     private static final Set<String> ISOLATED = new HashSet<>(), REMARKS = new ConcurrentSkipListSet<>();
     private static List<String> leftOut;
-    private static String current;
+    static String current;
     static volatile boolean hasNodes;
     private static volatile long started;
     private static volatile TestIdentifier running;
