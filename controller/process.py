@@ -74,6 +74,7 @@ log = get_logger("barnabas.controller.process")
 
 _DRAIN_SECONDS: Final = 0.5
 _HANDOVER_SECONDS: Final = 0.5
+_LOAD_SECONDS: Final = 30.0
 
 
 class ControllerHandle(msgspec.Struct, frozen=True):
@@ -214,6 +215,7 @@ class _ControllerNode:
             if self._settings.bool(KAFKA_NAMES):
                 add_controller_names(self._metrics, self._driver, self._server)
                 add_process_names(self._metrics, self._quorum, self._commits, nursery)
+            await self._load_users(metadata_log)
             nursery.start_soon(self._server.serve)
             if http is not None:
                 nursery.start_soon(http.serve)
@@ -228,6 +230,15 @@ class _ControllerNode:
             await stop.wait()
             await self._stop()
             nursery.cancel_scope.cancel()
+
+    async def _load_users(self, metadata_log: MetadataLog) -> None:
+        """Until it has read its log, a controller would refuse right SCRAM passwords. The only voter needs no
+        connection for that, so it lets them wait.
+        """
+        is_alone = [voter.key.id for voter in metadata_log.voters.latest.voters] == [self._owner.node_id]
+        if is_alone and self._server.has_scram:
+            with trio.move_on_after(_LOAD_SECONDS):
+                await self._ready.wait()
 
     def _assemble(self, metadata_log: MetadataLog) -> None:
         settings, environment, node_id = self._settings, self._environment, self._owner.node_id

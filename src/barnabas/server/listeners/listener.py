@@ -270,6 +270,11 @@ class Server:
                 await self._closed_one.park()
         self._stopped.set()
 
+    @property
+    def has_scram(self) -> bool:
+        """Whether a listener needs the users in the metadata."""
+        return any(name.startswith("SCRAM") for logins in self._logins.values() for name in logins.mechanisms)
+
     def close_withdrawn_logins(self) -> None:
         """Call it when the users have changed. A client that has just removed its own user still gets the response."""
         for connection in list(self.connections):
