@@ -72,4 +72,6 @@ class ControllerConfig:
     """None: there are no delegation tokens."""
     checks_acls: bool = False
     """Whether `authorizer.class.name` is set. Without it, ACLs cannot be created."""
+    fixed_settings: frozenset[str] = frozenset()
+    """The settings that nodes read only from their files."""
     static_configs: Mapping[str, str] = field(default_factory=dict, repr=False)

@@ -144,6 +144,7 @@ class _Batch:
                 _check_defaults_of_tiers(state, brokers)
             _check_min_isr(state, resource, changes)
             if not self._context.is_forwarded:
+                _check_not_fixed(state, in_effect, after)
                 _check_no_new_cordon(in_effect, after)
         _check_exists(state, resource)
         records = [
@@ -288,7 +289,7 @@ def _setting(static: Mapping[str, str], name: str) -> int:
 
 
 def _check_broker_values(changes: Changes) -> None:
-    """Check the values of settings. Only the broker itself knows which settings it can change while it runs."""
+    """Check the values of settings. Only the broker itself knows whether it can use them."""
     definitions = node_definitions()
     for name, value in changes.items():
         if value is not None and name in definitions:
@@ -305,6 +306,12 @@ def _without_last_commas(changes: Changes) -> Changes:
     definitions = node_definitions()
     lists = {name for name in changes if name in definitions and definitions[name].type == "LIST"}
     return {name: without_last_comma(text) if text and name in lists else text for name, text in changes.items()}
+
+
+def _check_not_fixed(state: ControllerState, before: Mapping[str, str], after: Mapping[str, str]) -> None:
+    """A broker refuses these settings before it forwards a request. One that is stored already may stay."""
+    if fixed := sorted(name for name in state.config.fixed_settings & after.keys() if after[name] != before.get(name)):
+        raise WireError(ErrorCode.INVALID_REQUEST, f"Only a node's file can set {', '.join(fixed)}.")
 
 
 def _check_no_new_cordon(before: Mapping[str, str], after: Mapping[str, str]) -> None:

@@ -6,6 +6,7 @@ from barnabas import system
 from barnabas.controller.config import BalancerConfig, ControllerConfig, TokenConfig
 from barnabas.runtime.settings.settings import Settings
 from barnabas.server.authorization.setup import authorizer
+from barnabas.server.configs.node_configs import fixed_settings
 from barnabas.server.settings.static_configs import static_configs
 
 
@@ -26,6 +27,7 @@ def controller_config(settings: Settings, cluster_id: str) -> ControllerConfig:
         balancer=_balancer_config(settings),
         tokens=_token_config(settings),
         checks_acls=authorizer(settings) is not None,
+        fixed_settings=fixed_settings(),
         static_configs=static_configs(settings),
     )
 

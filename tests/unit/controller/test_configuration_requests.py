@@ -13,6 +13,7 @@ from barnabas.controller.config import ControllerConfig
 from barnabas.controller.controller import Controller
 from barnabas.controller.features import handle_update_features
 from barnabas.controller.producer_ids import handle_allocate_producer_ids
+from barnabas.controller.settings import controller_config
 from barnabas.controller.state.context import RequestContext
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import ProducerIdsImage
@@ -30,6 +31,7 @@ from barnabas.protocol.messages.alter_configs import AlterConfigsRequest
 from barnabas.protocol.messages.controller_registration import ControllerRegistrationRequest
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest
+from barnabas.runtime.settings.settings import Settings
 from tests.support.nodes.controller_harness import ControllerHarness
 
 TOPIC, BROKER = int(ResourceType.TOPIC), int(ResourceType.BROKER)
@@ -388,3 +390,13 @@ def test_a_controller_lifts_a_cordon_but_only_a_broker_adds_one(cluster):
     assert directly(SET, "/b,/a") == directly(SUBTRACT, "/a") == ErrorCode.NONE
     assert cluster.image.configs.of_broker(1)["cordoned.log.dirs"] == "/b"
     assert directly(SET, "") == directly(DELETE, None) == ErrorCode.NONE
+
+
+@pytest.mark.parametrize(("owner", "name"), [("", "auto.create.topics.enable"), ("1", "log.dirs")])
+def test_a_controller_refuses_a_setting_that_would_have_no_effect(owner, name):
+    cluster = ControllerHarness(fixed_settings=controller_config(Settings.of({"node.id": 1}), "c").fixed_settings)
+    cluster.start(1)
+    refusal = alter(cluster, (name, SET, "false"), kind=BROKER, name=owner)
+    assert refusal == (ErrorCode.INVALID_REQUEST, f"Only a node's file can set {name}.")
+    others = (name, DELETE, None), ("log.retention.hours", SET, "5"), ("max.connections", SET, "50")
+    assert alter(cluster, *others, kind=BROKER, name=owner)[0] == ErrorCode.NONE

@@ -51,6 +51,12 @@ def dynamic_broker_configs() -> frozenset[str]:
     return frozenset({*defaults, CORDONED, *CHANGEABLE})
 
 
+def fixed_settings() -> frozenset[str]:
+    """The settings that would have no effect in the metadata. Every name of a topic's default has one."""
+    defaults = {name for config in topic_configs().values() for name, _ in config.synonyms}
+    return frozenset(node_definitions().keys() - dynamic_broker_configs() - defaults)
+
+
 class NodeConfigs:
     """See the module."""
 
