@@ -43,7 +43,9 @@ class ConfigView(NodeConfigs):
         known = {"*", *map(os.path.abspath, own_log_directories(self._settings))}
         unknown = set(list_items(value)) - known if name == CORDONED else set()
         if unknown:
-            raise ValueError(f"{', '.join(sorted(unknown))}: not in log.dirs")
+            raise ValueError(
+                f"{', '.join(sorted(unknown))}: not in log.dirs, which has {', '.join(sorted(known - {'*'}))}"
+            )
 
     def log_config(self, topic: str) -> LogConfig:
         """The configuration of a topic's logs on this broker."""

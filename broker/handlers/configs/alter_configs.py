@@ -149,10 +149,11 @@ class AlterConfigsHandler:
             if any(name.startswith(_OF_EVERY_LISTENER) for name in static):
                 text += "; those of a single listener can change, such as listener.name.LISTENER.ssl.keystore.location"
             raise _invalid(text)
-        of_brokers = [config.name for config in configs if config.value is not None and is_listeners(config.name)]
+        given = [config.name for config in configs if config.value is not None]
+        of_brokers = [each for each in given if is_listeners(each) or each == CORDONED]
         if of_brokers and not name:
             raise _invalid(f"These configs are per broker, so a broker id must be specified: {', '.join(of_brokers)}")
-        of_cluster = [config.name for config in configs if config.value is not None and config.name in OF_BALANCER]
+        of_cluster = [each for each in given if each in OF_BALANCER]
         if of_cluster and name:
             raise _invalid(f"These configs are for all brokers, so no broker id may be given: {', '.join(of_cluster)}")
         for config, operation in zip(configs, operations, strict=True):

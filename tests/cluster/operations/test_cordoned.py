@@ -51,6 +51,7 @@ def test_the_controller_hears_of_a_cordon_without_a_regular_heartbeat():
         def refusal():
             return admin.create_topics([NewTopic("t", 1, 1)], validate_only=True)["t"]
 
+        assert "per broker" in str(admin.alter_configs(BROKER, {"": {"cordoned.log.dirs": "*"}})[""])
         admin.alter_configs(BROKER, {"1": {"cordoned.log.dirs": "*,"}})
         eventually(lambda: "1 broker is cordoned" in str(refusal()), "the cordon")
         admin.alter_configs(BROKER, {"1": {"cordoned.log.dirs": ""}})
