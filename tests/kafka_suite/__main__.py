@@ -99,7 +99,6 @@ def _cases(test_class, results):
 
 
 def _to_repeat(results, known):
-    """A whole class may fail because an earlier one has left threads in its JVM."""
     failed = Verdict(results, known).unexplained
     settled = [it for it in results if it not in failed]
     methods = defaultdict(set)

@@ -65,7 +65,7 @@ def run(selections, table, *, class_path, scratch, logs, jobs):
 
 
 def _run_class(jvm, selection, table, waiting):
-    """Returns whether the JVM has survived. If not, the rest of the class waits for another."""
+    """Returns whether the JVM can take another class. If it dies, the rest of this class waits for the next."""
     print(selection.test_class, selection.methods, *selection.left_out, sep="\t", file=jvm.stdin, flush=True)
     ended, running = [], None
     for line in jvm.stdout:
@@ -77,12 +77,12 @@ def _run_class(jvm, selection, table, waiting):
                 ended.append(Result(selection.test_class, *words))
                 table.add(ended[-1])
                 running = None
-            case ["done"]:
+            case ["done", *leaked]:
                 if not ended and not selection.left_out:
                     table.add(Result(selection.test_class, WHOLE_CLASS, "failed", "0", "no test has run"))
                 failed = sum(it.outcome == "failed" for it in ended)
                 print(f"{selection.test_class}: {len(ended)} ran, {failed} failed", flush=True)
-                return True
+                return not leaked
     table.add(Result(selection.test_class, running or WHOLE_CLASS, "failed", "0", f"the JVM ended with {jvm.wait()}"))
     if running:
         waiting.put(selection._replace(left_out=(*selection.left_out, *(it.case for it in ended), running)))

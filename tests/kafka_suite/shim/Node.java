@@ -196,6 +196,10 @@ final class Node {
         Map<String, String> protocols = new TreeMap<>();
         config.effectiveListenerSecurityProtocolMap().forEach((name, protocol) -> protocols.put(name.value(), protocol.name));
         boolean isBroker = all.get("process.roles").contains("broker");
+        // These classes of a test allow everything to ANONYMOUS, and make that the user of each connection.
+        all.remove("principal.builder.class", "kafka.server.AlterCredentialsTest$TestPrincipalBuilderReturningAuthorized");
+        if (all.replace("authorizer.class.name", "kafka.server.AlterCredentialsTest$TestStandardAuthorizer", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"))
+            all.put("super.users", "User:ANONYMOUS");
         String builder = all.getOrDefault("principal.builder.class", "Default");
         boolean hasBuilder = !builder.contains("Default");
         if (hasAuthorizer()) all.merge("super.users", "User:shim", (old, own) -> old + ";" + own);

@@ -15,9 +15,12 @@ import org.junit.platform.launcher.core.*;
  * Runs JUnit for runners.py. Tabs separate the words of all lines.
  *
  * <p>Each line of the input has a class, a pattern of methods, and the cases to leave out. The output has "started" and
- * the case, then "ended" with case, outcome, seconds and reason. "done" follows the last case.
+ * the case, then "ended" with case, outcome, seconds and reason. "done" follows the last case, with "leaked" if
+ * the next class needs a new JVM.
  */
 public class Run implements TestExecutionListener, ExecutionCondition {
+    /** A test that fails may leave clients running. They would fail later classes, which look for such threads. */
+    private static final String LEAKED = "(kafka-(producer-network|admin-client|coordinator-heartbeat)-thread|consumer_background_thread).*";
     private static final PrintStream REPORT = System.out;
     private static final Set<String> ISOLATED = new HashSet<>(), REMARKS = new ConcurrentSkipListSet<>();
     private static List<String> leftOut;
@@ -52,7 +55,8 @@ public class Run implements TestExecutionListener, ExecutionCondition {
                 report("(class)", "failed", error);
             }
             Node.killAll();
-            REPORT.println("done");
+            boolean hasLeaked = Thread.getAllStackTraces().keySet().stream().anyMatch(it -> it.getName().matches(LEAKED));
+            REPORT.println(hasLeaked ? "done\tleaked" : "done");
         }
         Runtime.getRuntime().halt(0);
     }
