@@ -43,6 +43,9 @@ def entries(text):
 class Verdict:
     def __init__(self, results, known):
         self._known = known
+        # The shim skips a variant with combined nodes only if its twin with separate nodes happens to come first.
+        separate = {(it.test_class, it.method) for it in results if "Raft-Isolated" in it.case}
+        results = [it for it in results if "Raft-Combined" not in it.case or (it.test_class, it.method) not in separate]
         self._judged = [(it, next((entry for entry in known if entry.covers(it)), None)) for it in results]
         self.unexplained = [it for it, entry in self._judged if it.outcome == "failed" and not entry]
         self.passing = [it for it, entry in self._judged if it.outcome == "passed" and entry and not entry.races]

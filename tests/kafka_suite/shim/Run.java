@@ -23,6 +23,8 @@ public class Run implements TestExecutionListener, ExecutionCondition {
     private static final String LEAKED = "(kafka-(producer-network|admin-client|coordinator-heartbeat)-thread|consumer_background_thread).*";
     private static final PrintStream REPORT = System.out;
     private static final Set<String> ISOLATED = new HashSet<>(), REMARKS = new ConcurrentSkipListSet<>();
+    private static final Map<String, String> NAMES = new HashMap<>();
+    private static final Map<String, Integer> VARIANTS = new HashMap<>();
     private static List<String> leftOut;
     static String current;
     static volatile boolean hasNodes;
@@ -43,6 +45,8 @@ public class Run implements TestExecutionListener, ExecutionCondition {
             current = words.get(0);
             leftOut = words.subList(2, words.size());
             ISOLATED.clear();
+            NAMES.clear();
+            VARIANTS.clear();
             try {
                 launcher.execute(LauncherDiscoveryRequestBuilder.request().selectors(DiscoverySelectors.selectClass(current))
                     .filters((PostDiscoveryFilter) it -> FilterResult.includedIf(
@@ -88,14 +92,18 @@ public class Run implements TestExecutionListener, ExecutionCondition {
     }
 
     private static String name(TestIdentifier test) {
-        String method = test.getSource().orElse(null) instanceof MethodSource it ? it.getMethodName() : "(class)";
-        return name(method, test.getDisplayName());
+        return test.getSource().orElse(null) instanceof MethodSource it ? name(test.getUniqueId(), it.getMethodName(), test.getDisplayName()) : "(class)";
     }
 
-    private static String name(String method, String shown) {
-        String variant = shown.replace(method, "").replaceAll("\\s+", " ")
-            .replaceAll("MetadataVersion=[^,]*,?|\\w+SecurityProtocol=PLAINTEXT,?|\\w+ListenerName=[^,]*,?", "").trim();
-        return variant.isEmpty() || variant.equals("()") ? method : method + " " + variant;
+    /** JUnit's numbers depend on the order of a hash table. These count only the variants with the same text. */
+    private static String name(String id, String method, String shown) {
+        return NAMES.computeIfAbsent(id, it -> {
+            String variant = shown.replace(method, "").replaceAll("\\s+", " ")
+                .replaceAll("MetadataVersion=[^,]*,?|\\w+SecurityProtocol=PLAINTEXT,?|\\w+ListenerName=[^,]*,?", "").trim();
+            if (variant.isEmpty() || variant.equals("()")) return method;
+            String text = variant.replaceFirst("^\\[\\d+] ", "");
+            return method + " " + (text.equals(variant) ? "" : "[" + VARIANTS.merge(method + text, 1, Integer::sum) + "] ") + text;
+        });
     }
 
     /** A node in both roles is one process, which the tests cannot stop by halves. So separate nodes have priority. */
@@ -107,7 +115,7 @@ public class Run implements TestExecutionListener, ExecutionCondition {
         boolean isTwin = shown.contains("Raft-Combined") && ISOLATED.contains(method);
         // These variants differ only in a setting that the shim leaves out.
         isTwin |= current.endsWith(".ShareFetchAcknowledgeRequestTest") && shown.contains("[2]");
-        boolean isLeftOut = leftOut.contains(name(method, shown));
+        boolean isLeftOut = leftOut.contains(name(context.getUniqueId(), method, shown));
         return isTwin || isLeftOut ? ConditionEvaluationResult.disabled("") : ConditionEvaluationResult.enabled("");
     }
 

@@ -63,6 +63,11 @@ def test_only_cases_that_judge_a_node_count():
     assert Verdict(results, []).counts() == {"passed": 1}
 
 
+def test_combined_nodes_count_only_where_a_test_has_no_separate_ones():
+    cases = ("one [1] Type=Raft-Combined", "one [1] Type=Raft-Isolated", "two [1] Type=Raft-Combined")
+    assert Verdict([result(it, "passed") for it in cases], []).counts() == {"passed": 2}
+
+
 def test_the_last_try_counts_also_after_a_resume(tmp_path):
     Table(tmp_path / "results").add(result("one", "failed", "a reason"))
     Table(tmp_path / "results").add(result("one", "passed"))
