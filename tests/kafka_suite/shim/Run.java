@@ -102,7 +102,8 @@ public class Run implements TestExecutionListener, ExecutionCondition {
                 .replaceAll("MetadataVersion=[^,]*,?|\\w+SecurityProtocol=PLAINTEXT,?|\\w+ListenerName=[^,]*,?", "").trim();
             if (variant.isEmpty() || variant.equals("()")) return method;
             String text = variant.replaceFirst("^\\[\\d+] ", "");
-            return method + " " + (text.equals(variant) ? "" : "[" + VARIANTS.merge(method + text, 1, Integer::sum) + "] ") + text;
+            int number = VARIANTS.merge(method + text, 1, Integer::sum);
+            return method + " " + (number == 1 && text.equals(variant) ? "" : "[" + number + "] ") + text;
         });
     }
 
