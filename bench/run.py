@@ -28,7 +28,7 @@ from bench.servers.cluster import NodeFailure
 from bench.servers.contenders import BARNABAS, KAFKA, LIMIT, PURE, Contender
 from bench.sql import comparison as sql
 from bench.streams import comparison as streams
-from bench.warmup import MOST_SECONDS
+from bench.warmup import MAX_SECONDS
 from bench.workloads.catalog import Load
 from bench.workloads.clients import ClientFailure, NotAsPlanned
 from bench.workloads.topics import TooSlow
@@ -50,7 +50,7 @@ WITHOUT_KAFKA = ("churn",)
 
 def warm_allowance(seconds_left: float, later_steps: float) -> float:
     """How long Kafka may warm up for a load: all the time that the later steps are not expected to need."""
-    return max(LEAST_WARM_SECONDS, min(MOST_SECONDS, seconds_left - later_steps - TURNS_SECONDS))
+    return max(LEAST_WARM_SECONDS, min(MAX_SECONDS, seconds_left - later_steps - TURNS_SECONDS))
 
 
 def takes_part(contender: Contender, scenario: str) -> bool:

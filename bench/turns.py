@@ -22,7 +22,7 @@ LOAD_TURN_SECONDS, LEAD_IN_SECONDS = 0.4, 0.1
 """A shared machine changes its speed from second to second. With short turns, all contenders see each change."""
 NEW_JVM_SECONDS = 60.0
 """The least warm-up for a JVM's first load. After 20 s it may pass as steady at nearly twice its warm cost."""
-MOST_WITHOUT_JIT = 8.0
+MAX_WITHOUT_JIT = 8.0
 """A server in Python that is not steady after this many seconds is only seeing the machine's noise."""
 
 T = TypeVar("T")
@@ -50,7 +50,7 @@ def warm(driver: Driver, most_seconds: float, least_seconds: float = 0.0) -> War
     """Run the driver's load until its cluster is steady."""
     driver.lead_in(0)
     least = max(driver.cluster.contender.least_warm_seconds, least_seconds)
-    most = most_seconds if least else min(most_seconds, MOST_WITHOUT_JIT)
+    most = most_seconds if least else min(most_seconds, MAX_WITHOUT_JIT)
     warmed = warm_up(partial(driver.window, WINDOW_SECONDS), least, most, paced=driver.load.paced)
     state = "steady" if warmed.steady else "NOT steady"
     print(f"  {driver.cluster.name}: {state} after {warmed.seconds:.0f} s", file=sys.stderr, flush=True)

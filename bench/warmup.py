@@ -17,9 +17,9 @@ WINDOW_SECONDS = 0.5
 TOLERANCE = 0.05
 COMPILER_SHARE = 0.05
 """Of the server's CPU. A JVM never stops compiling altogether."""
-LEAST_SPAN, MOST_SPAN = 2, 8
+LEAST_SPAN, MAX_SPAN = 2, 8
 """How many windows are compared with as many before them: a third of all, within these bounds."""
-MOST_SECONDS = 180.0
+MAX_SECONDS = 180.0
 
 
 class Server(Protocol):
@@ -67,7 +67,7 @@ def measure(server: Server, work: Callable[[], tuple[float, list[float]]]) -> Wi
 
 def is_steady(windows: Sequence[Window], *, paced: bool = False) -> bool:
     """Whether the latest windows show a warm server. The rate of a `paced` load says nothing about that."""
-    span = min(MOST_SPAN, max(LEAST_SPAN, len(windows) // 3))
+    span = min(MAX_SPAN, max(LEAST_SPAN, len(windows) // 3))
     if len(windows) < 2 * span:
         return False
     before, latest = windows[-2 * span : -span], windows[-span:]
@@ -83,7 +83,7 @@ def is_steady(windows: Sequence[Window], *, paced: bool = False) -> bool:
 def warm_up(
     window: Callable[[], Window],
     least_seconds: float = 0.0,
-    most_seconds: float = MOST_SECONDS,
+    most_seconds: float = MAX_SECONDS,
     clock: Callable[[], float] = time.monotonic,
     *,
     paced: bool = False,

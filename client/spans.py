@@ -21,7 +21,7 @@ from barnabas.client.positions import ConsumerRecord
 
 Pairs: TypeAlias = Sequence[tuple[str, bytes | None]]
 
-_MOST_LINKS: Final = 128
+_MAX_LINKS: Final = 128
 """The SDK's default limit. It would drop any more."""
 _TOPIC: Final = "messaging.destination.name"
 _PARTITION: Final = "messaging.destination.partition.id"
@@ -46,7 +46,7 @@ class Sending:
         if not taken:
             return (*pairs, *self._added)
         own = trace.get_current_span(_context_in(pairs)).get_span_context()
-        if own.is_valid and self._links < _MOST_LINKS:
+        if own.is_valid and self._links < _MAX_LINKS:
             self._links += 1
             self._span.add_link(own)
         if own.is_valid or "traceparent" in taken:
@@ -153,7 +153,7 @@ def _links(all_headers: Iterable[Pairs]) -> list[Link]:
             seen.add(carried)
             if (found := trace.get_current_span(_context_in(carried)).get_span_context()).is_valid:
                 links.append(Link(found))
-            if len(links) == _MOST_LINKS:
+            if len(links) == _MAX_LINKS:
                 break
     return links
 

@@ -24,7 +24,7 @@ from barnabas.controller.config import ControllerConfig
 from barnabas.controller.features import bootstrap_records
 from barnabas.controller.partitions.balancer import Balancer
 from barnabas.controller.partitions.election import MAX_ELECTIONS, preferred_elections, unclean_elections
-from barnabas.controller.security.delegation_tokens import MOST_AT_ONCE as MOST_TOKENS
+from barnabas.controller.security.delegation_tokens import MAX_AT_ONCE as MAX_TOKENS
 from barnabas.controller.security.delegation_tokens import expired_tokens
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
@@ -189,7 +189,7 @@ class Controller:
         if self._tokens_at <= now:
             assert self.state.config.tokens is not None
             ended = [*expired_tokens(self.state, clock_ms)]
-            more = len(ended) == MOST_TOKENS
+            more = len(ended) == MAX_TOKENS
             self._tokens_at = now if more else now + self.state.config.tokens.check_interval
             return Result(ended, None, atomic=False)
         if self.balancer.next_deadline() <= now:

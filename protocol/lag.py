@@ -28,10 +28,10 @@ _MARKERS_IN_A_ROW: Final = 16
 """A span of at most this many offsets may well have no record."""
 _SPAN_BYTES: Final = 16 * 1024
 _SPANS_AT_ONCE: Final = 200
-_MOST_REQUESTS: Final = 64
-MOST_SPANS: Final = _MOST_REQUESTS * _SPANS_AT_ONCE
+_MAX_REQUESTS: Final = 64
+MAX_SPANS: Final = _MAX_REQUESTS * _SPANS_AT_ONCE
 """`count_records` fetches no more than this many."""
-_MOST_BYTES: Final = 4 * 1024 * 1024
+_MAX_BYTES: Final = 4 * 1024 * 1024
 _READ_COMMITTED: Final = 1
 
 
@@ -90,7 +90,7 @@ def is_counted(span: Span, known: Counts) -> bool:
 
 def first_to_count(spans: Iterable[Span]) -> list[Span]:
     """Those short spans of one partition that `count_records` may get to, in its order."""
-    return heapq.nsmallest(_MOST_REQUESTS, spans, key=lambda span: span.length)
+    return heapq.nsmallest(_MAX_REQUESTS, spans, key=lambda span: span.length)
 
 
 async def count_records(
@@ -108,8 +108,8 @@ async def count_records(
         else:
             wanted.append(span)
     received = 0
-    for asked in islice(_portions(wanted), _MOST_REQUESTS):
-        if received >= _MOST_BYTES or (response := await fetch(_request(asked.values()))) is None:
+    for asked in islice(_portions(wanted), _MAX_REQUESTS):
+        if received >= _MAX_BYTES or (response := await fetch(_request(asked.values()))) is None:
             break
         for topic in response.responses:
             for data in topic.partitions:

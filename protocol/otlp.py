@@ -20,7 +20,7 @@ from barnabas.protocol.errors import MalformedMessage
 from barnabas.protocol.types import Buffer
 
 _DOUBLE: Final = struct.Struct("<d")
-_MOST_VARINT_BYTES: Final = 10
+_MAX_VARINT_BYTES: Final = 10
 _DELTA: Final = 1
 
 _Value: TypeAlias = int | bytes | memoryview
@@ -131,7 +131,7 @@ def _fields(message: memoryview) -> Iterator[tuple[int, _Value]]:
 def _varint(message: memoryview, position: int) -> tuple[int, int]:
     """An unsigned 64-bit integer, and the position after it."""
     value = 0
-    for place, byte in enumerate(message[position : position + _MOST_VARINT_BYTES]):
+    for place, byte in enumerate(message[position : position + _MAX_VARINT_BYTES]):
         value |= (byte & 0x7F) << 7 * place
         if byte < 0x80:
             return value & 0xFFFF_FFFF_FFFF_FFFF, position + place + 1

@@ -23,7 +23,7 @@ FAILOVER = "a producer's pause after `kill -9` of its leader, three cold nodes, 
 EVENT_TABLE = "events"
 FENCED, LONGEST_TURN, LONGEST_PAUSE = "nodes fenced", "longest turn, ms", "producer's longest pause, ms"
 SHAPES = {1: "One broker", 3: "Three replicas"}
-MOST_GROWTH = 2
+MAX_GROWTH = 2
 """Of the longest turn, for an event of ten times the size."""
 LEAST_TURN_MS = 10.0
 """The meter can miss most of a shorter turn, so a ratio counts it as this long."""
@@ -193,7 +193,7 @@ def _events(rows: Sequence[Row]) -> str:
         growth = ""
         if number % 2 and BARNABAS in small.values and BARNABAS in turn.values:
             factor = round(max(turn.values[BARNABAS], LEAST_TURN_MS) / max(small.values[BARNABAS], LEAST_TURN_MS), 1)
-            growth = f"**{factor}**" if factor > MOST_GROWTH else str(factor)
+            growth = f"**{factor}**" if factor > MAX_GROWTH else str(factor)
         counts = [f"{sum(run.get(name, 0) for run in fenced.runs):g}" * (name in fenced.values) for name in names]
         lines.append(
             [event, *counts, *map(turn.cell, names), growth, *map(pause.cell, names), pause.ratio(BARNABAS, KAFKA)]

@@ -24,7 +24,7 @@ from bench.report.results import Figures, note_warm_up
 from bench.scenarios.warm import SOON_DELETED
 from bench.servers.cluster import Cluster, started
 from bench.servers.contenders import Contender
-from bench.warmup import MOST_SECONDS, Window, measure, warm_up
+from bench.warmup import MAX_SECONDS, Window, measure, warm_up
 from bench.workloads import topics
 from bench.workloads.clients import ClientFailure
 from bench.workloads.share_consumers import PARTITIONS, VALUES, Pool, holding_a_record, share_consumer
@@ -73,7 +73,7 @@ class _Queue:
 
         topics.wait_until(all_have_joined, "all share consumers to get records")
         least = self.cluster.contender.least_warm_seconds
-        warmed = warm_up(self.window, least, MOST_SECONDS if least else turns.MOST_WITHOUT_JIT)
+        warmed = warm_up(self.window, least, MAX_SECONDS if least else turns.MAX_WITHOUT_JIT)
         note_warm_up(self.figures, warmed)
 
     def most_memory(self, batches: int) -> float:

@@ -10,7 +10,7 @@ from functools import partial
 from bench import turns
 from bench.report.results import Figures, note_warm_up
 from bench.servers.cluster import Cluster
-from bench.warmup import MOST_SECONDS, WarmUp, measure, warm_up
+from bench.warmup import MAX_SECONDS, WarmUp, measure, warm_up
 from bench.workloads.catalog import Load
 from bench.workloads.driver import Driver, driving
 
@@ -27,18 +27,18 @@ def warm_with(cluster: Cluster, figures: Figures, title: str, work: Callable[[],
     """Repeat the work until the cluster is steady. It takes about a second, and returns how much it got done."""
     least = cluster.contender.least_warm_seconds
     window = partial(measure, cluster, lambda: (work(), []))
-    _note(figures, title, warm_up(window, least, MOST_SECONDS if least else turns.MOST_WITHOUT_JIT))
+    _note(figures, title, warm_up(window, least, MAX_SECONDS if least else turns.MAX_WITHOUT_JIT))
 
 
 def warm_with_load(cluster: Cluster, figures: Figures, load: Load) -> None:
     with driving(cluster, load) as driver:
-        _note(figures, load.title, turns.warm(driver, MOST_SECONDS))
+        _note(figures, load.title, turns.warm(driver, MAX_SECONDS))
         driver.drop_topic()
 
 
 def steady_rate(driver: Driver, figures: Figures, title: str) -> float:
     """Warm the driver's cluster, and return the median rate of three windows."""
-    _note(figures, title, turns.warm(driver, MOST_SECONDS))
+    _note(figures, title, turns.warm(driver, MAX_SECONDS))
     return statistics.median(driver.window(turns.TURN_SECONDS).rate for _ in range(turns.ROUNDS))
 
 

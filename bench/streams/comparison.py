@@ -23,7 +23,7 @@ from bench.streams import libraries, orders
 from bench.streams.libraries import Library
 from bench.streams.trial import PARTITIONS, Trial
 from bench.streams.with_barnabas import Sale
-from bench.warmup import MOST_SECONDS, warm_up
+from bench.warmup import MAX_SECONDS, warm_up
 from bench.workloads import topics
 from bench.workloads.driver import SETTINGS
 
@@ -66,7 +66,7 @@ class Size:
     paced_records: int
 
 
-FULL: Final = Size(turns.ROUNDS, 6, MOST_SECONDS, 1_000_000, 1500)
+FULL: Final = Size(turns.ROUNDS, 6, MAX_SECONDS, 1_000_000, 1500)
 SMALL: Final = Size(1, 2, 0.0, 200_000, 400)
 """Shows that the benchmark works. Its JVMs are not warm."""
 Guests = Callable[[Cluster, Work], list[Trial]]

@@ -33,9 +33,9 @@ SETTINGS = {
     "log.cleaner.dedupe.buffer.size": str(32 << 20),
 }
 """What the drivers need of a cluster. Kafka clears the whole dedupe buffer for each log, so a small one favours it."""
-MOST_BYTES = 1_500_000_000
+MAX_BYTES = 1_500_000_000
 """A topic is replaced at this size, before the kernel begins to write it to the disk."""
-MOST_BYTES_LEFT = 300_000_000
+MAX_BYTES_LEFT = 300_000_000
 NEW_SECONDS = 45.0
 """Barnabas counts a record as new for at least a minute. A turn that begins within this time ends within that."""
 COMPACTED = {"segment.bytes": str(16 << 20), "min.cleanable.dirty.ratio": "0.01"}
@@ -107,7 +107,7 @@ class Driver:
 
     def window(self, seconds: float) -> Window:
         """Run the load for about this long, and measure it."""
-        if self._topic is not None and topics.stored_bytes(self.cluster, self._topic) > MOST_BYTES:
+        if self._topic is not None and topics.stored_bytes(self.cluster, self._topic) > MAX_BYTES:
             self.drop_topic()
         if self._topic is None:
             self.lead_in(0)
@@ -122,7 +122,7 @@ class Driver:
 
     def end_turn(self) -> None:
         """Leave so little data that the kernel writes none to the disk during another contender's turn."""
-        if self.load.bulk and self._topic and topics.stored_bytes(self.cluster, self._topic) > MOST_BYTES_LEFT:
+        if self.load.bulk and self._topic and topics.stored_bytes(self.cluster, self._topic) > MAX_BYTES_LEFT:
             self.drop_topic()
 
     def drop_topic(self) -> None:

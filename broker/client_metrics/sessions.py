@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 EVERYTHING: Final = "*"
 ANY_NAME: Final = ("",)
 """The prefix of every name. Apache Kafka asks for `*`, which franz-go takes as a literal prefix."""
-MOST_CLIENTS: Final = 16_384
+MAX_CLIENTS: Final = 16_384
 _ASKS_AGAIN_AT_ONCE: Final = (ErrorCode.UNKNOWN_SUBSCRIPTION_ID, ErrorCode.UNSUPPORTED_COMPRESSION_TYPE)
 
 
@@ -83,7 +83,7 @@ class Session:
 class Sessions:
     """See the module's text. `peer` is the client's address and port."""
 
-    def __init__(self, max_bytes: int, most: int = MOST_CLIENTS) -> None:
+    def __init__(self, max_bytes: int, most: int = MAX_CLIENTS) -> None:
         """`max_bytes` limits a compressed push. Beyond `most` clients, the silent ones are forgotten."""
         self._max_bytes = max_bytes
         self._most = most

@@ -8,14 +8,14 @@ from barnabas.storage.disk.disk import LogSlice
 
 _PREFIX: Final = 12
 """The bytes of a batch's base offset and length."""
-_MOST_BATCHES: Final = 16
+_MAX_BATCHES: Final = 16
 """After this many whole batches, one that is cut wastes little."""
 
 
 def whole_batches(records: LogSlice) -> LogSlice:
     """The records up to the end of their last whole batch. Unchanged if finding it would wait for the disk."""
     size = 0
-    for _ in range(_MOST_BATCHES):
+    for _ in range(_MAX_BATCHES):
         if size + _PREFIX > records.size:
             break
         prefix = records.file.try_read(records.offset + size, _PREFIX)

@@ -15,7 +15,7 @@ from barnabas.net.portions import in_portions
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.lag import (
     FETCH_VERSION,
-    MOST_SPANS,
+    MAX_SPANS,
     Counts,
     Span,
     Unread,
@@ -92,7 +92,7 @@ async def counts_of(
             counts |= {span: known[span] for span in spans if is_counted(span, known)}
             led[topic.partitions[index].leader].append(first_to_count(span for span in spans if span not in counts))
     for leader, by_partition in led.items():
-        wanted = islice(filter(None, chain.from_iterable(zip_longest(*by_partition))), MOST_SPANS)
+        wanted = islice(filter(None, chain.from_iterable(zip_longest(*by_partition))), MAX_SPANS)
         counts |= await count_records(list(wanted), partial(_fetch, peers, leader), {})
     return counts
 

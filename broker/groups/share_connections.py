@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 _Member: TypeAlias = tuple[str, str]
 """The ids of a group and a member."""
-_MOST_ON_CONNECTION: Final = 1000
+_MAX_ON_CONNECTION: Final = 1000
 """Members that time out stay here, so the oldest are dropped. If one still lives, its next heartbeat adds it again."""
 
 
@@ -36,7 +36,7 @@ class ShareConnections:
         is_new = connection not in self._members
         members = self._members.setdefault(connection, {})
         members[member] = None
-        if len(members) > _MOST_ON_CONNECTION:
+        if len(members) > _MAX_ON_CONNECTION:
             self.left(*next(iter(members)))
         if is_new:
             connection.on_close(self._closed)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.topics import PartitionKey
     from barnabas.storage.disk.log_directory import LogDirectory
 
-MOST_IN_A_PART: Final = 1000
+MAX_IN_A_PART: Final = 1000
 _SHORTEST_LOOK: Final = 0.001
 
 _Load = tuple[bytes, BrokerHeartbeatRequest.PartitionLoad]
@@ -35,7 +35,7 @@ class LoadReports:
         partitions: Iterable[Partition],
         directories: Callable[[], Iterable[LogDirectory]],
         clock: Callable[[], float],
-        most: int = MOST_IN_A_PART,
+        most: int = MAX_IN_A_PART,
     ) -> None:
         """`partitions` are all replicas, topic by topic, and `directories` the log directories that work. `most` limits
         the partitions in one part.

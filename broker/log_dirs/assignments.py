@@ -24,7 +24,7 @@ from barnabas.protocol.messages.assign_replicas_to_dirs import (
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
 
-MOST_IN_REQUEST: Final = 2250
+MAX_IN_REQUEST: Final = 2250
 """The most replicas in one request, as in Kafka."""
 MIN_PAUSE: Final = 0.1
 """Seconds to wait for more assignments before a request is sent."""
@@ -59,13 +59,13 @@ class DirectoryAssignments:
     @property
     def pause(self) -> float:
         """Seconds to wait before the next request."""
-        if not self._failures and len(self._ready) >= MOST_IN_REQUEST:
+        if not self._failures and len(self._ready) >= MAX_IN_REQUEST:
             return 0.0
         return min(MIN_PAUSE * 2.0**self._failures, MAX_PAUSE)
 
     def take(self, image: MetadataImage) -> Assignments:
         """The assignments to send now. Those that the image already has, or no longer needs, are dropped."""
-        while self._ready and len(self._in_flight) < MOST_IN_REQUEST:
+        while self._ready and len(self._in_flight) < MAX_IN_REQUEST:
             partition, directory_id = next(iter(self._ready.items()))
             del self._ready[partition]
             if self._is_news(image, partition, directory_id):

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 log = get_logger("barnabas.broker.disk_space")
 
-MOST_KEPT_FREE: Final = 1 << 30
+MAX_KEPT_FREE: Final = 1 << 30
 SHARE_KEPT_FREE: Final = 0.05
 _LOOK_SECONDS: Final = 1.0
 _NEIGHBOURS: Final = 128
@@ -84,7 +84,7 @@ class Room:
         total, free = min(total, MAX_LONG), min(free, MAX_LONG)  # some file systems claim to have no limit
         self.free = free
         self.kept_free = (
-            min(MOST_KEPT_FREE, int(total * SHARE_KEPT_FREE)) if self._configured is None else self._configured
+            min(MAX_KEPT_FREE, int(total * SHARE_KEPT_FREE)) if self._configured is None else self._configured
         )
         self._look_at = now + _LOOK_SECONDS
         self._look_below = free - free // _NEIGHBOURS

@@ -22,7 +22,7 @@ log = get_logger("barnabas.broker.alter_partition")
 
 _VERSION = 3
 _RECOVERED = 0
-_MOST_CHANGES = 256
+_MAX_CHANGES = 256
 """In one request. The controller takes a request in one turn, and so does every broker that learns of it."""
 
 
@@ -67,7 +67,7 @@ class AlterPartitionSender:
         while True:
             await self._wake.wait()
             self._wake = trio.Event()
-            while keys := list(islice(self._gathered, _MOST_CHANGES)):
+            while keys := list(islice(self._gathered, _MAX_CHANGES)):
                 await self._send([self._gathered.pop(key) for key in keys])
 
     async def _send(self, changes: list[IsrChange]) -> None:

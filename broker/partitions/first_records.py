@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 LONGEST_HOLD: Final = 0.5
 """Seconds."""
-_MOST_IN_HEARTBEAT: Final = 1000
+_MAX_IN_HEARTBEAT: Final = 1000
 
 
 class FirstRecords:
@@ -44,7 +44,7 @@ class FirstRecords:
 
     def written(self) -> list[PartitionKey]:
         """The partitions to report with the next heartbeat."""
-        return [partition.key for partition in islice(self._written, _MOST_IN_HEARTBEAT)]
+        return [partition.key for partition in islice(self._written, _MAX_IN_HEARTBEAT)]
 
     def look_at(self, partition: Partition) -> None:
         """A blank partition's replica has changed."""
@@ -64,7 +64,7 @@ class FirstRecords:
             partition.readers.unwatch(watcher)
             self._written.pop(partition, None)
             partition.release_acknowledgements()
-            if len(self._written) >= _MOST_IN_HEARTBEAT:
+            if len(self._written) >= _MAX_IN_HEARTBEAT:
                 self.on_written()
 
 

@@ -21,8 +21,8 @@ from barnabas.storage.producers.state import BATCHES_KEPT, next_sequence
 if TYPE_CHECKING:
     from barnabas.protocol.records.batch import RecordBatch
 
-_MOST_BEHIND: Final = BATCHES_KEPT - 1
-_MOST_PRODUCERS: Final = 10_000
+_MAX_BEHIND: Final = BATCHES_KEPT - 1
+_MAX_PRODUCERS: Final = 10_000
 
 
 class _Refused(NamedTuple):
@@ -40,7 +40,7 @@ class RefusedBatches:
 
     __slots__ = ("_most", "last")
 
-    def __init__(self, most: int = _MOST_PRODUCERS) -> None:
+    def __init__(self, most: int = _MAX_PRODUCERS) -> None:
         self.last: dict[tuple[Hashable, int], _Refused] = {}
         self._most: Final = most
 
@@ -64,7 +64,7 @@ class RefusedBatches:
         last = self.last.get((place, batch.producer_id))
         return (
             last is not None
-            and last.behind < _MOST_BEHIND
+            and last.behind < _MAX_BEHIND
             and last.next_sequence == batch.base_sequence
             and last.epoch == batch.producer_epoch
         )

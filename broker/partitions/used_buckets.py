@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.metadata.topics import PartitionImage, PartitionKey
 
-_MOST_IN_HEARTBEAT: Final = 500
+_MAX_IN_HEARTBEAT: Final = 500
 
 
 class UsedBucket(NamedTuple):
@@ -49,4 +49,4 @@ class UsedBuckets:
 
     def news(self) -> list[tuple[PartitionKey, UsedBucket]]:
         """For the next heartbeat."""
-        return [(partition.key, used) for partition, used in islice(self._news.items(), _MOST_IN_HEARTBEAT)]
+        return [(partition.key, used) for partition, used in islice(self._news.items(), _MAX_IN_HEARTBEAT)]

@@ -18,7 +18,7 @@ from barnabas.storage.config import BY_TOPIC, SchemaRule
 from barnabas.storage.log.validator import RecordError, RejectedRecords
 
 _HEAD: Final = struct.Struct(">BI")
-_MOST_SHOWN: Final = 100
+_MAX_SHOWN: Final = 100
 _WORDS: Final = re.compile(r"//[^\n]*|/\*.*?\*/|\"(?:\\.|[^\"\\])*\"|'(?:\\.|[^'\\])*'|[\w.]+|[{};]", re.DOTALL)
 
 
@@ -64,7 +64,7 @@ def claims_of(batch: RecordBatch, topic: str, rules: Sequence[SchemaRule], most_
     except CorruptRecords as error:
         raise WireError(ErrorCode.INVALID_RECORD, str(error)) from None
     if errors:
-        raise refusal(errors[:_MOST_SHOWN])
+        raise refusal(errors[:_MAX_SHOWN])
     return found
 
 

@@ -38,8 +38,8 @@ URL: Final = "confluent.schema.registry.url"
 _USER: Final = "confluent.basic.auth.user.info"
 _AUTHORITIES: Final = "confluent.ssl.truststore.location"
 _PASSWORD: Final = "confluent.ssl.truststore.password"
-_MOST_KNOWN: Final = 10_000
-_MOST_QUESTIONS: Final = 10
+_MAX_KNOWN: Final = 10_000
+_MAX_QUESTIONS: Final = 10
 """The most registry requests that are under way at the same time."""
 
 
@@ -73,7 +73,7 @@ class SchemaChecks:
         self._timeout: Final = timeout
         self._known: Final[dict[Claim, None]] = {}
         self._lanes: Final[dict[Hashable, deque[_Waiting]]] = {}
-        self._questions: Final = trio.Semaphore(_MOST_QUESTIONS)
+        self._questions: Final = trio.Semaphore(_MAX_QUESTIONS)
 
     def pass_or_wait(self, lane: Hashable, topic: str, rules: ProduceRules, batch: RecordBatch, then: Then) -> bool:
         """Whether the batch may be written now. If not, `then` is called later. Raises WireError if it never may."""
@@ -124,7 +124,7 @@ class SchemaChecks:
         if not claim.is_right(subjects, () if schema is None else record_names(schema.type, schema.text)):
             return False
         self._known[claim] = None
-        if len(self._known) > _MOST_KNOWN:
+        if len(self._known) > _MAX_KNOWN:
             del self._known[next(iter(self._known))]
         return True
 

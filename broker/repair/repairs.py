@@ -33,10 +33,10 @@ logger = get_logger("barnabas.broker.repair")
 _AT_ONCE: Final = 4
 _FIRST_PAUSE: Final = 0.1
 _LONGEST_PAUSE: Final = 2.0
-_MOST_TRIES: Final = 5
+_MAX_TRIES: Final = 5
 _HOUR: Final = 3600.0
 _NO_LEADER: Final = "no replica is known to be complete"
-_A_PERSON: Final = f"a sound disk, because {_MOST_TRIES} tries have failed"
+_A_PERSON: Final = f"a sound disk, because {_MAX_TRIES} tries have failed"
 
 
 class Repairs:
@@ -161,5 +161,5 @@ class Repairs:
         """The same flaw comes back if the disk keeps changing what is written, or if a step does not mend it."""
         tries = self._tries[repair.name]
         tries[:] = [(flaw, at) for flaw, at in tries if at > trio.current_time() - _HOUR]
-        if repair.waits_for == _A_PERSON or sum(flaw == repair.log.findings.flaw for flaw, _ in tries) >= _MOST_TRIES:
+        if repair.waits_for == _A_PERSON or sum(flaw == repair.log.findings.flaw for flaw, _ in tries) >= _MAX_TRIES:
             raise Waits(_A_PERSON)

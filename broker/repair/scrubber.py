@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 logger = get_logger("barnabas.broker.scrubber")
 
 _PORTION: Final = 1 << 18
-_MOST_BATCHES: Final = 256
+_MAX_BATCHES: Final = 256
 """In a portion. The event loop waits for the interpreter's lock while they are checked."""
 _LOOK_SECONDS: Final = 600.0
 _SAVE_SECONDS: Final = 60.0
@@ -96,7 +96,7 @@ class Scrubber:
         try:
             batches = log.checked_batches(segment, file=log.disk.open_uncached(segment.log_path))
             while not batches.at_end and log.is_open and log.generation == generation and not segment.suffix:
-                size = len(await self._context.threads(partial(batches.read, _PORTION, _MOST_BATCHES)))
+                size = len(await self._context.threads(partial(batches.read, _PORTION, _MAX_BATCHES)))
                 self._bytes += size
                 await trio.sleep(max(size, _PORTION) / self._rate)
         except DamagedBatch:

@@ -35,7 +35,7 @@ log = get_logger("barnabas.broker.share_state")
 _FIRST_PAUSE: Final = 0.02
 _LAST_PAUSE: Final = 0.32
 _CREATION_PAUSE: Final = 2.0
-_MOST_IN_REQUEST: Final = 1000
+_MAX_IN_REQUEST: Final = 1000
 _PASSING: Final = frozenset(
     {
         ErrorCode.NOT_COORDINATOR,
@@ -235,7 +235,7 @@ def _next_request(waiting: Sequence[_Pending]) -> tuple[dict[ShareKey, list[_Pen
     later: list[_Pending] = []
     for pending in waiting:
         alike = asked.get(pending.call.key)
-        if alike is None and len(asked) < _MOST_IN_REQUEST:
+        if alike is None and len(asked) < _MAX_IN_REQUEST:
             asked[pending.call.key] = [pending]
         elif alike is not None and _can_join(alike[0].call, pending.call):
             alike.append(pending)

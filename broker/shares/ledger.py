@@ -33,9 +33,9 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.share_state.values import StateBatch
 
 _FIRST: Final = attrgetter("first")
-_MOST_IN_WRITE: Final = 5000
+_MAX_IN_WRITE: Final = 5000
 """A write becomes one record of the state topic, with 20 bytes for each span."""
-_MOST_COMPLETE: Final = 2**31 - 1
+_MAX_COMPLETE: Final = 2**31 - 1
 """The stored count has 32 bits. A gap in a compacted log can have more offsets."""
 _IN_TRANSITION: Final = "The record state is invalid. The acknowledgement of delivery could not be completed."
 
@@ -354,7 +354,7 @@ class Ledger:
     def next_write(self) -> Write:
         """The decisions so far, as many as fit. The previous write must have been replayed or rolled back."""
         decided = sorted(self._decided, key=_FIRST)
-        spans, self._decided = decided[:_MOST_IN_WRITE], decided[_MOST_IN_WRITE:]
+        spans, self._decided = decided[:_MAX_IN_WRITE], decided[_MAX_IN_WRITE:]
         start, first_left = self.start, self._decided[0] if self._decided else None
         for span in self.spans:
             if span is first_left or (span.state not in COMPLETE and span.target not in COMPLETE):
@@ -372,7 +372,7 @@ class Ledger:
                 ):
                     first = batches.pop().first_offset
                 batches.append(StateBatch(first, span.end - 1, span.target, span.deliveries))
-        return Write(start, min(complete, _MOST_COMPLETE), batches, spans, is_partial=first_left is not None)
+        return Write(start, min(complete, _MAX_COMPLETE), batches, spans, is_partial=first_left is not None)
 
     def replay(self, write: Write) -> None:
         """The write is durable."""

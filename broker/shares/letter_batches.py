@@ -18,7 +18,7 @@ _TOO_OFTEN: Final = b"Offset delivery count exceeded the threshold."
 _MISSING: Final = ("__barnabas.errors.record.missing", b"The record was deleted or corrupt before it could be copied.")
 _RECORD_OVERHEAD: Final = 48
 """The most bytes that the lengths and deltas of a record and its headers take."""
-_MOST_LETTERS: Final = 2000
+_MAX_LETTERS: Final = 2000
 
 
 class Source(msgspec.Struct, frozen=True):
@@ -54,7 +54,7 @@ def build_letters(
     May wait for the disk.
     `records` begins with the batch that has `first`. It is None if the log has no such records or none are wanted.
     """
-    wanted = list(islice(_offsets(spans, first), _MOST_LETTERS))
+    wanted = list(islice(_offsets(spans, first), _MAX_LETTERS))
     originals, read_to = ({}, wanted[-1][0] + 1) if records is None else _read(records, {each[0] for each in wanted})
     builder, letters = BatchBuilder(), Letters(bytearray(), 0, first, [])
     for offset, span in wanted:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 OPEN: Final = 0
 CLOSE: Final = -1
 _LAST_EPOCH: Final = 2**31 - 1
-_MOST_UNKNOWN: Final = 1000
+_MAX_UNKNOWN: Final = 1000
 """A session may name partitions that do not exist, because this broker may not have heard of them yet."""
 
 PartitionKey: TypeAlias = tuple[bytes, int]
@@ -78,9 +78,9 @@ class Session:
 
     def is_too_large(self, exists: Callable[[bytes, int], object]) -> bool:
         """Whether the session names too many partitions that do not exist. The cluster bounds the others."""
-        if len(self.partitions) <= _MOST_UNKNOWN:
+        if len(self.partitions) <= _MAX_UNKNOWN:
             return False
-        return sum(not exists(*key) for key in self.partitions) > _MOST_UNKNOWN
+        return sum(not exists(*key) for key in self.partitions) > _MAX_UNKNOWN
 
     def served(self, key: PartitionKey) -> None:
         """Let the other partitions go first next time."""

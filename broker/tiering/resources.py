@@ -31,9 +31,9 @@ log = get_logger("barnabas.broker.tiering")
 
 T = TypeVar("T")
 
-_MOST_UPLOADS: Final = 4
+_MAX_UPLOADS: Final = 4
 """Each upload to a cloud holds about 15 MB."""
-_MOST_REQUESTS: Final = 6
+_MAX_REQUESTS: Final = 6
 _FIRST_PAUSE: Final = 0.25
 _URGENT_PAUSE: Final = 2.0
 _LONGEST_PAUSE: Final = 30.0
@@ -54,9 +54,9 @@ class Resources:
         self.expiry_time: Final = context.expiry.at
         self.descriptions: Final = Descriptions(bucket, context.cluster_id, context.image)
         self.counters: Final[defaultdict[str, TopicCounters]] = defaultdict(TopicCounters)
-        self.requests: Final = trio.CapacityLimiter(_MOST_REQUESTS)
+        self.requests: Final = trio.CapacityLimiter(_MAX_REQUESTS)
         """For reading and changing heads."""
-        self.urgent_requests: Final = trio.CapacityLimiter(_MOST_REQUESTS)
+        self.urgent_requests: Final = trio.CapacityLimiter(_MAX_REQUESTS)
         """For leaders that serve nothing meanwhile."""
         self._uploads = trio.CapacityLimiter(1)
         self._throttle = Throttle(context.broker_id, lambda topic: "*")
@@ -82,7 +82,7 @@ class Resources:
         self.earlier_url = url
 
     def _limit_uploads(self, count: int) -> None:
-        self._uploads.total_tokens = min(count, _MOST_UPLOADS)
+        self._uploads.total_tokens = min(count, _MAX_UPLOADS)
 
     @asynccontextmanager
     async def upload_turn(self, size: int) -> AsyncIterator[None]:

@@ -19,7 +19,7 @@ from barnabas.client.errors import ConfigurationError
 Rule = Callable[[Any, str], Any]
 
 _LONGEST_SHOWN: Final = 80
-_MOST_WIRE_SECONDS: Final = (1 << 31) // 1000
+_MAX_WIRE_SECONDS: Final = (1 << 31) // 1000
 _TRUE: Final = ("true", "yes", "on", "1")
 _SECRETS: Final = ("password", "user_info")
 
@@ -89,7 +89,7 @@ def positive_seconds(value: Any, name: str) -> float:
 
 def wire_seconds(value: Any, name: str) -> float:
     """A duration above zero that brokers are told, as ms in 32 bits. Kafka writes "no limit" as the most that fits."""
-    return min(positive_seconds(value, name), _MOST_WIRE_SECONDS)
+    return min(positive_seconds(value, name), _MAX_WIRE_SECONDS)
 
 
 def interval(value: Any, name: str) -> float:

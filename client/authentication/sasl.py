@@ -35,7 +35,7 @@ _HASHES: Final = {"SCRAM-SHA-256": "sha256", "SCRAM-SHA-512": "sha512"}
 _TOKEN: Final = re.compile(r"[-_~+/.a-zA-Z0-9]+=*")
 _SEPARATOR: Final = "\x01"
 _LEAST_ITERATIONS: Final = 4096
-_MOST_ITERATIONS: Final = 1_000_000
+_MAX_ITERATIONS: Final = 1_000_000
 """This many take about half a second, without a pause. A broker must not be able to block us for longer."""
 
 
@@ -162,7 +162,7 @@ class Scram:
     def _final(self, server_first: str, nonce: str, salt: bytes, iterations: int) -> bytes:
         if not nonce.startswith(self._nonce) or nonce == self._nonce:
             raise SaslError("the broker's SCRAM message does not answer ours")
-        if not _LEAST_ITERATIONS <= iterations <= _MOST_ITERATIONS:
+        if not _LEAST_ITERATIONS <= iterations <= _MAX_ITERATIONS:
             raise SaslError(f"the broker asks for {iterations} iterations, not {_LEAST_ITERATIONS} or more")
         salted = hashlib.pbkdf2_hmac(self._hash, self._password, salt, iterations)
         without_proof = f"c=biws,r={nonce}"

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 ALLOWED: Final = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 
 _SECONDS: Final = 10.0
-_MOST_BYTES: Final = 1 << 20
+_MAX_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +96,7 @@ async def _fetch(
     parts: SplitResult, body: bytes | None, headers: Mapping[str, str], tls: ssl.SSLContext | None, timeouts: Timeouts
 ) -> bytes:
     target = f"{parts.path or '/'}{'?' if parts.query else ''}{parts.query}"
-    request = Request("GET" if body is None else "POST", target, [*headers.items()], body or b"", _MOST_BYTES)
+    request = Request("GET" if body is None else "POST", target, [*headers.items()], body or b"", _MAX_BYTES)
     authority = parts.netloc.rpartition("@")[2]
     host = authority if authority.isascii() else authority.encode("idna").decode()
     with closing(await _connect(parts, tls, timeouts.connect or _SECONDS)) as transport:

@@ -27,7 +27,7 @@ from barnabas.protocol.types import Buffer
 
 Headers = Sequence[tuple[str, Buffer | None]]
 
-_MOST_BYTES: Final = 1024 * 1024
+_MAX_BYTES: Final = 1024 * 1024
 _LOOK_AGAIN: Final = 0.1
 _PER_RECORD: Final = 200
 """The overhead of each record in the outbox, in bytes."""
@@ -80,7 +80,7 @@ class Outbox:
             raise ClientClosed("the producer is closed")
         if self._refused is not None:
             self.check()
-        if self._size + (size := parcel.size + _PER_RECORD) > _MOST_BYTES:
+        if self._size + (size := parcel.size + _PER_RECORD) > _MAX_BYTES:
             self._wait_for_room(size)
         try:
             self._size += size
@@ -96,7 +96,7 @@ class Outbox:
 
     def _wait_for_room(self, size: int) -> None:
         with self._room:
-            while self._parcels and self._size + size > _MOST_BYTES and not self._closed:
+            while self._parcels and self._size + size > _MAX_BYTES and not self._closed:
                 self._soon(self._wake)
                 self._room.wait(system.LONGEST_WAIT)
 

@@ -17,7 +17,7 @@ import trio
 from barnabas.client.callers.frames import GENERATORS, CallSite, End, end_of_function, is_from, is_signal_handler, stack
 
 T = TypeVar("T")
-_MOST_WALKS: Final = 100
+_MAX_WALKS: Final = 100
 _acting: Final[ContextVar[tuple[trio.lowlevel.Task, Caller, CallSite | None] | None]] = ContextVar(
     "caller", default=None
 )
@@ -120,7 +120,7 @@ class _ThreadJob(Caller):
 
 def _stack_of(thread: int) -> list[FrameType]:
     """The thread runs on meanwhile. A generator that yields forgets its caller, so such a walk must begin again."""
-    for _ in range(_MOST_WALKS):
+    for _ in range(_MAX_WALKS):
         frames = list(stack(sys._getframe(1) if thread == threading.get_ident() else sys._current_frames().get(thread)))
         if not frames or not frames[-1].f_code.co_flags & (GENERATORS | CO_COROUTINE):
             return frames

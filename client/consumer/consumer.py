@@ -67,7 +67,7 @@ Traceable = ConsumerRecord[Any, Any] | Columns[Any, Any] | Sequence[ConsumerReco
 _log: Final = logging.getLogger("barnabas.client")
 MAX_RECORDS: Final = 500
 MAX_IN_COLUMNS: Final = 1000
-_MOST_TURNS: Final = 8
+_MAX_TURNS: Final = 8
 _AFTER_ERROR: Final = 1.0
 """Seconds to wait for producers when the program is stopping. Their own wait is still to come."""
 _WAIT_AT_REST: Final = 5.0
@@ -853,7 +853,7 @@ class Consumer(TrioClient, Generic[K, V]):
         now = reading.now()
         if (late := now - reading.yield_at) >= -self._yields_early_by or seconds < inf:
             # A request takes several turns of the event loop, which slow work must not keep far apart.
-            for _ in range(1 + int(min(max(late, 0) / YIELD_AFTER, _MOST_TURNS))):
+            for _ in range(1 + int(min(max(late, 0) / YIELD_AFTER, _MAX_TURNS))):
                 await self._checkpoint()
             reading.yield_at = reading.now() + YIELD_AFTER
         has_time = True

@@ -23,7 +23,7 @@ from barnabas.client.positions import ConsumerRecord, Place
 
 Record = ConsumerRecord[Any, Any]
 Failed = tuple[Job, Exception]
-_MOST_STARTS: Final = 8
+_MAX_STARTS: Final = 8
 """In one turn of the event loop. Handlers that compute get a turn each, so that heartbeats go out between them."""
 
 
@@ -100,7 +100,7 @@ class Running:
                     nursery.start_soon(self._guarded, self._work, job)
                 began = reading.now()
                 await trio.lowlevel.checkpoint()
-                starts = min(starts + 1, _MOST_STARTS) if reading.now() - began < YIELD_AFTER else 1
+                starts = min(starts + 1, _MAX_STARTS) if reading.now() - began < YIELD_AFTER else 1
             elif not schedule.is_idle or not (is_at_end or self._read_error):
                 await reading.wait(reading.next_change(), schedule.next_attempt - reading.now())
             elif self._read_error is not None:

@@ -30,7 +30,7 @@ AHEAD: Final = 10
 """Records for each handler. They let other keys pass a busy one."""
 BEHIND_FAILURE: Final = 1000
 """The unfinished records of a partition in which one has failed."""
-MOST_BYTES: Final = 8 * 1024 * 1024
+MAX_BYTES: Final = 8 * 1024 * 1024
 
 
 class Job(msgspec.Struct, eq=False):
@@ -78,12 +78,12 @@ class Schedule:
         count = len(self._unfinished)
         if self._failed:
             count -= sum(self._counts[place] for place in self._failed)
-        return count < self._concurrency or (count < AHEAD * self._concurrency and self._size < MOST_BYTES)
+        return count < self._concurrency or (count < AHEAD * self._concurrency and self._size < MAX_BYTES)
 
     @property
     def held_back(self) -> set[Place]:
         """The partitions of which no more records may be read for now."""
-        most = 1 if self._size >= MOST_BYTES or self._concurrency == 1 else max(BEHIND_FAILURE, self._concurrency)
+        most = 1 if self._size >= MAX_BYTES or self._concurrency == 1 else max(BEHIND_FAILURE, self._concurrency)
         return {place for place in self._failed if self._counts[place] >= most}
 
     @property

@@ -12,7 +12,7 @@ from barnabas.client.errors import ConfigurationError
 
 ErrorTypes = type[Exception] | Iterable[type[Exception]]
 HASTY_SECONDS: Final = 60.0
-_MOST_DOUBLINGS: Final = 64
+_MAX_DOUBLINGS: Final = 64
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,7 +60,7 @@ def next_pause(retry: Retry, error: BaseException, *, failures: int, elapsed: fl
     is_used_up = left <= 0 or (retry.attempts is not None and failures >= retry.attempts)
     if is_used_up or _has(error, _error_types(retry.not_retried, "not_retried")):
         return None
-    doubled = rules.seconds(retry.backoff, "backoff") * 2.0 ** min(failures - 1, _MOST_DOUBLINGS)
+    doubled = rules.seconds(retry.backoff, "backoff") * 2.0 ** min(failures - 1, _MAX_DOUBLINGS)
     return min(doubled, rules.seconds(retry.max_backoff, "max_backoff"), left)
 
 

@@ -13,7 +13,7 @@ from barnabas.client.groups.member import Send
 from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 
-_MOST_REQUESTS, _IN_SECONDS = 20, 1.0
+_MAX_REQUESTS, _IN_SECONDS = 20, 1.0
 
 
 class Requester(Protocol):
@@ -42,7 +42,7 @@ class Requests:
     def __init__(self, coordinator: Coordinator, member: Requester) -> None:
         self._coordinator: Final = coordinator
         self._member: Final = member
-        self._sent: Final[deque[float]] = deque(maxlen=_MOST_REQUESTS)
+        self._sent: Final[deque[float]] = deque(maxlen=_MAX_REQUESTS)
         self._responses = 0
         self._is_joining = False
 
@@ -78,7 +78,7 @@ class Requests:
     async def _keep_pace(self) -> None:
         """Pause between requests, whatever the coordinator answers."""
         await trio.lowlevel.checkpoint_if_cancelled()
-        if len(self._sent) == _MOST_REQUESTS and (earliest := self._sent[0] + _IN_SECONDS) > trio.current_time():
+        if len(self._sent) == _MAX_REQUESTS and (earliest := self._sent[0] + _IN_SECONDS) > trio.current_time():
             await trio.sleep_until(earliest)
         self._sent.append(trio.current_time())
 

@@ -10,7 +10,7 @@ from typing import Final
 
 BACKOFF: Final = 0.1
 MAX_BACKOFF: Final = 10.0
-_MOST_DOUBLINGS: Final = 64
+_MAX_DOUBLINGS: Final = 64
 
 
 class Backoff:
@@ -25,5 +25,5 @@ class Backoff:
     def failed(self, delivery_count: int) -> float:
         """The seconds to pause. They double with the worker's failures, or with the record's if those are more."""
         self.failures += 1
-        doublings = min(max(self.failures, delivery_count) - 1, _MOST_DOUBLINGS)
+        doublings = min(max(self.failures, delivery_count) - 1, _MAX_DOUBLINGS)
         return min(self._first * 2.0**doublings, self._longest)

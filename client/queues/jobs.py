@@ -29,7 +29,7 @@ from barnabas.client.queues.leases import RELEASE, Key, ShareRecord
 from barnabas.client.queues.resending import LONGEST_HOLD
 
 DEFAULT_DELIVERY_LIMIT: Final = 5
-_MOST_HISTORIES: Final = 10_000
+_MAX_HISTORIES: Final = 10_000
 _TURN: Final = 0.01
 """After a retry has failed, new records come first for this long. Otherwise slow failures could keep all workers."""
 
@@ -153,7 +153,7 @@ class Jobs:
         history.failures += 1
         history.since, history.delivery_count = min(history.since, now), record.delivery_count
         self._histories[record._lease.key, record.offset] = history
-        if len(self._histories) > _MOST_HISTORIES:
+        if len(self._histories) > _MAX_HISTORIES:
             del self._histories[next(iter(self._histories))]
 
     def postpone(self, job: Job, pause: float, now: float) -> None:

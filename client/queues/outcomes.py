@@ -9,7 +9,7 @@ from typing import Final
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import Place
 
-_MOST_LISTED: Final = 10_000
+_MAX_LISTED: Final = 10_000
 
 
 class AcknowledgementFailed(ClientError):
@@ -38,8 +38,8 @@ class Failures:
 
     def add(self, place: Place, offsets: Collection[int], reason: ClientError) -> None:
         """These acknowledgements have failed."""
-        if self._count < _MOST_LISTED:
-            self._offsets.setdefault(place, []).extend(islice(offsets, _MOST_LISTED - self._count))
+        if self._count < _MAX_LISTED:
+            self._offsets.setdefault(place, []).extend(islice(offsets, _MAX_LISTED - self._count))
         self._count += len(offsets)
         self._reason = reason
 

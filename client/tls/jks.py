@@ -23,7 +23,7 @@ _DIGEST: Final = 20
 _SIGNED_WITH: Final = b"Mighty Aphrodite"
 _JKS_CIPHER: Final = "1.3.6.1.4.1.42.2.17.1.1"
 _JCEKS_CIPHER: Final = "1.3.6.1.4.1.42.2.19.1"
-_MOST_ROUNDS: Final = 5_000_000
+_MAX_ROUNDS: Final = 5_000_000
 """Java's limit."""
 
 
@@ -124,8 +124,8 @@ def _jceks_key(data: bytes, password: bytes, salt: bytes, rounds: int) -> bytes 
         from cryptography.hazmat.primitives.ciphers import Cipher, modes  # noqa: PLC0415 - the extra `security`
     except ModuleNotFoundError:
         raise BadStore("is a JCEKS store, and these need another package: pip install 'cryptography>=43'") from None
-    if rounds > _MOST_ROUNDS:
-        raise ValueError(f"a key is hashed more than {_MOST_ROUNDS} times")
+    if rounds > _MAX_ROUNDS:
+        raise ValueError(f"a key is hashed more than {_MAX_ROUNDS} times")
     secret = b""
     for half in (salt[3::-1] if salt[:4] == salt[4:] else salt[:4], salt[4:]):
         block = half

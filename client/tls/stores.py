@@ -19,7 +19,7 @@ from barnabas.client.tls.settings import TlsMistake, TlsSettings, is_pem
 Authorities: TypeAlias = tuple[Certificate, ...] | None
 """None: those of the system."""
 _Source: TypeAlias = Literal["ssl_cafile", "ssl_certfile", "ssl_keyfile"]
-_MOST_BYTES: Final = 64 * 1024 * 1024
+_MAX_BYTES: Final = 64 * 1024 * 1024
 """A hundred times the list of all public CAs. It keeps a wrong path, such as a log's, from filling the memory."""
 _LONGEST_PATH: Final = 200
 
@@ -151,8 +151,8 @@ def _open(source: str, password: str | None, key_password: str | None, *, with_k
 
 def _content(path: str) -> bytes:
     with Path(path).open("rb") as file:
-        content = file.read(_MOST_BYTES + 1)
-    if len(content) > _MOST_BYTES:
+        content = file.read(_MAX_BYTES + 1)
+    if len(content) > _MAX_BYTES:
         raise BadStore("is too large for a store of keys or certificates")
     return content
 

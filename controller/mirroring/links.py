@@ -22,7 +22,7 @@ from barnabas.replicated.runtime import Result
 
 _NAME: Final = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9._-]{0,99}")
 _SHORTEST_INTERVAL_MS: Final = 100
-_MOST_BYTES: Final = 512 * 1024
+_MAX_BYTES: Final = 512 * 1024
 """A link is one record, and must fit into a batch of the metadata log."""
 
 
@@ -106,8 +106,8 @@ def _changed(link: MirrorLinkRecord, request: AlterMirrorLinkRequest) -> MirrorL
 def _checked(state: ControllerState, link: MirrorLinkRecord) -> MirrorLinkRecord:
     patterns = (*link.topics, *link.excluded_topics, *link.groups)
     texts = (link.bootstrap_servers, *patterns, *(name + value for name, value in link.source))
-    if sum(len(text.encode()) + 8 for text in texts) > _MOST_BYTES:
-        raise _invalid(f"The link's patterns and certificates take more than {_MOST_BYTES} bytes.")
+    if sum(len(text.encode()) + 8 for text in texts) > _MAX_BYTES:
+        raise _invalid(f"The link's patterns and certificates take more than {_MAX_BYTES} bytes.")
     if not link.bootstrap_servers.strip():
         raise _invalid("A link needs the address of its source.")
     if link.source_cluster_id == state.config.cluster_id:

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.topics import PartitionImage, PartitionKey, TopicsImage
 
 BALANCED: Final = "no partition needs to move"
-MOST_RATE: Final = (1 << 63) - 1
+MAX_RATE: Final = (1 << 63) - 1
 _PORTION: Final = 100
 """The number of partitions that one plan moves."""
 
@@ -230,7 +230,7 @@ class Balancer:
             return self._wait(BALANCED)
         # A replica must be copied faster than records are written, or its move would never finish.
         written = sum(state.loads.of(partition)[1] for _, partition in moves)
-        rate = min(max(self._config.rate, 2 * written), MOST_RATE)
+        rate = min(max(self._config.rate, 2 * written), MAX_RATE)
         records = [begun(state, partition, move.after, rate) for move, partition in moves]
         self.waits_for = ""
         self.begun += len(moves)

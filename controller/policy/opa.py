@@ -23,7 +23,7 @@ _TOKEN: Final = "barnabas.policy.opa.token"
 _TIMEOUT: Final = "barnabas.policy.opa.timeout.ms"
 _TRUSTSTORE: Final = "barnabas.policy.opa.truststore.location"
 _PASSWORD: Final = "barnabas.policy.opa.truststore.password"
-_MOST_BYTES: Final = 1 << 20
+_MAX_BYTES: Final = 1 << 20
 _LONGEST_REASON: Final = 2000
 """In characters. A response has room for 32,767 bytes."""
 
@@ -69,7 +69,7 @@ class Opa:
         parts = self._parts
         port = parts.port or (443 if parts.scheme == "https" else 80)
         # Without this option, a built-in function that fails makes its rule undefined, which would allow the change.
-        request = Request("POST", f"{parts.path}?strict-builtin-errors=true", self._headers, document, _MOST_BYTES)
+        request = Request("POST", f"{parts.path}?strict-builtin-errors=true", self._headers, document, _MAX_BYTES)
         with trio.move_on_after(self._timeout):
             try:
                 with closing(await self._network.connect(parts.hostname or "", port)) as transport:

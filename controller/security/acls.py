@@ -25,7 +25,7 @@ from barnabas.protocol.messages.delete_acls import DeleteAclsRequest, DeleteAcls
 from barnabas.replicated.runtime import Result
 from barnabas.server.authorization.acl_requests import check_filter, filter_of
 
-_MOST_DELETED: Final = 10_000
+_MAX_DELETED: Final = 10_000
 """The limit for one request, as in Apache Kafka."""
 
 
@@ -69,8 +69,8 @@ def handle_delete_acls(
         found = [(acl_id, acl) for acl_id, acl in state.image.acls.by_id.items() if wanted.finds(acl)]
         deleted |= {acl_id: RemoveAccessControlEntryRecord(id=acl_id) for acl_id, _ in found}
         result.matching_acls = [*_matching(acl for _, acl in found)]
-    if len(deleted) > _MOST_DELETED:
-        text = f"Cannot remove more than {_MOST_DELETED} acls in a single delete operation."
+    if len(deleted) > _MAX_DELETED:
+        text = f"Cannot remove more than {_MAX_DELETED} acls in a single delete operation."
         raise WireError(ErrorCode.INVALID_REQUEST, text)
     return Result([*deleted.values()], response)
 

@@ -33,7 +33,7 @@ from barnabas.runtime.principal import ANONYMOUS, BROKER, Principal
 
 Decision: TypeAlias = Result[MetadataRecord, CreateDelegationTokenResponse]
 
-MOST_AT_ONCE: Final = 1000
+MAX_AT_ONCE: Final = 1000
 _USER: Final = "User"
 _LAST_MS: Final = 2**63 - 1
 _FIRST_VERSION_WITH_REQUESTER: Final = 3
@@ -117,7 +117,7 @@ def handle_expire_delegation_token(
 def expired_tokens(state: ControllerState, clock_ms: int) -> Iterator[MetadataRecord]:
     """Records that remove expired tokens."""
     ended = [token for token in state.image.users.tokens.values() if token.expiry_timestamp_ms < clock_ms]
-    for token in ended[:MOST_AT_ONCE]:
+    for token in ended[:MAX_AT_ONCE]:
         yield RemoveDelegationTokenRecord(token_id=token.token_id)
 
 

@@ -29,13 +29,13 @@ from barnabas.replicated.runtime import Result
 
 _MAX_LONG: Final = float(2**63 - 1)
 """Values arrive as doubles, which round this one up."""
-_MOST_OF_CLIENTS: Final = {
+_MAX_OF_CLIENTS: Final = {
     PRODUCER_BYTE_RATE: _MAX_LONG,
     CONSUMER_BYTE_RATE: _MAX_LONG,
     REQUEST_PERCENTAGE: math.inf,
     CONTROLLER_MUTATION_RATE: math.inf,
 }
-_MOST_OF_ADDRESSES: Final = {CONNECTION_CREATION_RATE: 2**31 - 1}
+_MAX_OF_ADDRESSES: Final = {CONNECTION_CREATION_RATE: 2**31 - 1}
 """The largest legal values by key. Keys with a finite maximum take only whole numbers."""
 _FRACTION: Final = 1e-6
 
@@ -100,7 +100,7 @@ def _largest_values(entity: Entity) -> Mapping[str, float]:
             raise _invalid(f"Empty {kind} not supported")
     names = dict(entity)
     if IP not in names:
-        return _MOST_OF_CLIENTS
+        return _MAX_OF_CLIENTS
     if len(names) > 1:
         raise _invalid("Invalid quota entity combination, IP entity should not be combined with User or ClientId")
     address = names[IP]
@@ -111,7 +111,7 @@ def _largest_values(entity: Entity) -> Mapping[str, float]:
             plain = ""
         if plain != address:
             raise _invalid(f"{address} is not a valid IP" + (f"; write {plain}" if plain else ""))
-    return _MOST_OF_ADDRESSES
+    return _MAX_OF_ADDRESSES
 
 
 def _check_value(key: str, value: float, most: Mapping[str, float]) -> None:

@@ -12,7 +12,7 @@ from typing import Final, TypeAlias
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.records import MetadataRecord, RemoveDelegationTokenRecord, RemoveUserScramCredentialRecord
-from barnabas.metadata.users import LEAST_ITERATIONS, MOST_ITERATIONS, SCRAM_MECHANISMS, credential_of
+from barnabas.metadata.users import LEAST_ITERATIONS, MAX_ITERATIONS, SCRAM_MECHANISMS, credential_of
 from barnabas.protocol.errors import ErrorCode, WireError, without_frames
 from barnabas.protocol.messages.alter_user_scram_credentials import (
     AlterUserScramCredentialsRequest,
@@ -82,7 +82,7 @@ def _decide(state: ControllerState, change: Deletion | Upsertion) -> MetadataRec
         return RemoveUserScramCredentialRecord(name=change.name, mechanism=change.mechanism)
     if change.iterations < LEAST_ITERATIONS:
         raise WireError(ErrorCode.UNACCEPTABLE_CREDENTIAL, "Too few iterations")
-    if change.iterations > MOST_ITERATIONS:
+    if change.iterations > MAX_ITERATIONS:
         raise WireError(ErrorCode.UNACCEPTABLE_CREDENTIAL, "Too many iterations")
     return credential_of(
         change.name, change.mechanism, bytes(change.salt), bytes(change.salted_password), change.iterations

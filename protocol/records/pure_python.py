@@ -32,7 +32,7 @@ HEADER_OVERHEAD: Final = 10
 """The most bytes that a header has besides its name and value."""
 
 _NO_TIMESTAMP: Final = -1
-_MOST_OFFENDERS: Final = 100
+_MAX_OFFENDERS: Final = 100
 _INT64: Final = 1 << 63
 _SEED: Final = 0x9747B28C
 _MULTIPLIER: Final = 0x5BD1E995
@@ -174,9 +174,9 @@ def check(
         max_timestamp, max_length = max(max_timestamp, timestamp), max(max_length, reader.length)
         in_order &= offset_delta == index
         if needs_keys and key is None:
-            if len(keyless) < _MOST_OFFENDERS:
+            if len(keyless) < _MAX_OFFENDERS:
                 keyless.append(index)
-        elif timestamp != _NO_TIMESTAMP and not earliest <= timestamp <= latest and len(untimely) < _MOST_OFFENDERS:
+        elif timestamp != _NO_TIMESTAMP and not earliest <= timestamp <= latest and len(untimely) < _MAX_OFFENDERS:
             untimely.append((index, timestamp))
     reader.need_end()
     return max_timestamp, max_length, in_order, keyless, untimely

@@ -49,7 +49,7 @@ pytestmark = [
 PAUSE_SECONDS = 0.8
 """Longer than the limits for slow requests."""
 LAGGING_RECORDS = 110_000
-MOST_CONNECTIONS = 50
+MAX_CONNECTIONS = 50
 DISK_BYTES = 64 * 1024 * 1024
 LENGTH_OF_BATCH = 8
 """Its place in the batch."""
@@ -280,7 +280,7 @@ def node(small_disk: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator
             barnabas.cluster.id=Hk3dhZ0TRvW2mbqUfvXAcg
             ssl.keystore.type=PEM
             ssl.keystore.location={directory}/node.pem
-            max.connections.per.ip={MOST_CONNECTIONS}
+            max.connections.per.ip={MAX_CONNECTIONS}
             barnabas.audit.log.file={directory}/audit.log
             log.cleaner.backoff.ms=200
             barnabas.remote.storage.url={(directory / "bucket").as_uri()}
@@ -306,7 +306,7 @@ def issue_certificate(directory: Path, days: int) -> None:
 def test_too_many_connections(node: Node) -> None:
     host, _, port = node.address.rpartition(":")
     with ExitStack() as connections, node.prometheus.raises("BarnabasConnectionsRefused"):
-        for _ in range(MOST_CONNECTIONS + 1):
+        for _ in range(MAX_CONNECTIONS + 1):
             connections.enter_context(socket.create_connection((host, int(port)), SETTLE_SECONDS))
 
 

@@ -10,7 +10,7 @@ from typing import Final
 
 _STILL_CURRENT: Final = 3.0
 """Seconds for which an answer counts as the present. An idle source answers more often than that."""
-_MOST_SAMPLES: Final = 32
+_MAX_SAMPLES: Final = 32
 
 
 class Lag:
@@ -32,7 +32,7 @@ class Lag:
         if source_end != self.source_end and self.source_end >= 0:
             self._samples.append((self.source_end, self.heard_at))
             self._pass(copied)
-            if len(self._samples) > _MOST_SAMPLES:
+            if len(self._samples) > _MAX_SAMPLES:
                 self._thin_out()
         self.source_end, self.heard_at = source_end, at
 

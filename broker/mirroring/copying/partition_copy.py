@@ -38,7 +38,7 @@ from barnabas.storage.segments.checked_batches import DamagedBatch
 
 log = get_logger("barnabas.broker.mirror")
 
-_MOST_UNREPLICATED: Final = 32 << 20
+_MAX_UNREPLICATED: Final = 32 << 20
 """Bytes by which the leader may be ahead of its followers. More would drive them out of the ISR."""
 _SHORTEST_REPORT_MS: Final = 150_000
 """The least time between two reports that a compacted copy is level. An old one can only cause a needless stop."""
@@ -126,7 +126,7 @@ class PartitionCopy:
 
     def is_ready(self, now: float) -> bool:
         """Whether it could take records now, if it `is_copying`."""
-        is_full = self._unreplicated_bytes > _MOST_UNREPLICATED
+        is_full = self._unreplicated_bytes > _MAX_UNREPLICATED
         is_held = self.partition.awaits_bucket or self.partition in self._manager.rewinds
         return not (is_full or now < self._rests_until or self.awaits_report or is_held)
 

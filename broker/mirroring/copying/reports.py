@@ -19,7 +19,7 @@ from barnabas.protocol.messages.alter_mirror_partitions import (
     AlterMirrorPartitionsResponse,
 )
 
-_MOST_IN_REQUEST: Final = 500
+_MAX_IN_REQUEST: Final = 500
 _RETRY_SECONDS: Final = 0.2
 
 
@@ -42,7 +42,7 @@ class Reports:
         while True:
             await self._more.wait()
             self._more = trio.Event()
-            copies = list(islice(self._due, _MOST_IN_REQUEST))
+            copies = list(islice(self._due, _MAX_IN_REQUEST))
             for copy in copies:
                 del self._due[copy]
             refused = await self._send([copy for copy in copies if copy.is_leading])

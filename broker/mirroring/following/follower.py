@@ -32,7 +32,7 @@ log = get_logger("barnabas.broker.mirror_follower")
 _TIMEOUT: Final = 15.0
 _LEADER_PATIENCE: Final = 2.0
 _SURVEY_SECONDS: Final = 60.0
-_MOST_PROBLEMS: Final = 50
+_MAX_PROBLEMS: Final = 50
 _LONGEST_PROBLEM: Final = 1000
 _FAILURES: Final = (ClientError, ConnectionLost, ControllerUnavailable, WireError)
 _Answer = SyncMirrorLinkResponse
@@ -138,7 +138,7 @@ class Follower:
                 dict.fromkeys(answer.problems),
                 key=lambda text: (text.startswith("setting "), text.startswith("topic ")),
             )
-            answer.problems = [text[:_LONGEST_PROBLEM] for text in worst_first[:_MOST_PROBLEMS]]
+            answer.problems = [text[:_LONGEST_PROBLEM] for text in worst_first[:_MAX_PROBLEMS]]
             if self._is_following:
                 self._note(answer.problems)
             return answer

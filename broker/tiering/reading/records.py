@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from barnabas.broker.tiering.remote_log import Served
     from barnabas.storage.remote.segments import Pages, RemoteSegment
 
-_MOST_RANGES_AHEAD: Final = 8
-_MOST_LOADS: Final = 16
+_MAX_RANGES_AHEAD: Final = 8
+_MAX_LOADS: Final = 16
 """The offsets of one partition that are loaded at one time. Further readers wait for their turn."""
 _MANY_WANTED: Final = 20_000
 """While all partitions together have so many, each gets only one."""
@@ -101,7 +101,7 @@ class RecordReader:
         wanted = self._wanted.get((part, offset))
         if wanted is None:
             loading = self._first_attempts.setdefault(part, [])
-            if len(loading) >= (_MOST_LOADS if len(self._wanted) < _MANY_WANTED else 1):
+            if len(loading) >= (_MAX_LOADS if len(self._wanted) < _MANY_WANTED else 1):
                 loading[0].waiters[wake] = None
                 return None
             wanted = self._wanted[part, offset] = _Wanted()
@@ -114,7 +114,7 @@ class RecordReader:
     async def _load(self, part: CachedPart, offset: int, wanted: _Wanted) -> None:
         before = part.download_at(offset - 1)
         if before is not None and before.reads and before.range.end == offset:
-            part.ranges_ahead = min(4 * part.ranges_ahead, _MOST_RANGES_AHEAD)
+            part.ranges_ahead = min(4 * part.ranges_ahead, _MAX_RANGES_AHEAD)
             self._spawn(self._read_ahead, part, offset)
         pause = _FIRST_PAUSE
         while wanted.waiters:

@@ -43,7 +43,7 @@ _NATURAL: Final[Mapping[str, Any]] = {
 _ARRIVING: Final = {"int": int, "float": float, "enum": str, "fixed": bytes}
 """For the types that the table of scalars lacks."""
 _DATE: Final = BY_AVRO_NAME["date"]
-_MOST_TOLD: Final = 100
+_MAX_TOLD: Final = 100
 _BRANCH_KEY: Final = "-type"
 """In fastavro, this key of a dict names its record."""
 
@@ -126,7 +126,7 @@ class Checks:
                     raise (error if name in value else Misfit("it is missing, and has no default")).inside(
                         name
                     ) from None
-            if not names.issuperset(value) and len(told) < _MOST_TOLD and (left := value.keys() - names - told):
+            if not names.issuperset(value) and len(told) < _MAX_TOLD and (left := value.keys() - names - told):
                 told.update(left)
                 logging.getLogger("barnabas.client").warning("the schema %s leaves out %.200s", type.name, left)
             return found

@@ -21,7 +21,7 @@ from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.producer.producer import Producer, SupervisedProducer
 from barnabas.client.producer.transactions import TransactionAborted
 from barnabas.delays.progress import Progress
-from barnabas.delays.schedule import MOST_RECORDS, Schedule, offset_of
+from barnabas.delays.schedule import MAX_RECORDS, Schedule, offset_of
 from barnabas.delays.waiting_log import LogChanged, Stored, WaitingLog
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.logging import get_logger
@@ -136,7 +136,7 @@ class Forwarding:
             tracing=False,
         ) as producer:
             while True:
-                if 0 < await self._transact(producer) < MOST_RECORDS:
+                if 0 < await self._transact(producer) < MAX_RECORDS:
                     await trio.sleep(_BETWEEN_TRANSACTIONS)
                 self._succeeded()
                 await self._wait_until_due()

@@ -30,7 +30,7 @@ from barnabas.delays.waiting_log import WaitingLog
 
 PROGRESS_GROUP: Final = PREFIX + "progress"
 COMMIT_INTERVAL: Final = 10.0
-_MOST_OFFSETS: Final = 100_000
+_MAX_OFFSETS: Final = 100_000
 _LONGEST_TROUBLE: Final = 300
 
 
@@ -122,7 +122,7 @@ def _commit_in(committed: OffsetAndMetadata | None) -> _Commit:
 async def _check_rest(waiting: WaitingLog, offset: int) -> tuple[float, int]:
     """The earliest time of a record from this offset on. Or else the number of offsets, if they are too many."""
     schedule, end = Schedule(max(offset, await waiting.offset("earliest"))), await waiting.offset("latest")
-    if end - schedule.position > _MOST_OFFSETS:
+    if end - schedule.position > _MAX_OFFSETS:
         return math.inf, end - schedule.position
     while schedule.position < end:
         await waiting.replay_next(schedule)

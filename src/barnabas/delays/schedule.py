@@ -28,9 +28,9 @@ from barnabas.client.delays.records import Header, schedule_of
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, end_txn_marker
 
 RETRY_MS: Final = 60_000
-MOST_RECORDS: Final = 1000
+MAX_RECORDS: Final = 1000
 """In one transaction."""
-_MOST_KIB: Final = 4096
+_MAX_KIB: Final = 4096
 _SIZE_BITS: Final = 16
 _PLACE_BITS: Final = 64 + _SIZE_BITS
 _CHUNK: Final = 1024
@@ -191,9 +191,9 @@ class Schedule:
         """The entries for the next transaction. Each stays until `forwarded` or `failed` gets it."""
         self._is_turn_of_failed = not self._is_turn_of_failed
         due: list[int] = []
-        room = _MOST_KIB
+        room = _MAX_KIB
         for entry in self._entries:
-            if due_of(entry) > now or len(due) == MOST_RECORDS or room <= 0:
+            if due_of(entry) > now or len(due) == MAX_RECORDS or room <= 0:
                 break
             due.append(entry)
             room -= entry & (1 << _SIZE_BITS) - 1

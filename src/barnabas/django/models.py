@@ -17,7 +17,7 @@ from django.utils import timezone
 
 from barnabas.django.jobs import Job, find_task, for_django
 
-_MOST_ERRORS: Final = 100
+_MAX_ERRORS: Final = 100
 _ENDS: Final = (TaskResultStatus.SUCCESSFUL, TaskResultStatus.FAILED)
 _Field = Any
 """Django has no types, and an instance has values in place of its fields."""
@@ -73,7 +73,7 @@ class StoredResult(models.Model):
 
     def add_error(self, kind: type[BaseException], traceback: str) -> None:
         error = {"exception_class_path": f"{kind.__module__}.{kind.__qualname__}", "traceback": traceback}
-        self.errors = json.dumps([*json.loads(self.errors), error][-_MOST_ERRORS:])
+        self.errors = json.dumps([*json.loads(self.errors), error][-_MAX_ERRORS:])
 
     def as_result(self, backend: str) -> TaskResult:
         """Raises UnknownTask."""

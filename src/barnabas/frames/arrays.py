@@ -17,7 +17,7 @@ from pyarrow import types
 from barnabas.schemas import decimals
 from barnabas.schemas.times import DAY, MICRO, MILLI, NANO, SECOND, Interval, Temporal
 
-MOST_DIGITS: Final = 38
+MAX_DIGITS: Final = 38
 """Of a decimal. DuckDB and Polars take no more."""
 UNITS: Final = {"s": SECOND, "ms": MILLI, "us": MICRO, "ns": NANO}
 JSON: Final = msgspec.json.Encoder(decimal_format="number")
@@ -68,7 +68,7 @@ def merged(one: pa.DataType, other: pa.DataType) -> pa.DataType:
     if both(types.is_decimal):
         scale = max(one.scale, other.scale)
         digits = max(one.precision - one.scale, other.precision - other.scale) + scale
-        return pa.decimal128(min(digits, MOST_DIGITS), scale)
+        return pa.decimal128(min(digits, MAX_DIGITS), scale)
     if both(types.is_temporal) and time_of(one)[0] == time_of(other)[0]:
         return min(one, other, key=lambda each: time_of(each)[1])
     return pa.binary() if {one, other} == {pa.binary(), pa.string()} else pa.string()

@@ -15,7 +15,7 @@ from barnabas.frames.errors import RecordsGone
 from barnabas.frames.selection import Extent, Spans
 from barnabas.protocol.errors import ErrorCode
 
-MOST_RECORDS: Final = 20_000
+MAX_RECORDS: Final = 20_000
 _AGAIN: Final = "scan the topic again"
 
 
@@ -55,7 +55,7 @@ class Pass:
             if span
         }
         self._left: Final = {} if most is None else dict.fromkeys(self._positions, most)
-        self._most: Final = min(most or MOST_RECORDS, MOST_RECORDS)
+        self._most: Final = min(most or MAX_RECORDS, MAX_RECORDS)
 
     @property
     def offsets_left(self) -> int:

@@ -60,7 +60,7 @@ _PROPERTIES: Final = {
     "javaJavaIdentifierPart": r"\p{L}\p{Nl}\p{Sc}\p{Pc}\p{Nd}\p{Mc}\p{Mn}",
 }
 """Java's own properties, as the contents of a set."""
-_MOST_ITEMS: Final = 20_000
+_MAX_ITEMS: Final = 20_000
 """`regex` writes out what must be repeated, so `(a{9999}){9999}` would take all memory."""
 
 
@@ -134,7 +134,7 @@ class _Translator:
                 if self._folds and token != _LINE_BREAK:
                     token = f"(?i:{token})" if self._flags >= {"i", "u"} else f"(?-i:{token})"
             parts.append(token)
-        if size > _MOST_ITEMS and not self._for_re:
+        if size > _MAX_ITEMS and not self._for_re:
             raise ValueError("it repeats too much")
         return "".join(parts)
 

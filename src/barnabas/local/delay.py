@@ -11,7 +11,7 @@ from barnabas.local.probe import ask
 from barnabas.local.processes import Node
 
 LOOK_SECONDS: Final = 10.0
-_MOST_BYTES: Final = 1 << 20
+_MAX_BYTES: Final = 1 << 20
 _ERRORS: Final = ("error", "critical")
 _LEFT_OUT: Final = ("advice", "event", "level", "node", "time", "peer", "listener", "request", "exception")
 """Fields that differ from node to node, and those that are shown in another way."""
@@ -65,7 +65,7 @@ def _errors(node: Node) -> Iterator[str]:
     try:
         with node.spec.log_file.open("rb") as log:
             log.seek(node.log_start)
-            lines = log.read(_MOST_BYTES).splitlines()
+            lines = log.read(_MAX_BYTES).splitlines()
     except OSError:
         return
     for line in lines:

@@ -23,7 +23,7 @@ from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.protocol.messages.create_delegation_token import CreateDelegationTokenResponse
 
 MOST: Final = 1000
-MOST_BYTES: Final = 1 << 20
+MAX_BYTES: Final = 1 << 20
 """The limit for all answers together. The last one is always kept."""
 TOKEN_WITHOUT_PASSWORD: Final = -ApiKey.CREATE_DELEGATION_TOKEN
 """The `api_key` of such an answer. A controller of an older release does not recognise it, and creates a second token.
@@ -59,7 +59,7 @@ class AnsweredImage(msgspec.Struct, frozen=True):
         request = without_password(request)
         size, first = self.size + len(request.answer), 0
         for first, oldest in enumerate(self.requests):
-            if len(self.requests) - first < MOST and size <= MOST_BYTES:
+            if len(self.requests) - first < MOST and size <= MAX_BYTES:
                 break
             size -= len(oldest.answer)
         else:

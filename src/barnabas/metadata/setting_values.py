@@ -18,7 +18,7 @@ Value: TypeAlias = bool | int | float | str | list[str]
 
 _BITS: Final = {"SHORT": 16, "INT": 32, "LONG": 64}
 _INTEGER: Final = re.compile(r"[+-]?0*([0-9]+)")
-_MOST_DIGITS: Final = 19
+_MAX_DIGITS: Final = 19
 """As many as 2^63 has. Python refuses to read numbers with thousands of digits."""
 _DOUBLE: Final = re.compile(r"([+-]?)(?:(inf|infinity)|((?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:e[+-]?[0-9]+)?)[df]?)", re.I)
 _RANGE: Final = re.compile(r"^\[(-?[\d.]+),\.\.\.(?:,(-?[\d.]+))?\](?: or (-?\d+))?$")
@@ -118,7 +118,7 @@ def _integer(kind: str, text: str) -> int:
     digits = _INTEGER.fullmatch(text)
     if digits is None:
         raise InvalidValue(text, reason, f"{text!r} is not a whole number")
-    if len(digits[1]) > _MOST_DIGITS or not -(1 << bits - 1) <= int(text) < 1 << bits - 1:
+    if len(digits[1]) > _MAX_DIGITS or not -(1 << bits - 1) <= int(text) < 1 << bits - 1:
         raise InvalidValue(text, reason, f"{text} does not fit into {bits} bits")
     return int(text)
 

@@ -33,7 +33,7 @@ SCRAM_MECHANISMS: Final = {1: "SCRAM-SHA-256", 2: "SCRAM-SHA-512"}
 
 
 LEAST_ITERATIONS: Final = 4096
-MOST_ITERATIONS: Final = 16384
+MAX_ITERATIONS: Final = 16384
 SALT_BYTES: Final = 24
 OLD_SALT_BYTES: Final = 16
 """The size of the salts that older releases gave to first users. Some of those were a hash of the password."""

@@ -15,7 +15,7 @@ SHORTAGES: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.E
 """OS errors that are not caused by the file or the peer: a resource has run out, and may be available later."""
 
 _RESERVE_SHARE: Final = 4
-_MOST_RESERVED: Final = 1_000
+_MAX_RESERVED: Final = 1_000
 
 
 def raise_limit() -> tuple[int, int]:
@@ -33,4 +33,4 @@ def most_for_connections() -> int:
     The system gives out the lowest free number, so a number shows how many are in use.
     """
     limit = system.open_files_limit()
-    return limit - min(limit // _RESERVE_SHARE, _MOST_RESERVED)
+    return limit - min(limit // _RESERVE_SHARE, _MAX_RESERVED)

@@ -20,7 +20,7 @@ import trio
 T = TypeVar("T")
 
 _SECONDS: Final = 0.005
-_MOST_STEPS: Final = 256
+_MAX_STEPS: Final = 256
 """This ends a portion under a simulated clock too, which stands still while a task runs."""
 
 
@@ -34,7 +34,7 @@ class Portion:
         self._begin()
 
     def _begin(self) -> None:
-        self._ends_at, self._steps_left = self._clock() + _SECONDS, _MOST_STEPS
+        self._ends_at, self._steps_left = self._clock() + _SECONDS, _MAX_STEPS
 
     def is_over(self) -> bool:
         """Call it once for each step."""

@@ -15,7 +15,7 @@ from barnabas.raft.messages import Request
 from barnabas.raft.ready import Message
 from barnabas.raft.voters import VoterEndpoint
 
-_MOST_DOUBLINGS = 3
+_MAX_DOUBLINGS = 3
 
 
 class _Destination(msgspec.Struct):
@@ -61,7 +61,7 @@ class Requests(msgspec.Struct):
     def back_off(self, to: VoterEndpoint, now: float) -> None:
         """Pauses requests to the destination, because it gave no usable answer."""
         destination = self._destinations.setdefault(to, _Destination())
-        destination.not_before = now + self.retry_backoff * 2 ** min(destination.failures, _MOST_DOUBLINGS)
+        destination.not_before = now + self.retry_backoff * 2 ** min(destination.failures, _MAX_DOUBLINGS)
         destination.failures += 1
 
     def reset(self) -> None:

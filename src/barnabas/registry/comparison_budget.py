@@ -18,7 +18,7 @@ from typing import Final
 from barnabas.registry.pattern_search import NeedsBacktracking, PatternSearch
 from barnabas.schemas.json.patterns import compiled
 
-MOST_STEPS: Final = 200_000
+MAX_STEPS: Final = 200_000
 """About a second."""
 _FEW_STEPS: Final = 2000
 _only_few: Final[ContextVar[bool]] = ContextVar("only_few", default=False)
@@ -53,7 +53,7 @@ class Work:
     """Counts the steps of one comparison."""
 
     def __init__(self, most: int | None = None) -> None:
-        most = MOST_STEPS if most is None else most
+        most = MAX_STEPS if most is None else most
         self._ends_early = _only_few.get() and most > _FEW_STEPS
         self._left = _FEW_STEPS if self._ends_early else most
 

@@ -29,7 +29,7 @@ LEVELS: Final = (
     "FULL",
     "FULL_TRANSITIVE",
 )
-_MOST_SHOWN: Final = 10 * 1024
+_MAX_SHOWN: Final = 10 * 1024
 """The most characters of an earlier schema that a message shows."""
 _OTHER_TYPE: Final = "Incompatible because of different schema type"
 
@@ -71,7 +71,7 @@ def incompatibilities(level: str, new: Parsed, earlier: Sequence[Earlier]) -> li
         characters = len(new.schema.text) + len(old.schema.text)
         if reasons := result_of((level, new, old), characters, partial(_between, level, new, old)):
             text = old.schema.text
-            shown = f"'{text}'" if len(text) <= _MOST_SHOWN else f"<truncated> '{text[:_MOST_SHOWN]}...'"
+            shown = f"'{text}'" if len(text) <= _MAX_SHOWN else f"<truncated> '{text[:_MAX_SHOWN]}...'"
             about = [f"{{oldSchemaVersion: {version}}}", f"{{oldSchema: {shown}}}"]
             return [*reasons, *about, f"{{validateFields: 'false', compatibility: '{level}'}}"]
     return []

@@ -12,10 +12,10 @@ from uuid import UUID
 from barnabas.registry.contracts import is_metadata, is_rule_set
 from barnabas.registry.records import Schema
 
-_MOST_KEPT: Final = 10_000
+_MAX_KEPT: Final = 10_000
 
 
-@lru_cache(_MOST_KEPT)
+@lru_cache(_MAX_KEPT)
 def guid(schema: Schema) -> str:
     digest = hashlib.md5(schema.text.encode("utf-8", "replace"), usedforsecurity=False)
     for reference in schema.references:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from decimal import MAX_EMAX, MIN_EMIN, Context, Decimal, Inexact, InvalidOperation
 from typing import Final
 
-_MOST_DIGITS: Final = 150_000
+_MAX_DIGITS: Final = 150_000
 """More than PostgreSQL's numeric has. Without a limit, the text `1e999999999` would fill the memory."""
-_MOST_BYTES: Final = int(_MOST_DIGITS * 0.415)
-_EXACT: Final = Context(prec=_MOST_DIGITS, Emax=MAX_EMAX, Emin=MIN_EMIN, traps=[Inexact, InvalidOperation])
+_MAX_BYTES: Final = int(_MAX_DIGITS * 0.415)
+_EXACT: Final = Context(prec=_MAX_DIGITS, Emax=MAX_EMAX, Emin=MIN_EMIN, traps=[Inexact, InvalidOperation])
 
 
 def unscaled(value: Decimal, scale: int) -> int:
@@ -16,8 +16,8 @@ def unscaled(value: Decimal, scale: int) -> int:
     if not isinstance(value, Decimal) or not value.is_finite():
         kind = value if isinstance(value, Decimal) else type(value).__name__
         raise ValueError(f"a decimal must be a finite Decimal, not {kind}")
-    if value.adjusted() + scale >= _MOST_DIGITS:
-        raise ValueError(f"a decimal may have {_MOST_DIGITS} digits at most")
+    if value.adjusted() + scale >= _MAX_DIGITS:
+        raise ValueError(f"a decimal may have {_MAX_DIGITS} digits at most")
     try:
         return int(_EXACT.to_integral_exact(_EXACT.scaleb(value, scale)))
     except ArithmeticError:
@@ -26,7 +26,7 @@ def unscaled(value: Decimal, scale: int) -> int:
 
 def to_text(value: Decimal) -> str:
     """As a database prints it, without an exponent."""
-    return f"{value:f}" if abs(value.adjusted()) < _MOST_DIGITS else str(value)
+    return f"{value:f}" if abs(value.adjusted()) < _MAX_DIGITS else str(value)
 
 
 def to_bytes(value: Decimal, scale: int) -> bytes:
@@ -35,7 +35,7 @@ def to_bytes(value: Decimal, scale: int) -> bytes:
 
 
 def from_bytes(data: bytes, scale: int) -> Decimal:
-    if not 0 < len(data) <= _MOST_BYTES:
+    if not 0 < len(data) <= _MAX_BYTES:
         raise ValueError(f"a decimal cannot have {len(data)} bytes")
     try:
         return _EXACT.scaleb(int.from_bytes(data, signed=True), -scale)

@@ -9,7 +9,7 @@ from typing import Any, Final
 from barnabas.schemas.logical import Logical
 
 DEEPEST: Final = 100
-MOST_PARTS: Final = 100_000
+MAX_PARTS: Final = 100_000
 """A short schema can stand for billions, if each of its types uses the one before it twice."""
 PROTOBUF_TAG: Final = "io.confluent.connect.protobuf.Tag"
 """On the text of an instant. It tells a sink that older records had a nameless string there."""
@@ -67,5 +67,5 @@ class Budget:
         self._parts += 1
         if depth > DEEPEST:
             raise ValueError(f"it is nested more than {DEEPEST} levels deep")
-        if self._parts > MOST_PARTS:
-            raise ValueError(f"it has more than {MOST_PARTS:,} parts")
+        if self._parts > MAX_PARTS:
+            raise ValueError(f"it has more than {MAX_PARTS:,} parts")

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 Action: TypeAlias = tuple[AclOperation, AclResource, str]
 """An operation on a resource, by type and name."""
 
-_MOST_REMEMBERED: Final = 10_000
+_MAX_REMEMBERED: Final = 10_000
 
 
 class Rights(msgspec.Struct, frozen=True):
@@ -62,7 +62,7 @@ class Subject:
         if image.offset != self._offset or image.acls is not self._acls:
             self._forget(image)
         allowed = self._topics.get(operation)
-        if allowed is None or len(allowed) >= _MOST_REMEMBERED:
+        if allowed is None or len(allowed) >= _MAX_REMEMBERED:
             allowed = self._topics[operation] = set()
         return allowed
 
@@ -81,7 +81,7 @@ class Subject:
             self._forget(image)
         allowed = self._remembered.get(action)
         if allowed is None:
-            if len(self._remembered) >= _MOST_REMEMBERED:
+            if len(self._remembered) >= _MAX_REMEMBERED:
                 self._remembered.clear()
             decision = self.rights.authorizer.decide(acls, self.name, self.host, *action)
             allowed = self._remembered[action] = decision.allowed

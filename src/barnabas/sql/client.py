@@ -25,7 +25,7 @@ Entity = dict[str, Any]
 DEFAULT_URL: Final = "http://127.0.0.1:8088"
 _KSQL: Final = "application/vnd.ksql.v1+json"
 _DELIMITED: Final = "application/vnd.ksqlapi.delimited.v1"
-_MOST_BYTES: Final = 256 * 1024 * 1024
+_MAX_BYTES: Final = 256 * 1024 * 1024
 """Of an answer, or of one row."""
 _SCHEMA_PARTS: Final = re.compile(r"`(?:[^`]|``)*`|[^`]")
 _COLUMN: Final = re.compile(r"\s*`((?:[^`]|``)*)` (.*?)(?: KEY)?", re.DOTALL)
@@ -143,7 +143,7 @@ class SqlClient(ServiceClient):
     @asynccontextmanager
     async def _post(self, path: str, body: object, accept: str) -> AsyncIterator[Download]:
         headers = [("Content-Type", _KSQL), *self._api.headers, ("Accept", accept)]
-        request = Request("POST", self._api.path + path, headers, json.dumps(body).encode(), _MOST_BYTES)
+        request = Request("POST", self._api.path + path, headers, json.dumps(body).encode(), _MAX_BYTES)
         with self._explained(), trio.fail_after(self._timeout):
             transport = await self._api.connect()
         with closing(transport):
@@ -204,8 +204,8 @@ class _Rows:
                     self._take(line)
                 self._begun.clear()
             self._begun.extend(rest)
-            if len(self._begun) > _MOST_BYTES:
-                raise OSError(f"a row is longer than {_MOST_BYTES} bytes")
+            if len(self._begun) > _MAX_BYTES:
+                raise OSError(f"a row is longer than {_MAX_BYTES} bytes")
 
     def _take(self, text: bytes) -> None:
         if self._is_print and text.startswith(b'{"@type"'):

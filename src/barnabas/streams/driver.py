@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 End = TypeVar("End", Source, Sink, Routing)
 
-_MOST_HOPS: Final = 1000
+_MAX_HOPS: Final = 1000
 """The topics that one record may pass through. A test would never end if its application has an endless loop."""
 
 
@@ -209,7 +209,7 @@ class TestDriver:
             topic = min(self._queues, key=lambda topic: self._queues[topic][0][1].timestamps[0])
             queue = self._queues.pop(topic)
             self._hops, record = queue.popleft()
-            if self._hops > _MOST_HOPS:
+            if self._hops > _MAX_HOPS:
                 raise StreamsError(f"records return to {topic} without end: the application reads what it writes")
             if queue:
                 self._queues[topic] = queue

@@ -17,7 +17,7 @@ from tests.support.streams.reports import busy_instance, publish, shop
 
 
 def test_failed_and_silent_applications_and_a_group_beyond_the_end(kafka, monkeypatch):
-    monkeypatch.setattr("barnabas.console.overview.area._MOST_FINDINGS", 1000)
+    monkeypatch.setattr("barnabas.console.overview.area._MAX_FINDINGS", 1000)
     broken, vanished = shop("broken"), shop("vanished")
     publish(kafka, broken, busy_instance(broken, state="failed", error="cannot parse zebra"))
     publish(kafka, vanished, replace(busy_instance(vanished), reported_at=1.0))
@@ -49,7 +49,7 @@ def test_a_failed_connector_and_query_are_named_without_their_errors(kafka, monk
         return SimpleNamespace(status=200, headers=[], body=json.dumps(answers.get(path, {})).encode())
 
     monkeypatch.setattr(services._Visit, "ask", ask)
-    monkeypatch.setattr("barnabas.console.overview.area._MOST_FINDINGS", 1000)
+    monkeypatch.setattr("barnabas.console.overview.area._MAX_FINDINGS", 1000)
     unused = f"http://{kafka.bootstrap}"
     with running_console(kafka.bootstrap, connect=unused, sql=unused) as url, Browser(url) as console:
         page = console.until("/", "the connector failed")

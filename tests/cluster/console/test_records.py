@@ -124,7 +124,7 @@ def test_reading_leaves_no_trace_in_the_cluster(console, kafka, orders):
 
 
 def test_a_topic_with_too_many_partitions_shows_the_first(console, orders, monkeypatch):
-    monkeypatch.setattr(view, "MOST_PARTITIONS", 2)
+    monkeypatch.setattr(view, "MAX_PARTITIONS", 2)
     first = console.get(orders, text="n")
     assert "the first 2 of 3 partitions" in first.text
     assert "text=n" in link(first, "2-2")

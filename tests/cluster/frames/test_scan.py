@@ -58,7 +58,7 @@ def test_each_library_gets_the_same_records_each_time(kafka, topic):
 
 
 def test_duckdbs_threads_get_each_record_once(kafka, topic, monkeypatch):
-    monkeypatch.setattr(fetching, "MOST_RECORDS", 200)
+    monkeypatch.setattr(fetching, "MAX_RECORDS", 200)
     for partition in range(2):
         send(kafka, topic, [b'{"n":1}'] * 3000, partition)
     with duckdb.connect(config={"threads": 4}) as database:

@@ -22,12 +22,12 @@ from tests.support.workloads.producer import SETTLE_SECONDS, create_topic, event
 
 pytestmark = pytest.mark.cluster
 
-MOST_BYTES = 10_000
+MAX_BYTES = 10_000
 
 
 @pytest.fixture(scope="module")
 def running() -> Iterator[Cluster]:
-    with cluster(overrides={"telemetry.max.bytes": str(MOST_BYTES)}) as started:
+    with cluster(overrides={"telemetry.max.bytes": str(MAX_BYTES)}) as started:
         subscribe(
             started,
             "producers",
@@ -80,9 +80,9 @@ def test_pushes_that_cannot_be_read(running: Cluster) -> None:
     with Wire(running.brokers[0].listener) as wire:
         assert push(wire, b"\x0a\x05") == ErrorCode.INVALID_RECORD
         assert push(wire, b"nonsense", Compression.ZSTD) == ErrorCode.INVALID_RECORD
-        assert push(wire, bytes(MOST_BYTES + 1)) == ErrorCode.TELEMETRY_TOO_LARGE
+        assert push(wire, bytes(MAX_BYTES + 1)) == ErrorCode.TELEMETRY_TOO_LARGE
         for codec in Compression:
             if codec is not Compression.NONE:
-                large = bytes(compress(codec, bytes(10 * MOST_BYTES)))
+                large = bytes(compress(codec, bytes(10 * MAX_BYTES)))
                 assert push(wire, large, codec) == ErrorCode.TELEMETRY_TOO_LARGE
             assert push(wire, bytes(compress(codec, b"")), codec) == ErrorCode.NONE

@@ -186,7 +186,7 @@ def test_a_purge_does_not_hide_a_recent_late_row(db):
 
 @pytest.mark.parametrize("config", [{}, BY_NUMBER])
 def test_ordinary_changes_of_a_large_table_are_not_late(db, config, monkeypatch):
-    monkeypatch.setattr(census, "MOST_ROWS", 2)
+    monkeypatch.setattr(census, "MAX_ROWS", 2)
     with source(db, config) as driver:
         for n in range(1, 9):
             db.sql(f"INSERT INTO t VALUES ({n}, '2025-01-0{n} 00:00:0{n}')")

@@ -31,7 +31,7 @@ _HINTS: Final = (".index", ".timeindex", ".txnindex", ".snapshot", "/leader-epoc
 _MAY_ROT: Final = (".txnindex", "/leader-epoch-checkpoint", RECOVERY_POINTS, HIGH_WATERMARKS)
 """A broker refuses start offsets that have changed. The other hints rot while it runs."""
 _METADATA: Final = "__cluster_metadata-0/"
-_MOST_FILES: Final = 5
+_MAX_FILES: Final = 5
 _COUNT: Final = "files lost, cut or of long ago"
 
 
@@ -85,7 +85,7 @@ async def spoil_indexes(nemesis: Nemesis) -> None:
         return
     async with down(nemesis, node) as is_down:
         there = [found for found in _files(node) if is_down and _METADATA not in found.path and _is_hint(found)]
-        for found in nemesis.rng.sample(there, min(len(there), nemesis.rng.randint(1, _MOST_FILES))):
+        for found in nemesis.rng.sample(there, min(len(there), nemesis.rng.randint(1, _MAX_FILES))):
             _spoil(nemesis, node, found)
 
 

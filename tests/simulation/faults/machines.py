@@ -11,7 +11,7 @@ from tests.simulation.world.cluster import Node
 
 _HOUR_MS: Final = 3_600_000
 _LONGEST_PAUSE: Final = 30.0
-_MOST_CHANGES: Final = 20
+_MAX_CHANGES: Final = 20
 
 
 async def crash_process(nemesis: Nemesis) -> None:
@@ -43,7 +43,7 @@ async def _die_within(nemesis: Nemesis, node: Node, amid: str = "") -> None:
     if power and node.is_broker and not nemesis.plan.synced:
         nemesis.weak = node  # from now on: meanwhile nobody else may die, who could be needed then
     try:
-        changes = rng.randint(0, _MOST_CHANGES)
+        changes = rng.randint(0, _MAX_CHANGES)
         nemesis.note(f"{node} dies after {changes} changes of its disks{' with ' * bool(amid)}{amid}")
         node.die_after(changes, amid)
         try:

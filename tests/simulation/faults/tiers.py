@@ -16,7 +16,7 @@ DELETING: Final = (local_retention._sync.__code__, local_retention.delete_expire
 SKIPPING: Final = (PartitionLog._empty_files.__code__, PartitionLog._write_remote_state.__code__)
 NOTING: Final = (DeletedTopics.add.__code__,)
 
-_MOST_CHANGES: Final = 30
+_MAX_CHANGES: Final = 30
 _PATIENCE: Final = 3.0
 _AWAY: Final = 3.0
 """Seconds in which leaders delete the segments that a follower needs next."""
@@ -35,7 +35,7 @@ async def _crash_within(name, functions, nemesis: Nemesis, *, is_behind=False) -
     try:
         if is_behind:
             await _fall_behind(nemesis, node, wipes)
-        changes = rng.randint(0, _MOST_CHANGES)
+        changes = rng.randint(0, _MAX_CHANGES)
         nemesis.note(f"{node} dies {changes} changes after it begins {name}")
         node.die_after(changes, since=functions)
         try:

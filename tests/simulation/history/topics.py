@@ -21,7 +21,7 @@ from enum import Enum
 from typing import Final, NamedTuple
 
 NEVER: Final = float("inf")
-_MOST_STEPS: Final = 200_000
+_MAX_STEPS: Final = 200_000
 
 
 class Kind(Enum):
@@ -161,7 +161,7 @@ class Search:
                 order.pop()
             else:
                 return False
-            if len(self._tried) > _MOST_STEPS:
+            if len(self._tried) > _MAX_STEPS:
                 self.is_undecided = True
                 return True
         return True

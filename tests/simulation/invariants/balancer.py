@@ -22,7 +22,7 @@ from tests.simulation.history.operations import History
 from tests.simulation.workloads.balancer import PAUSE, BalancerLoad
 from tests.simulation.world.cluster import Violation
 
-_MOST_MOVES: Final = 4
+_MAX_MOVES: Final = 4
 """Of each partition, on average, while nothing changes but what is written."""
 _LONGEST_SESSION: Final = 9.0
 
@@ -54,7 +54,7 @@ class BalancerInvariants:
             return
         what = f"the balancer began to move {begun[0]}"
         self._begun += len(begun)
-        if self._begun > _MOST_MOVES * count:
+        if self._begun > _MAX_MOVES * count:
             raise Violation(f"{what}, after {self._begun} moves of {count} partitions")
         if len(begun) > self._load.at_once:
             raise Violation(f"{what} and {len(begun) - 1} more, though only {self._load.at_once} may move together")

@@ -37,7 +37,7 @@ from tests.simulation.world.cluster import Cluster, Node, Violation
 from tests.simulation.world.pauses import HOST
 
 LOOK_SECONDS: Final = 0.05
-MOST_SECONDS: Final = 0.4
+MAX_SECONDS: Final = 0.4
 _LOOKS_AT_CHANGES: Final = 10
 """Between two at everything."""
 _LOOKS_AT_FILES: Final = 40
@@ -97,7 +97,7 @@ class Invariants(trio.abc.Instrument):
 
         Where less happens in a second, `pace` makes the looks rarer by as much, down to five in two seconds.
         """
-        seconds = min(LOOK_SECONDS * pace, MOST_SECONDS)
+        seconds = min(LOOK_SECONDS * pace, MAX_SECONDS)
         trio.lowlevel.add_instrument(self)
         try:
             with (

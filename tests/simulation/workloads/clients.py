@@ -71,7 +71,7 @@ _LONG_RUNS_PAUSE: Final = 0.3
 _FETCH_WAIT: Final = 0.5
 _LONGEST_FETCH_WAIT: Final = 4.0
 _POLL_SECONDS: Final = 0.1
-_TOO_LARGE: Final = {"max.message.bytes": str(workload_records.MOST_BYTES)}
+_TOO_LARGE: Final = {"max.message.bytes": str(workload_records.MAX_BYTES)}
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,7 +24,7 @@ from tests.simulation.world.cluster import START_MS, Violation
 if TYPE_CHECKING:
     from tests.simulation.workloads.clients import Workload
 
-MOST_BYTES: Final = 4000
+MAX_BYTES: Final = 4000
 """`max.message.bytes`"""
 
 _PATIENCE: Final = 10.0
@@ -64,12 +64,12 @@ async def produce(world: Workload, number: int, name: str, rng: random.Random, p
             value = f"{name}:{len(sends)}"
             send = sends[value] = Send(trio.current_time(), world.oldest_epoch(place))
             is_too_large = rng.random() < _TOO_LARGE_CHANCE
-            padding = more_rng.randrange(MOST_BYTES // 2) if "large batches" in extremes else 0
+            padding = more_rng.randrange(MAX_BYTES // 2) if "large batches" in extremes else 0
             try:
                 receipt = await producer.send_soon(
                     place[0],
                     value.encode(),
-                    headers=[("padding", bytes(MOST_BYTES if is_too_large else padding))]
+                    headers=[("padding", bytes(MAX_BYTES if is_too_large else padding))]
                     if is_too_large or padding
                     else (),
                     partition=place[1],

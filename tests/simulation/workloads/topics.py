@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from tests.simulation.workloads.clients import Workload
 
 _NAMES: Final = 3
-_MOST_UNKNOWN: Final = 4
+_MAX_UNKNOWN: Final = 4
 """Operations of unknown outcome on one name, after which another name takes its place."""
-_MOST_OPERATIONS: Final = 60
+_MAX_OPERATIONS: Final = 60
 _TIMEOUT_MS: Final = 8000
 _ELECTION_SECONDS: Final = 0.5
 """Between looks for partitions of which nobody has all records."""
@@ -75,7 +75,7 @@ def _current_name(world: Workload, number: int) -> str:
         topic = f"fleeting-{number}-{generation}"
         those = [each for each in world.history.operations if each.name == topic]
         unknown = sum(each.answer is Answer.UNKNOWN for each in those)
-        if unknown < _MOST_UNKNOWN and len(those) < _MOST_OPERATIONS:
+        if unknown < _MAX_UNKNOWN and len(those) < _MAX_OPERATIONS:
             return topic
         generation += 1
 

@@ -18,8 +18,8 @@ def small_portions(seed: int) -> Iterator[None]:
     with ExitStack() as stack:
         if seed % 3 == 0:
             stack.enter_context(mock.patch.multiple(metadata_changes, _WITH_THEIR_DELTA=1, _LATE_AT_ONCE=1))
-            stack.enter_context(mock.patch.object(portions, "_MOST_STEPS", 2))
-            stack.enter_context(mock.patch.object(alter_partition, "_MOST_CHANGES", 2))
+            stack.enter_context(mock.patch.object(portions, "_MAX_STEPS", 2))
+            stack.enter_context(mock.patch.object(alter_partition, "_MAX_CHANGES", 2))
             for module in (partition_log, local_retention):
                 stack.enter_context(mock.patch.object(module, "SEGMENTS_AT_ONCE", 1))
         yield

@@ -20,7 +20,7 @@ EXAMPLES = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
 GIVEN = EXAMPLES[:2]
 """They write what the others read."""
 ADDRESS = re.compile(r'^BOOTSTRAP = ".*"', re.MULTILINE)
-MOST_SECONDS = 300
+MAX_SECONDS = 300
 _HOMES = {"trio": "barnabas.client", "asyncio": "barnabas.client.aio", "blocking": "barnabas.client.blocking"}
 
 
@@ -42,7 +42,7 @@ def run_example(example: str, bootstrap: str, kind: str = "trio", *, own_groups:
 
 
 async def _in_time(code: CodeType, names: dict[str, Any]) -> None:
-    with anyio.fail_after(MOST_SECONDS):
+    with anyio.fail_after(MAX_SECONDS):
         await eval(code, names)
 
 

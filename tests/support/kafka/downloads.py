@@ -12,7 +12,7 @@ from pathlib import Path
 
 ATTEMPTS = 3
 PAUSE_SECONDS = 5.0
-MOST_SECONDS = 300.0
+MAX_SECONDS = 300.0
 
 
 @contextlib.contextmanager
@@ -24,7 +24,7 @@ def alone(directory: Path) -> Iterator[None]:
         yield
 
 
-def fetch(*command: str | Path, directory: Path | None = None, seconds: float = MOST_SECONDS) -> None:
+def fetch(*command: str | Path, directory: Path | None = None, seconds: float = MAX_SECONDS) -> None:
     """Run a command until it succeeds.
 
     Raises:

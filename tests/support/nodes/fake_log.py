@@ -13,7 +13,7 @@ from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.producers.state import ProducerStates
 
 RECORD = struct.Struct(">qqq")
-MOST_RECORDS_A_FETCH = 4
+MAX_RECORDS_A_FETCH = 4
 
 
 class FakeBatch:
@@ -92,7 +92,7 @@ class FakeLog:
         if not self.log_start_offset <= offset <= len(self.records):
             raise WireError(ErrorCode.OFFSET_OUT_OF_RANGE)
         most = max_bytes // RECORD.size or int(min_one_batch)
-        end = min(offset + min(most, MOST_RECORDS_A_FETCH), limit_offset, len(self.records))
+        end = min(offset + min(most, MAX_RECORDS_A_FETCH), limit_offset, len(self.records))
         if end <= offset:
             return None
         return FakeSlice(b"".join(RECORD.pack(number, *self.records[number]) for number in range(offset, end)))

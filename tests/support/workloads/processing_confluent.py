@@ -7,7 +7,7 @@ import time
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
-from tests.support.workloads.processing_life import MOST_RECORDS, POLL_SECONDS, Fenced, Life
+from tests.support.workloads.processing_life import MAX_RECORDS, POLL_SECONDS, Fenced, Life
 from tests.support.workloads.producer import SETTLE_SECONDS
 
 _FENCED = (KafkaError._FENCED, KafkaError.PRODUCER_FENCED, KafkaError.INVALID_PRODUCER_EPOCH)
@@ -64,7 +64,7 @@ def _rewind(life: Life, consumer: Consumer) -> None:
 
 def _process(life: Life, consumer: Consumer, producer: Producer) -> None:
     """One transaction, if there is something to be copied."""
-    messages = [message for message in consumer.consume(MOST_RECORDS, timeout=POLL_SECONDS) if message.error() is None]
+    messages = [message for message in consumer.consume(MAX_RECORDS, timeout=POLL_SECONDS) if message.error() is None]
     if not messages:
         return
     producer.begin_transaction()

@@ -13,7 +13,7 @@ from tests.support.workloads.processing import Job, Progress
 
 STALL_SECONDS = 7.0
 """What has not moved for so long hangs: it is left behind, and fenced by the next life."""
-MOST_RECORDS = 500
+MAX_RECORDS = 500
 """In one transaction: what was not processed meanwhile is to be made up for quickly."""
 POLL_SECONDS = 0.1
 

@@ -130,7 +130,7 @@ def test_a_snapshot_knows_it_as_well(h: ControllerHarness) -> None:
 
 def test_only_the_last_ones_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(forwarded_answers, "MOST", 3)
-    monkeypatch.setattr(forwarded_answers, "MOST_BYTES", 100)
+    monkeypatch.setattr(forwarded_answers, "MAX_BYTES", 100)
 
     def kept(*sizes: int) -> list[int]:
         image = AnsweredImage()

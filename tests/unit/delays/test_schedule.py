@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.delays import schedule as core
-from barnabas.delays.schedule import MOST_RECORDS, RETRY_MS, Schedule, due_of, offset_of
+from barnabas.delays.schedule import MAX_RECORDS, RETRY_MS, Schedule, due_of, offset_of
 from barnabas.protocol.records.batch import RecordBatch, checksum
 from barnabas.protocol.records.builder import build_batch, build_end_txn_marker
 
@@ -64,13 +64,13 @@ def test_it_agrees_with_a_dict(steps):
 
 def test_a_transaction_has_only_due_records_and_a_bounded_size():
     schedule = Schedule(0)
-    write(schedule, [(key_of(20, number), b"v") for number in range(MOST_RECORDS + 1)])
+    write(schedule, [(key_of(20, number), b"v") for number in range(MAX_RECORDS + 1)])
     write(schedule, [(key_of(10, number), bytes(1024 * 1024)) for number in range(5)])
     assert (schedule.next_deadline(), schedule.choose(9.9)) == (10, [])
     large = schedule.choose(20)
     assert len(large) == 4
     schedule.forwarded(large)
-    assert len(schedule.choose(20)) == MOST_RECORDS
+    assert len(schedule.choose(20)) == MAX_RECORDS
 
 
 @given(st.integers(1, 40), st.sets(st.integers(0, 39)))

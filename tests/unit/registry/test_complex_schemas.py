@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from barnabas.registry.comparison_budget import MOST_STEPS, TooMuchWork, Work, most_steps
+from barnabas.registry.comparison_budget import MAX_STEPS, TooMuchWork, Work, most_steps
 from barnabas.registry.compatibility import Parsed
 from barnabas.registry.formats import avro
 from barnabas.registry.formats.library import Library, Limits
@@ -73,7 +73,7 @@ def protobuf_doubling(leaf: str, depth: int = 16) -> str:
 async def test_a_comparison_that_would_take_for_ever(
     monkeypatch: pytest.MonkeyPatch, kind: str, before: str, after: str
 ) -> None:
-    monkeypatch.setattr("barnabas.registry.comparison_budget.MOST_STEPS", 20_000)
+    monkeypatch.setattr("barnabas.registry.comparison_budget.MAX_STEPS", 20_000)
     registry = MemoryRegistry()
     given = {"schema": before, "schemaType": kind}
     await registry("POST /subjects/s/versions", given)
@@ -90,7 +90,7 @@ async def test_references_that_only_lead_on() -> None:
 
 
 async def test_imported_messages_that_have_each_other_twice(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("barnabas.registry.comparison_budget.MOST_STEPS", 20_000)
+    monkeypatch.setattr("barnabas.registry.comparison_budget.MAX_STEPS", 20_000)
     registry = MemoryRegistry()
     for number, leaf in enumerate(("int32", "string"), start=1):
         await registry.register(f"lib{number}", protobuf_doubling(leaf), schemaType="PROTOBUF")
@@ -123,7 +123,7 @@ async def test_a_property_name_is_matched_with_an_expression() -> None:
     ],
 )
 def test_the_steps_of_an_expression(expression: str, length: int, is_quick: bool) -> None:
-    assert (most_steps(expression, length) < MOST_STEPS * 64) == is_quick
+    assert (most_steps(expression, length) < MAX_STEPS * 64) == is_quick
 
 
 @pytest.mark.parametrize("expression", ["^[A-Z0-9_]{1,64}$", "^x-[a-z]+(-[a-z]+)*$", r"^(?!_)(\p{L}+)+$"])
@@ -148,7 +148,7 @@ def test_steps_are_counted() -> None:
 
 
 async def test_only_some_parsed_schemas_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("barnabas.registry.formats.library._MOST_KEPT", 100)
+    monkeypatch.setattr("barnabas.registry.formats.library._MAX_KEPT", 100)
     library, state = Library(), State()
     schemas = [Schema(f'{{"type":"enum","name":"E{number}","symbols":["A"]}}') for number in range(3)]
 

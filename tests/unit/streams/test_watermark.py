@@ -126,7 +126,7 @@ def test_nothing_waits_where_no_record_can_overtake_another():
 
 @pytest.mark.parametrize("memory", [1000, 1 << 20])
 def test_records_come_in_order_and_once_across_spills_and_restarts(memory, monkeypatch):
-    monkeypatch.setattr(sorter, "MOST_BYTES", memory)
+    monkeypatch.setattr(sorter, "MAX_BYTES", memory)
     app = App("shop")
     app.stream("in", value=int, written_by="other").group_by_key().reduce(lambda _, new: new).to("out")
     tasks = Tasks(app, is_governed=True)

@@ -17,7 +17,7 @@ from starlette.requests import Request
 from starlette.responses import PlainTextResponse
 from trio.testing import lockstep_stream_pair, wait_all_tasks_blocked
 
-from barnabas.service.web.http2 import MOST_REQUESTS, WINDOW_BYTES, Http2Connection
+from barnabas.service.web.http2 import MAX_REQUESTS, WINDOW_BYTES, Http2Connection
 from barnabas.service.web.server import WebServer
 from barnabas.service.web.settings import WebSettings
 from tests.support.logs import capture_logs
@@ -221,10 +221,10 @@ async def test_a_request_ends_when_its_client_resets_it_or_leaves():
 
 async def test_requests_that_were_reset_count_until_they_end():
     async with connected() as client:
-        for _ in range(MOST_REQUESTS):
+        for _ in range(MAX_REQUESTS):
             client.h2.reset_stream(await client.ask("/later"))
         number = await client.ask("/later")
-        assert (client.resets, client.app.running) == ({number: ErrorCodes.REFUSED_STREAM}, MOST_REQUESTS)
+        assert (client.resets, client.app.running) == ({number: ErrorCodes.REFUSED_STREAM}, MAX_REQUESTS)
 
 
 async def test_a_bug_fails_only_its_request():

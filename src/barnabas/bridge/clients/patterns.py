@@ -16,13 +16,13 @@ from barnabas.schemas.json.patterns import compiled, searching
 
 T = TypeVar("T")
 _SECONDS: Final = 5.0
-_MOST_REPEATS: Final = 100_000
+_MAX_REPEATS: Final = 100_000
 """The engine writes out each counted repeat."""
 
 
 def matching(pattern: str, names: Iterable[str]) -> list[str]:
     """The names that match Java's pattern as a whole. Call it in a thread. Raises ValueError."""
-    if prod(max(int(count), 1) for count in re.findall(r"\{(\d+)", pattern)) > _MOST_REPEATS:
+    if prod(max(int(count), 1) for count in re.findall(r"\{(\d+)", pattern)) > _MAX_REPEATS:
         raise ValueError("its counted repeats are too large")
     match = compiled_with_timeouts(pattern).fullmatch
     until = time.thread_time() + _SECONDS

@@ -21,7 +21,7 @@ from barnabas.operations.records.limits import aside
 
 T = TypeVar("T")
 _KEPT_SECONDS: Final = 30.0
-_MOST_KEPT: Final = 200
+_MAX_KEPT: Final = 200
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +77,7 @@ class Schemas:
                 raise Refused(42205, f"The schema is invalid: {error}") from None
             self._kept.pop(key, None)
             self._kept[key] = trio.current_time() + _KEPT_SECONDS, found
-            if len(self._kept) > _MOST_KEPT:
+            if len(self._kept) > _MAX_KEPT:
                 del self._kept[next(iter(self._kept))]
         result: T = found
         return result

@@ -20,7 +20,7 @@ from barnabas.operations.lag import Total
 _FRAME_LINES: Final = 9
 """The summary, and each table's head and the line below it."""
 _FAILURE_LINES: Final = 2
-_MOST_PROBLEMS: Final = 3
+_MAX_PROBLEMS: Final = 3
 _LEAST_ROWS: Final = 3
 
 
@@ -68,7 +68,7 @@ def _verdict(frame: Frame, health: Health | None) -> list[Text]:
         return [Text("health: not checked yet", style="yellow")]
     if not health.problems:
         return [Text(f"health: {health}", style="green")]
-    lines = (f"  {cause.finding.entity}: {cause.finding.problem}" for cause in health.problems[:_MOST_PROBLEMS])
+    lines = (f"  {cause.finding.entity}: {cause.finding.problem}" for cause in health.problems[:_MAX_PROBLEMS])
     head = Text(f"health: {health}; `barnabas doctor` says what to do", style="bold red" if health.errors else "yellow")
     return [head, *map(_name, lines)]
 

@@ -9,7 +9,7 @@ from typing import Final, Literal, Protocol, runtime_checkable
 from msgspec import Struct
 
 STATES: Final = ("in sync", "copying", "out of sync", "waiting")
-_MOST_TABLES: Final = 100
+_MAX_TABLES: Final = 100
 _LONGEST_TEXT: Final = 2000
 
 
@@ -32,7 +32,7 @@ class TableSummary(Struct, frozen=True):
     @staticmethod
     def of(states: Mapping[str, TableState], scrubbed: Callable[[str], str]) -> TableSummary:
         counts = Counter[str](each.state for each in states.values())
-        worst = sorted(states.items(), key=lambda item: (-STATES.index(item[1].state), item[0]))[:_MOST_TABLES]
+        worst = sorted(states.items(), key=lambda item: (-STATES.index(item[1].state), item[0]))[:_MAX_TABLES]
         tables = {
             name: TableState(it.state, scrubbed(it.reason)[:_LONGEST_TEXT], scrubbed(it.command)[:_LONGEST_TEXT])
             for name, it in worst

@@ -37,7 +37,7 @@ Key = tuple[str, ...]
 
 PATIENCE: Final = 600.0
 """The seconds without progress after which a sink no longer expects the rest of a snapshot."""
-_MOST_HOLES: Final = 50
+_MAX_HOLES: Final = 50
 _MORE_HOLES: Final = ""
 _FEW_ROWS: Final = 100
 """A repair may remove so many, however small the table is."""
@@ -184,7 +184,7 @@ class Copied(Struct, frozen=True, omit_defaults=True):
         number = copy.number - (copy.phase == "running")
         if self.rows is not None and number < self.snapshot:
             return self
-        hole = digest if len(self.holes) < _MOST_HOLES else _MORE_HOLES
+        hole = digest if len(self.holes) < _MAX_HOLES else _MORE_HOLES
         return replace(self, holes=tuple(sorted({*self.holes, hole})), holed=max(self.holed, number))
 
     def without_hole(self, digest: str) -> Copied:

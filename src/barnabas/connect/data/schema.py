@@ -21,7 +21,7 @@ from hashlib import blake2b
 from types import MappingProxyType
 from typing import Any, Final, Literal, get_args
 
-from barnabas.schemas.tree import DEEPEST, MOST_PARTS
+from barnabas.schemas.tree import DEEPEST, MAX_PARTS
 
 Type = Literal[
     "int8", "int16", "int32", "int64", "float32", "float64", "boolean", "string", "bytes", "array", "map", "struct"
@@ -76,8 +76,8 @@ class Schema:
             raise ValueError("a decimal needs a whole number in its parameter `scale`")
         inner = [each for each in (*self.fields.values(), self.keys, self.values) if each is not None]
         parts, depth = 1 + sum(each._parts for each in inner), 1 + max((each._depth for each in inner), default=0)
-        if parts > MOST_PARTS or depth > DEEPEST:
-            raise ValueError(f"a schema may have {MOST_PARTS:,} parts, nested {DEEPEST} deep")
+        if parts > MAX_PARTS or depth > DEEPEST:
+            raise ValueError(f"a schema may have {MAX_PARTS:,} parts, nested {DEEPEST} deep")
         own = (self.type, self.optional, self.default, self.name, self.version, self.doc, dict(self.parameters))
         whole = (own, list(self.fields), [each._fingerprint for each in inner])
         object.__setattr__(self, "_fingerprint", blake2b(repr(whole).encode()).digest())

@@ -27,7 +27,7 @@ from barnabas.connect.runtime.offsets.topic import TopicStore
 from barnabas.connect.runtime.pipeline import Failure, Run, Stage
 from barnabas.protocol.errors import ErrorCode
 
-_MOST_IN_FLIGHT: Final = 10_000
+_MAX_IN_FLIGHT: Final = 10_000
 """Records. The producer bounds their bytes, but small records cost more as objects."""
 _TOO_LARGE: Final = (ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE)
 _PRODUCE: Final = Stage("KAFKA_PRODUCE", Producer)
@@ -132,7 +132,7 @@ class AtLeastOnce(Delivery):
 
     @property
     def is_full(self) -> bool:
-        return self._in_flight >= _MOST_IN_FLIGHT
+        return self._in_flight >= _MAX_IN_FLIGHT
 
     async def open(self, nursery: trio.Nursery) -> None:
         nursery.start_soon(self._settle_all)

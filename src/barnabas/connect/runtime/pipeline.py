@@ -39,7 +39,7 @@ R = TypeVar("R", bound=Record)
 _NO_HEADERS: Final[tuple[str, Sequence[Header], RawHeaders]] = ("", (), ())
 _STRING: Final = Schema("string")
 _FEWEST_TOGETHER: Final = 16
-_MOST_TOGETHER: Final = 256
+_MAX_TOGETHER: Final = 256
 """So many records, and a converter's copies of them, fit into the processor's cache."""
 _KIND: Final = attrgetter("topic", "key_schema", "value_schema")
 _FIELDS: Final = attrgetter(*SinkRecord.__match_args__)
@@ -164,8 +164,8 @@ class Pipeline:
     def _encode_all(self, records: Sequence[SourceRecord]) -> list[Encoded]:
         """Neighbours with the same topic and schemas go to the converters together."""
         encoded: list[Encoded] = []
-        for start in range(0, len(records), _MOST_TOGETHER):
-            for (topic, key_schema, schema), neighbours in groupby(records[start : start + _MOST_TOGETHER], _KIND):
+        for start in range(0, len(records), _MAX_TOGETHER):
+            for (topic, key_schema, schema), neighbours in groupby(records[start : start + _MAX_TOGETHER], _KIND):
                 alike = list(neighbours)
                 if len(alike) < _FEWEST_TOGETHER:
                     encoded += filter(None, map(self._encode, alike))

@@ -16,7 +16,7 @@ from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.plan import SignalTopic
 from barnabas.runtime.logging import get_logger
 
-_MOST_WAITING: Final = 100
+_MAX_WAITING: Final = 100
 
 _log: Final = get_logger("barnabas.connect")
 
@@ -53,7 +53,7 @@ class SignalReader:
         async with self._topic.consumer.consumer(cluster) as consumer:
             await consumer.assign(starts)
             while True:
-                columns = await consumer.read_columns(_MOST_WAITING, self._interval)
+                columns = await consumer.read_columns(_MAX_WAITING, self._interval)
                 if await self._partitions(cluster) != names:
                     return
                 self._trouble = ""
@@ -61,7 +61,7 @@ class SignalReader:
                     name = names[columns.topic, columns.partition]
                     for key, value, offset in zip(columns.keys, columns.values, columns.offsets, strict=True):
                         self._post(key, Posted(value or b"", f"kafka-{columns.partition}-{offset}", name, offset))
-                while len(self._inbox.posted) >= _MOST_WAITING:  # noqa: ASYNC110 - another thread empties it
+                while len(self._inbox.posted) >= _MAX_WAITING:  # noqa: ASYNC110 - another thread empties it
                     await trio.sleep(self._interval)
 
     async def _partitions(self, cluster: Cluster) -> dict[Place, str]:

@@ -49,7 +49,7 @@ from barnabas.service.renamed_topics import belongs_to_service
 Config = Mapping[str, str]
 _PATIENCE: Final = 60.0
 """Seconds for a plugin's answer. Kafka's REST API waits for 90."""
-_MOST_TASKS: Final = 10_000
+_MAX_TASKS: Final = 10_000
 _NOTHING_TO_DO: Final = (ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.TRANSACTIONAL_ID_NOT_FOUND)
 """The task never ran, or so long ago that the brokers have forgotten it."""
 
@@ -181,7 +181,7 @@ class Worker:
         """A configuration for each task. Raises whatever the connector does."""
         plan = await self._plan(config)
         most = plan.common.tasks_max
-        shares = list(await self._ask(plan, "split", min(most, _MOST_TASKS)))
+        shares = list(await self._ask(plan, "split", min(most, _MAX_TASKS)))
         if len(shares) > most and plan.common.tasks_max_enforce:
             raise ConnectError(f"The connector {plan.name} has generated {len(shares)} tasks, but tasks.max is {most}")
         return [{**config} if share is None else {**config, SHARE: json.dumps(share)} for share in shares]

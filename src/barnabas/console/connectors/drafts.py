@@ -18,8 +18,8 @@ from barnabas.console.frame.problems import EXPECTED
 from barnabas.service.masking import Masker
 from barnabas.service.web.sessions import new_token
 
-_MOST_CHARACTERS: Final = 200_000
-_MOST_SETTINGS: Final = 500
+_MAX_CHARACTERS: Final = 200_000
+_MAX_SETTINGS: Final = 500
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -82,11 +82,11 @@ async def paste(visit: Visit) -> Response:
 async def _pasted(visit: Visit) -> Draft:
     worker, text = await worker_for_edits(visit), visit.form.raw("json")
     try:
-        found = read_pasted(text) if len(text) <= _MOST_CHARACTERS else None
+        found = read_pasted(text) if len(text) <= _MAX_CHARACTERS else None
     except json.JSONDecodeError as error:
         what = error.msg.removesuffix(" at").removesuffix(" starting")
         raise Problem(f"Line {error.lineno}, column {error.colno}: {what}.") from None
-    if found is None or len(found.config) > _MOST_SETTINGS:
+    if found is None or len(found.config) > _MAX_SETTINGS:
         raise Problem("This is too much for a form. Use `barnabas connector create --file`.", 413)
     await worker.definitions(found.config["connector.class"])  # the form cannot mend an unknown class
     return Draft(found.config, {}, await all_definitions(worker, found.config), found.initial_state, found.notes)

@@ -8,8 +8,8 @@ from barnabas.console.frame.links import Link
 from barnabas.console.frame.visit import Visit
 
 T = TypeVar("T")
-_MOST_VALUES: Final = 1000
-_MOST_CHARACTERS: Final = 4_000_000
+_MAX_VALUES: Final = 1000
+_MAX_CHARACTERS: Final = 4_000_000
 
 
 class Kept(Generic[T]):
@@ -24,7 +24,7 @@ class Kept(Generic[T]):
     def put(self, visit: Visit, key: str, value: T, characters: int) -> None:
         self._values.pop((visit.token, key), None)
         total = characters + sum(size for _, size in self._values.values())
-        while self._values and (total > _MOST_CHARACTERS or len(self._values) >= _MOST_VALUES):
+        while self._values and (total > _MAX_CHARACTERS or len(self._values) >= _MAX_VALUES):
             total -= self._values.pop(next(iter(self._values)))[1]
         self._values[visit.token, key] = value, characters
 

@@ -33,7 +33,7 @@ log = get_logger("barnabas.console")
 T = TypeVar("T")
 _NEWS_SECONDS: Final = 5.0
 _KEPT_JOBS: Final = 20
-_MOST_GRANTS: Final = 5
+_MAX_GRANTS: Final = 5
 """Of one person on one cluster. Each has a link, so one person could otherwise take them all."""
 
 
@@ -231,7 +231,7 @@ class Links:
     def _make_room(self, cluster: ClusterSettings, subject: str) -> None:
         own = [it for it in self if it.cluster is cluster and it.grant and it.grant.tokens.claims["sub"] == subject]
         resting = sorted((it for it in own if not (it.is_closed or it.is_busy)), key=lambda it: it.idle_seconds)
-        for link in resting[_MOST_GRANTS - 1 :]:
+        for link in resting[_MAX_GRANTS - 1 :]:
             link.revoke("the user has logged in with too many other browsers")
 
     def close_unless(self, is_needed: Callable[[Link], bool]) -> None:

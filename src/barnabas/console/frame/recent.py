@@ -28,7 +28,7 @@ _PATIENCE: Final = 1 / 6
 """The part of the cluster's timeout for which pages wait. After that, they show at once that there is no answer."""
 _UNCLAIMED_SECONDS: Final = 60.0
 """How long a slow answer is kept for the page that gave up on it, and will ask again."""
-_MOST_ANSWERS: Final = 64
+_MAX_ANSWERS: Final = 64
 
 
 class NoAnswerYet(Problem):
@@ -70,9 +70,9 @@ class Recent:
             if each.until > now and not each.is_stale(self._link.trust)
         }
         if (answer := self._answers.get(key)) is None:
-            if self._open >= _MOST_ANSWERS:
+            if self._open >= _MAX_ANSWERS:
                 return NoAnswerYet()
-            if len(self._answers) >= _MOST_ANSWERS:
+            if len(self._answers) >= _MAX_ANSWERS:
                 del self._answers[min(self._answers, key=lambda name: self._answers[name].until)]
             answer = self._answers[key] = _Answer(now + self._link.cluster.timeout * _PATIENCE)
             self._open += 1

@@ -20,10 +20,10 @@ from barnabas.sql.search.pool import SearchPool
 if TYPE_CHECKING:
     from barnabas.console.oidc.provider import Provider
 
-_MOST_SESSIONS: Final = 10_000
-_MOST_PLANS: Final = 8
-_MOST_PLANS_OF_LINK: Final = 64
-_MOST_CHARACTERS_OF_LINK: Final = 4_000_000
+_MAX_SESSIONS: Final = 10_000
+_MAX_PLANS: Final = 8
+_MAX_PLANS_OF_LINK: Final = 64
+_MAX_CHARACTERS_OF_LINK: Final = 4_000_000
 """In the forms of a link's previews. A client can begin any number of sessions."""
 _PLAN_SECONDS: Final = 900.0
 _TIDY_SECONDS: Final = 10.0
@@ -62,7 +62,7 @@ class Session:
         """Returns the key in `previews`."""
         key = new_token()
         self.previews[key] = Preview(action, plan, link, age, characters)
-        if len(self.previews) > _MOST_PLANS:
+        if len(self.previews) > _MAX_PLANS:
             self.previews.popitem(last=False)
         return key
 
@@ -103,7 +103,7 @@ class Console:
         self.gates: Final = {cluster.name: gate_of(cluster) for cluster in settings.clusters}
         self.provider: Final = _provider(settings)
         self.sessions: Final = Sessions[Session](
-            idle=settings.session_idle, lifetime=settings.session_lifetime, most=_MOST_SESSIONS
+            idle=settings.session_idle, lifetime=settings.session_lifetime, most=_MAX_SESSIONS
         )
 
     def make_room(self, link: Link, characters: int) -> None:
@@ -111,7 +111,7 @@ class Console:
         kept = [(each, key, own) for own in self.sessions for key, each in own.previews.items() if each.link is link]
         for count, (preview, key, session) in enumerate(sorted(kept, key=lambda each: each[0].age.seconds), 2):
             characters += preview.characters
-            if count > _MOST_PLANS_OF_LINK or characters > _MOST_CHARACTERS_OF_LINK:
+            if count > _MAX_PLANS_OF_LINK or characters > _MAX_CHARACTERS_OF_LINK:
                 del session.previews[key]
 
     async def keep_tidy(self) -> None:

@@ -25,7 +25,7 @@ log = get_logger("barnabas.console")
 
 _ANSWER_SECONDS: Final = 30.0
 _ATTEMPT_SECONDS: Final = 600.0
-_MOST_ATTEMPTS: Final = 10_000
+_MAX_ATTEMPTS: Final = 10_000
 _ENDPOINTS: Final = ("authorization_endpoint", "token_endpoint", "jwks_uri")
 _OPTIONAL_ENDPOINTS: Final = ("revocation_endpoint", "end_session_endpoint")
 _REFUSALS: Final = ("invalid_grant", "invalid_client", "unauthorized_client", "access_denied", "interaction_required")
@@ -47,7 +47,7 @@ class Provider:
     def __init__(self, settings: OidcSettings) -> None:
         self._settings: Final = settings
         self._http: Final[dict[str, Any]] = {"verify": settings.tls, "trust_env": False, "timeout": None}
-        self._attempts: Final = Sessions[Attempt](idle=inf, lifetime=_ATTEMPT_SECONDS, most=_MOST_ATTEMPTS)
+        self._attempts: Final = Sessions[Attempt](idle=inf, lifetime=_ATTEMPT_SECONDS, most=_MAX_ATTEMPTS)
         self._openid: Final = StarletteOAuth2App(
             StarletteIntegration("console"),
             client_id=settings.client_id,

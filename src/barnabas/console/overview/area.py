@@ -13,7 +13,7 @@ from barnabas.console.sweep.charts import chart
 from barnabas.console.sweep.shared import sweep_of
 from barnabas.operations.wording import counted
 
-_MOST_FINDINGS: Final = 20
+_MAX_FINDINGS: Final = 20
 _TOP: Final = 5
 _PAGES: Final = {
     "topic": "topics",
@@ -37,8 +37,8 @@ async def overview(visit: Visit) -> Response:
         picture=picture,
         checked=checked,
         link_of=partial(_link_of, visit),
-        problems=checked.health.problems[:_MOST_FINDINGS],
-        notes=checked.health.notes[:_MOST_FINDINGS],
+        problems=checked.health.problems[:_MAX_FINDINGS],
+        notes=checked.health.notes[:_MAX_FINDINGS],
         rate_chart=chart(sweep.history.rate.points(), "Throughput", unit="records/s"),
         lag_chart=chart(sweep.history.lag.points(), lag_title, unit="records"),
         busiest=[row for row in picture.user_topics.ordered("rate", descending=True)[:_TOP] if row.rate],

@@ -14,7 +14,7 @@ from typing import Any, Final
 from starlette.responses import Response
 
 from barnabas.console.frame import Form, Problem, Visit
-from barnabas.console.records.columns import MOST_COLUMNS
+from barnabas.console.records.columns import MAX_COLUMNS
 from barnabas.console.records.shown import table_of
 from barnabas.console.records.turns import PAGES, SCANS
 from barnabas.console.records.view import (
@@ -117,7 +117,7 @@ async def _page(
     whole = {n: range(bounds[n].start if is_descending else origin[n], bounds[n].stop) for n in at}
     total = sum(map(len, (whole if backwards == is_descending else bounds).values()))
     left = sum(map(len, page.left.values()))
-    columns = (query.all("shown")[:MOST_COLUMNS] or None) if view.columns is None else view.columns
+    columns = (query.all("shown")[:MAX_COLUMNS] or None) if view.columns is None else view.columns
     if columns is None and found > len(page.entries):
         columns = []  # an earlier step has drawn the table without any
     table = await table_of(view.decoder, page.entries if backwards == is_descending else page.entries[::-1], columns)

@@ -11,8 +11,8 @@ from barnabas.operations.records.contents import Content
 from barnabas.operations.records.json_text import Number, parse_json
 from barnabas.sql.search.names import field_text
 
-MOST_COLUMNS: Final = 30
-MOST_OFFERED: Final = 100
+MAX_COLUMNS: Final = 30
+MAX_OFFERED: Final = 100
 _DEFAULT_COLUMNS: Final = 4
 _OF_COMMITS: Final = ("ROWKEY->`group`", "ROWKEY->topic", "ROWKEY->partition", "offset")
 _DEEPEST: Final = 8
@@ -33,7 +33,7 @@ def fields_of(key: Content, content: Content, wanted: Collection[str] = ()) -> d
     def visit(document: dict[str, Any], parent: str, exact_parent: str, depth: int) -> None:
         spellings = Counter(map(str.upper, document))
         for name, value in document.items():
-            is_full = len(found) >= MOST_OFFERED
+            is_full = len(found) >= MAX_OFFERED
             if is_full and not wanted:
                 return
             if len(name) > _LONGEST_NAME or not name.isprintable():

@@ -16,13 +16,13 @@ from barnabas.console.records.turns import PAGES
 from barnabas.console.records.view import open_view, within
 from barnabas.operations.records.pages import read_page
 
-MOST_PARTITIONS: Final = 12
+MAX_PARTITIONS: Final = 12
 _SECONDS: Final = 20.0
 
 
 async def first_records(visit: Visit, offsets: Mapping[Place, int]) -> dict[Place, Row | str]:
     """For the first few partitions: the record, or why none is shown."""
-    found: dict[Place, Row | str] = dict.fromkeys(islice(offsets, MOST_PARTITIONS), "It could not be read in time.")
+    found: dict[Place, Row | str] = dict.fromkeys(islice(offsets, MAX_PARTITIONS), "It could not be read in time.")
     with trio.move_on_after(_SECONDS):
         for place in found:
             try:

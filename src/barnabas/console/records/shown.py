@@ -10,7 +10,7 @@ from typing import Final
 import msgspec
 
 from barnabas.client.dead_letters.headers import sources_of
-from barnabas.console.records.columns import MOST_OFFERED, cell_text, default_columns, fields_of
+from barnabas.console.records.columns import MAX_OFFERED, cell_text, default_columns, fields_of
 from barnabas.operations.records.contents import Content, Decoder, plain
 from barnabas.operations.records.json_text import parse_json, tokens
 from barnabas.operations.records.mask_rules import MASK
@@ -94,10 +94,10 @@ async def table_of(decoder: Decoder, entries: Sequence[Entry], columns: Sequence
     rows = await decoder.each(entries, partial(_row, decoder, IN_LIST, wanted=columns or ()))
     if columns is None:
         columns = default_columns([[name for name, cell in row.cells.items() if cell.kind != "nested"] for row in rows])
-        if columns and any(len(row.cells) >= MOST_OFFERED for row in rows):
+        if columns and any(len(row.cells) >= MAX_OFFERED for row in rows):
             return await table_of(decoder, entries, columns)  # a row may have left one of them out
     offered = dict.fromkeys([*columns, *(name for row in rows for name in row.cells)])
-    return Table(rows, columns, list(offered)[:MOST_OFFERED])
+    return Table(rows, columns, list(offered)[:MAX_OFFERED])
 
 
 async def rows_of(decoder: Decoder, entries: Sequence[Entry], room: Room = IN_LIST) -> list[Row]:

@@ -15,7 +15,7 @@ import trio
 from starlette.responses import Response
 
 from barnabas.console.frame import Problem, Visit
-from barnabas.console.records.columns import MOST_COLUMNS
+from barnabas.console.records.columns import MAX_COLUMNS
 from barnabas.console.records.shown import table_of
 from barnabas.console.records.turns import SCANS
 from barnabas.console.records.view import (
@@ -58,7 +58,7 @@ async def tail_events(visit: Visit, topic: str) -> Response:
 
     async def work(send: SendEvent) -> None:
         view = first
-        columns = (visit.query.all("shown")[:MOST_COLUMNS] or None) if view.columns is None else view.columns
+        columns = (visit.query.all("shown")[:MAX_COLUMNS] or None) if view.columns is None else view.columns
         for look in itertools.count(1):
             if look % _LOOKS == 0 or view.reader.troubles:
                 before, view = view.search, await open_view(visit, topic, visit.query)

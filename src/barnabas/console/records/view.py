@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any, Final, cast
 
 from barnabas.console.frame import Form, Link, Problem, Visit
-from barnabas.console.records.columns import MOST_COLUMNS
+from barnabas.console.records.columns import MAX_COLUMNS
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.notation import is_duration, parse_duration
 from barnabas.operations.records.contents import FORMATS, Decoder, Format
@@ -24,7 +24,7 @@ from barnabas.operations.records.writer_schemas import WriterSchemas
 from barnabas.operations.wording import counted
 from barnabas.sql.search.names import ADVICE
 
-MOST_PARTITIONS: Final = 400
+MAX_PARTITIONS: Final = 400
 """A position has an offset for each partition, and must fit into a URL."""
 _PARTITIONS: Final = re.compile(r"([0-9]{1,9})(?:-([0-9]{1,9}))?")
 _POSITION: Final = re.compile(r"([0-9]{1,9})-([0-9]{1,19})")
@@ -73,8 +73,8 @@ class View:
     @property
     def portions(self) -> list[str]:
         """Choices of partitions that each fit a view, and together cover the topic."""
-        starts = range(0, self.partition_count, MOST_PARTITIONS)
-        return [f"{start}-{min(start + MOST_PARTITIONS, self.partition_count) - 1}" for start in starts]
+        starts = range(0, self.partition_count, MAX_PARTITIONS)
+        return [f"{start}-{min(start + MAX_PARTITIONS, self.partition_count) - 1}" for start in starts]
 
     async def bounds(self) -> dict[int, range]:
         """The offsets of the partitions that can be read. Raises the reason if none can."""
@@ -126,8 +126,8 @@ async def open_view(visit: Visit, topic: str, query: Form, *, read_committed: bo
     wanted = await _query(visit, query)
     choices: dict[str, Any] = {name: text for name in _KEPT if (text := query.raw(name))}
     if columns := list(dict.fromkeys(query.all("column"))):
-        if len(names := list(filter(None, columns))) > MOST_COLUMNS:
-            raise Problem(f"Choose at most {MOST_COLUMNS} columns.")
+        if len(names := list(filter(None, columns))) > MAX_COLUMNS:
+            raise Problem(f"Choose at most {MAX_COLUMNS} columns.")
         choices["column"] = names or columns
     search = Search(wanted, decoder) if wanted else None
     return View(reader, decoder, search, _partitions(query, count), count, choices, masking)
@@ -199,10 +199,10 @@ def _partitions(query: Form, count: int) -> list[int]:
             raise Problem(f"{text!r} is not a list of partitions, such as 0, 2, 5-9.", field="partition")
         if numbers[-1] >= count:
             raise Problem(f"The topic has {counted(count, 'partition')}, numbered from 0.", field="partition")
-        chosen.update(numbers[: MOST_PARTITIONS + 1])
-        if len(chosen) > MOST_PARTITIONS:
-            raise Problem(f"Choose at most {MOST_PARTITIONS} partitions at a time.", field="partition")
-    return sorted(chosen) or list(range(min(count, MOST_PARTITIONS)))
+        chosen.update(numbers[: MAX_PARTITIONS + 1])
+        if len(chosen) > MAX_PARTITIONS:
+            raise Problem(f"Choose at most {MAX_PARTITIONS} partitions at a time.", field="partition")
+    return sorted(chosen) or list(range(min(count, MAX_PARTITIONS)))
 
 
 def position_text(offsets: Mapping[int, int]) -> str:

@@ -23,7 +23,7 @@ from barnabas.operations.schemas.texts import readable
 from barnabas.operations.wording import listed
 
 T = TypeVar("T")
-_MOST_ROWS: Final = 2000
+_MAX_ROWS: Final = 2000
 
 
 async def _if_found(request: Awaitable[T]) -> T | None:
@@ -74,7 +74,7 @@ async def _register(visit: Visit, form: Form) -> Plan:
             f"Create the subject {subject}" if latest is None else f"Add a version after version {latest.version}"
         ],
         template="schemas/register_preview.html",
-        context={"pairs": pairs[:_MOST_ROWS], "latest": latest},
+        context={"pairs": pairs[:_MAX_ROWS], "latest": latest},
     )
 
 

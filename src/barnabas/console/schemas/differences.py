@@ -9,7 +9,7 @@ from typing import Final
 
 import msgspec
 
-_MOST_PAIRS: Final = 4_000_000
+_MAX_PAIRS: Final = 4_000_000
 """Lines of one text times lines of the other. Beyond that, all between the first and last difference is marked."""
 _CONTEXT: Final = 12
 
@@ -55,7 +55,7 @@ def _runs(old: list[str], new: list[str]) -> list[tuple[bool, range, range]]:
     tail = _common(old[head:][::-1], new[head:][::-1])
     olds, news = range(head, len(old) - tail), range(head, len(new) - tail)
     middle = [(False, olds, news)]
-    if len(olds) * len(news) <= _MOST_PAIRS:
+    if len(olds) * len(news) <= _MAX_PAIRS:
         matcher = SequenceMatcher(None, old[olds.start : olds.stop], new[news.start : news.stop])
         middle = [(tag == "equal", olds[a:b], news[c:d]) for tag, a, b, c, d in matcher.get_opcodes()]
     return [(True, range(head), range(head)), *middle, (True, range(olds.stop, len(old)), range(news.stop, len(new)))]

@@ -33,9 +33,9 @@ from barnabas.operations.schemas.subjects import (
 )
 from barnabas.operations.schemas.texts import readable
 
-_MOST_CHARACTERS: Final = 500_000
-_MOST_ROWS: Final = 5000
-_MOST_USERS: Final = 20
+_MAX_CHARACTERS: Final = 500_000
+_MAX_ROWS: Final = 5000
+_MAX_USERS: Final = 20
 _ID: Final = re.compile(r"[0-9]{1,10}")
 _WORDS: Final[dict[str, Any]] = {"types": TYPES, "levels": LEVELS}
 
@@ -79,7 +79,7 @@ def _chosen(visit: Visit, name: str, versions: list[int], default: int) -> int:
 
 async def _text(schema: Schema) -> dict[str, Any]:
     text = await aside(lambda: readable(schema))
-    return {"schema": schema, "text": text[:_MOST_CHARACTERS], "is_cut": len(text) > _MOST_CHARACTERS, **_WORDS}
+    return {"schema": schema, "text": text[:_MAX_CHARACTERS], "is_cut": len(text) > _MAX_CHARACTERS, **_WORDS}
 
 
 async def subject_page(visit: Visit, subject: str) -> Response:
@@ -97,7 +97,7 @@ async def subject_page(visit: Visit, subject: str) -> Response:
         active=active,
         level=await level_in_effect(registry, subject),
         is_inherited=await own_level(registry, subject) is None,
-        users=[(id, await registry.uses(id) if index < _MOST_USERS else []) for index, id in enumerate(users[:500])],
+        users=[(id, await registry.uses(id) if index < _MAX_USERS else []) for index, id in enumerate(users[:500])],
         topic=topic and topic[1],
         **await _text(found.schema),
     )
@@ -128,8 +128,8 @@ async def compare_page(visit: Visit, subject: str) -> Response:
         active=active,
         old=old,
         new=new,
-        pairs=pairs[:_MOST_ROWS],
-        is_cut=len(pairs) > _MOST_ROWS,
+        pairs=pairs[:_MAX_ROWS],
+        is_cut=len(pairs) > _MAX_ROWS,
         differs=any(pair.differs for pair in pairs),
     )
 

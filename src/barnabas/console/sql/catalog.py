@@ -10,7 +10,7 @@ from starlette.responses import JSONResponse, Response
 from barnabas.client.admin import Admin
 from barnabas.console.frame import Problem, Visit
 from barnabas.console.frame.recent import recently
-from barnabas.console.sql.editor import MOST_CHARACTERS
+from barnabas.console.sql.editor import MAX_CHARACTERS
 from barnabas.console.sql.history import keep_draft
 from barnabas.console.sql.server import check_records, server_of
 from barnabas.sql.client import Entity
@@ -20,8 +20,8 @@ from barnabas.sql.language.tokens import scan
 from barnabas.sql.reports import type_text
 
 _SECONDS: Final = 30.0
-_MOST_SOURCES: Final = 100
-_MOST_CHOICES: Final = 50
+_MAX_SOURCES: Final = 100
+_MAX_CHOICES: Final = 50
 
 
 async def sources(visit: Visit) -> Response:
@@ -40,7 +40,7 @@ async def sources(visit: Visit) -> Response:
     return visit.render(
         "sql/sources.html",
         problem=None,
-        sources=found[:_MOST_SOURCES],
+        sources=found[:_MAX_SOURCES],
         total=len(found),
         quote=quote,
         type_text=type_text,
@@ -58,7 +58,7 @@ async def completions(visit: Visit) -> Response:
     check_records(visit)
     before, after = visit.form.raw("before"), visit.form.raw("after")
     nothing = JSONResponse({"begun": "", "choices": []})
-    if visit.request.method != "POST" or len(before + after) > MOST_CHARACTERS:
+    if visit.request.method != "POST" or len(before + after) > MAX_CHARACTERS:
         return nothing
     keep_draft(visit, before + after)
     *_, last = scan(f"{before}x")
@@ -67,4 +67,4 @@ async def completions(visit: Visit) -> Response:
     found = await recently(visit, "sql vocabulary", ask, seconds=_SECONDS)
     known = Vocabulary() if isinstance(found, Problem) else found  # the list of sources shows the problem
     begun, choices = known.complete(before, after)
-    return JSONResponse({"begun": begun, "choices": list(islice(choices.items(), _MOST_CHOICES))})
+    return JSONResponse({"begun": begun, "choices": list(islice(choices.items(), _MAX_CHOICES))})

@@ -27,8 +27,8 @@ _QUERIES: Final = ("SELECT", "WITH", "PRINT")
 _QUESTIONS: Final = ("SHOW", "LIST", "DESCRIBE", "EXPLAIN")
 _SET: Final = ("SET", "STRING", "=", "STRING")
 _OFFSET_RESET: Final = "auto.offset.reset"
-MOST_CHARACTERS: Final = 100_000
-MOST_ROWS: Final = 1000
+MAX_CHARACTERS: Final = 100_000
+MAX_ROWS: Final = 1000
 """The page keeps no more. A query that ends by itself is stopped there."""
 _CELL_CHARACTERS: Final = 2000
 _PAUSE_SECONDS: Final = 0.1
@@ -37,8 +37,8 @@ _PAUSE_SECONDS: Final = 0.1
 class _Script:
     def __init__(self, form: Form) -> None:
         text = "\n".join(lines_of(form.raw("statements")))
-        if len(text) > MOST_CHARACTERS:
-            raise Problem(f"The editor takes {MOST_CHARACTERS:,} characters. `barnabas sql -f` takes more.", 413)
+        if len(text) > MAX_CHARACTERS:
+            raise Problem(f"The editor takes {MAX_CHARACTERS:,} characters. `barnabas sql -f` takes more.", 413)
         self.pieces: Final = split(text)
         self.words: Final = [
             [word.text.upper() for word in scan(piece.text) if word.kind != "SPACE"] for piece in self.pieces
@@ -81,7 +81,7 @@ async def editor_page(visit: Visit) -> Response:
     return visit.render(
         "sql/editor.html",
         is_off=visit.console.settings.withholds,
-        most_rows=MOST_ROWS,
+        most_rows=MAX_ROWS,
         keywords=WORDS,
         draft=draft_of(visit),
     )
@@ -94,7 +94,7 @@ async def results(visit: Visit) -> Response:
         check_records(visit)
         script = _Script(visit.form)
         remember(visit, visit.form.raw("statements"))
-        if len(draft := visit.form.raw("draft")) <= MOST_CHARACTERS:
+        if len(draft := visit.form.raw("draft")) <= MAX_CHARACTERS:
             keep_draft(visit, draft)
         for note in zone_notes(script.text):
             await send(note, "note")
@@ -135,14 +135,14 @@ async def _send_rows(rows: Rows, send: SendEvent, *, is_live: bool) -> None:
     while batch := await rows.read():
         if is_live and rows.warning != told and not rows.ending:
             await send(visible(told := rows.warning), "note")
-        shown = batch[-MOST_ROWS:] if is_live else batch[: MOST_ROWS - count]
+        shown = batch[-MAX_ROWS:] if is_live else batch[: MAX_ROWS - count]
         count += len(batch)
         cells = [
             {"cells": list(map(_cell, zoned_row(row.columns, rows.columns))), "deleted": bool(row.tombstone)}
             for row in shown
         ]
-        await send(json.dumps({"rows": cells, "count": count if is_live else min(count, MOST_ROWS)}), "rows")
-        if not is_live and count > MOST_ROWS:
+        await send(json.dumps({"rows": cells, "count": count if is_live else min(count, MAX_ROWS)}), "rows")
+        if not is_live and count > MAX_ROWS:
             await send("There are more. An export has them all.", "end")
             return
         await trio.sleep(_PAUSE_SECONDS if is_live else 0)

@@ -13,7 +13,7 @@ from barnabas.service.web.events import SendEvent
 from barnabas.sql.client import Row, Rows, value_text
 
 FORMATS: Final = ("csv", "jsonl")
-_MOST_CHARACTERS: Final = 200_000_000
+_MAX_CHARACTERS: Final = 200_000_000
 _WHOLE: Final = ("", "Query Completed", "Limit Reached")
 _KINDS: Final[Mapping[str, Kind]] = {
     "DOUBLE": "float",
@@ -43,7 +43,7 @@ async def send_file(rows: Rows, send: SendEvent, kind: str, *, has_changes: bool
     while batch := await rows.read():
         text = "".join(map(line, batch))
         count, characters = count + len(batch), characters + len(text)
-        if characters > _MOST_CHARACTERS:
+        if characters > _MAX_CHARACTERS:
             raise Problem("The result is too large for a browser, so nothing is saved. Use `barnabas sql --json`.", 413)
         await send(json.dumps({"text": text, "count": count}), "part")
     if rows.ending not in _WHOLE:

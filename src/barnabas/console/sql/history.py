@@ -12,7 +12,7 @@ from barnabas.console.frame import Visit
 from barnabas.console.frame.kept import Kept
 from barnabas.service.masking import is_secret_name, may_have_secret
 
-_MOST_SHOWN: Final = 50
+_MAX_SHOWN: Final = 50
 _TAKES_SECRETS: Final = re.compile(r"\b(?:CONNECTOR|DEFINE)\b", re.IGNORECASE)
 """A connector's password or a variable can have any name."""
 
@@ -47,4 +47,4 @@ async def history(visit: Visit) -> Response:
     kept = visit.shared(_History)
     if visit.request.method == "POST":
         kept.forget(visit)
-    return visit.render("sql/history.html", entries=list(reversed(kept.of(visit).items()))[:_MOST_SHOWN])
+    return visit.render("sql/history.html", entries=list(reversed(kept.of(visit).items()))[:_MAX_SHOWN])

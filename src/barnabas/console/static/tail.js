@@ -2,7 +2,7 @@
 
 import { showColumns } from "./columns.js";
 
-const MOST_ROWS = 200;
+const MAX_ROWS = 200;
 const byId = (id) => document.getElementById(id);
 const tail = byId("tail");
 let source = null;
@@ -34,7 +34,7 @@ function receive(news) {
   shown += fresh.content.children.length;
   skipped += news.skipped;
   rows.prepend(...fresh.content.children);
-  while (rows.children.length > MOST_ROWS) rows.lastElementChild.remove();
+  while (rows.children.length > MAX_ROWS) rows.lastElementChild.remove();
   tail.dataset.position = news.position;
   byId("records").hidden = !rows.children.length;
   byId("waiting").hidden = rows.children.length > 0;

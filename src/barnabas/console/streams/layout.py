@@ -15,8 +15,8 @@ BOX_WIDTH: Final = 250
 BOX_HEIGHT: Final = 48
 _STYLE: Final = Style(BOX_WIDTH, BOX_HEIGHT, 24, 28)
 _LABEL_LENGTH: Final = 30
-_MOST_STEPS: Final = 200
-_MOST_LINES: Final = 400
+_MAX_STEPS: Final = 200
+_MAX_LINES: Final = 400
 
 
 class Box(Struct, frozen=True):
@@ -56,10 +56,10 @@ class _Edge(NamedTuple):
 def lay_out(application: Overview) -> Drawing | None:
     """None if the topology is too large to draw, or is not one that an application could have."""
     steps = {step.name: step for step in application.steps}
-    if not 0 < len(steps) <= _MOST_STEPS:
+    if not 0 < len(steps) <= _MAX_STEPS:
         return None
     edges = [edge for edge in dict.fromkeys(_edges(application, steps)) if edge.above in steps]
-    if len(edges) > _MOST_LINES:
+    if len(edges) > _MAX_LINES:
         return None
     steps = {name: step for name, step in steps.items() if not _is_repartition_sink(step, application)}
     edges = [edge for edge in edges if edge.above in steps and edge.below in steps]

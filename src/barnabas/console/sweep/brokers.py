@@ -25,7 +25,7 @@ PATIENCE: Final = 5.0
 _BROKERS_AT_ONCE: Final = 4
 _SLICE_SECONDS: Final = 0.001
 _REST_SECONDS: Final = 0.002
-_MOST_GAPS: Final = 20
+_MAX_GAPS: Final = 20
 
 
 class Pace:
@@ -66,7 +66,7 @@ class Brokers:
 
     def miss(self, what: str, error: BrokerError) -> None:
         """Note that something could not be read."""
-        if len(self.gaps) < _MOST_GAPS:
+        if len(self.gaps) < _MAX_GAPS:
             self.gaps.setdefault(what, Gap(what, error.code.text, error.code.name.endswith("AUTHORIZATION_FAILED")))
 
     def version(self, broker: int, api: ApiKey) -> int:

@@ -14,7 +14,7 @@ from typing import Final
 from barnabas.console.sweep.rows import Trend
 from barnabas.console.sweep.series import Series
 
-_MOST_POINTS: Final = 20
+_MAX_POINTS: Final = 20
 _COMMIT_SECONDS: Final = 5.0
 """The usual time between commits. The lag of a group that keeps up swings by what is written in that time."""
 
@@ -43,7 +43,7 @@ class Timeline:
             return
         times.append(now)
         ends.append(end)
-        while len(times) > _MOST_POINTS:
+        while len(times) > _MAX_POINTS:
             closest = min(range(1, len(times) - 1), key=lambda i: (times[i + 1] - times[i - 1]) / (now - times[i - 1]))
             del times[closest], ends[closest]
 

@@ -22,11 +22,11 @@ from barnabas.operations.trim import execute_trim, plan_trim
 from barnabas.operations.wording import bytes_text, counted, listed
 
 _TOPIC: Final = Field("topic", kind="hidden")
-_MOST_PARTITIONS: Final = 2**31 - 1
-_MOST_REPLICAS: Final = 2**15 - 1
+_MAX_PARTITIONS: Final = 2**31 - 1
+_MAX_REPLICAS: Final = 2**15 - 1
 _SPREAD_SECONDS: Final = 3.0
 """How long an action waits for the brokers to learn of its change."""
-_MOST_LINES: Final = 12
+_MAX_LINES: Final = 12
 
 
 def _command(verb: str, name: str, *options: str) -> list[str]:
@@ -70,8 +70,8 @@ def _warnings(visit: Visit, topic: TopicDescription) -> list[str]:
 
 async def _create(visit: Visit, form: Form) -> Plan:
     name, configs = form.text("topic"), form.pairs("settings")
-    partitions = form.number("partitions", least=1, most=_MOST_PARTITIONS)
-    replicas = form.number("replicas", least=1, most=_MOST_REPLICAS)
+    partitions = form.number("partitions", least=1, most=_MAX_PARTITIONS)
+    replicas = form.number("replicas", least=1, most=_MAX_REPLICAS)
     new = NewTopic(name, partitions or -1, replicas or -1, configs)
     checked = (await visit.admin.create_topics([new], validate_only=True))[name]
     if isinstance(checked, BrokerError):
@@ -103,7 +103,7 @@ async def _create(visit: Visit, form: Form) -> Plan:
 async def _grow(visit: Visit, form: Form) -> Plan:
     topic = await _described(visit, form.text("topic"))
     name, now = topic.name, len(topic.partitions)
-    total = form.number("partitions", most=_MOST_PARTITIONS) or 0
+    total = form.number("partitions", most=_MAX_PARTITIONS) or 0
     if total <= now:
         raise Problem(f"The topic has {counted(now, 'partition')}. Enter a larger number.", field="partitions")
 
@@ -159,14 +159,14 @@ async def _trim(visit: Visit, form: Form) -> Plan:
         return f"Deleted the records at {counted(sum(each.offsets for each in trims), 'offset')} of {name}."
 
     lines = [f"Partition {each.place[1]} will start at offset {each.after} instead of {each.before}" for each in trims]
-    more = [f"and {counted(len(lines) - _MOST_LINES, 'more partition')}"] if len(lines) > _MOST_LINES else []
+    more = [f"and {counted(len(lines) - _MAX_LINES, 'more partition')}"] if len(lines) > _MAX_LINES else []
     firsts = await first_records(visit, {each.place: each.after for each in trims})
     return Plan(
         f"Delete the records at {counted(sum(each.offsets for each in trims), 'offset')} of {name}",
         command=_command("trim", chosen, *options, "--yes"),
         run=run,
         then=visit.url("topics", name),
-        changes=lines[:_MOST_LINES] + more,
+        changes=lines[:_MAX_LINES] + more,
         template="records/firsts.html",
         context={"firsts": firsts, "firsts_title": "The first record that stays"},
         warnings=["The records cannot be brought back.", *_warnings(visit, topic)],

@@ -14,7 +14,7 @@ from typing import Any, Final
 import pyarrow as pa
 from pyarrow import types
 
-from barnabas.frames.arrays import MOST_DIGITS, as_text, count_type, time_type, with_parts
+from barnabas.frames.arrays import MAX_DIGITS, as_text, count_type, time_type, with_parts
 from barnabas.schemas.logical import TEMPORAL, Logical
 from barnabas.schemas.times import DAY, MICRO, NANO, Infinity, Interval, Temporal
 from barnabas.schemas.tree import PRECISION, Node
@@ -86,11 +86,11 @@ def _times(values: Sequence[Temporal | Infinity | None], logical: Logical) -> pa
 
 def decimal_type(node: Node) -> pa.DataType | None:
     """None unless the node is a decimal whose scale is fixed, and fits Arrow's."""
-    if node.scale is None or not 0 <= node.scale <= MOST_DIGITS:
+    if node.scale is None or not 0 <= node.scale <= MAX_DIGITS:
         return None
     stated = str(node.parameters.get(PRECISION))
-    digits = int(stated) if stated.isdecimal() else MOST_DIGITS
-    return pa.decimal128(min(max(digits, node.scale, 1), MOST_DIGITS), node.scale)
+    digits = int(stated) if stated.isdecimal() else MAX_DIGITS
+    return pa.decimal128(min(max(digits, node.scale, 1), MAX_DIGITS), node.scale)
 
 
 def _decimals(values: Sequence[Any], node: Node) -> pa.Array | None:
@@ -99,7 +99,7 @@ def _decimals(values: Sequence[Any], node: Node) -> pa.Array | None:
             return pa.array(values, stated)
     scale = max([0, *(-each.as_tuple().exponent for each in values if each is not None)])
     with suppress(ValueError):
-        return pa.array(values, pa.decimal128(MOST_DIGITS, scale)) if scale <= MOST_DIGITS else None
+        return pa.array(values, pa.decimal128(MAX_DIGITS, scale)) if scale <= MAX_DIGITS else None
     return None
 
 

@@ -21,7 +21,7 @@ from barnabas.kube.certificates.authority import Authority, Unusable, end_of
 from barnabas.kube.certificates.entries import Secret, entries
 
 STATE: Final = "state.json"
-_MOST_BRIDGES: Final = 4
+_MAX_BRIDGES: Final = 4
 """Java accepts chains of at most ten certificates."""
 
 
@@ -117,7 +117,7 @@ class Rotation:
                 is_return = any(each.root == new.certificate for each in self.bridges)  # a chain must have no loop
                 bridges = (Bridge(old.vouch_for(new, now), old.certificate), *(() if is_return else self.bridges))
             outgoing = (*self.outgoing, Outgoing(old.certificate, old.issuers, now))
-            return Rotation(new, outgoing=outgoing, bridges=bridges[:_MOST_BRIDGES])
+            return Rotation(new, outgoing=outgoing, bridges=bridges[:_MAX_BRIDGES])
         return replace(self, outgoing=tuple(each for each in self.outgoing if now < retirement(each, overlap)))
 
     def without_ended_bridges(self, now: float) -> Rotation:

@@ -27,7 +27,7 @@ from barnabas.storage.disk.real_disk import RealDisk
 CORES: Final = "barnabas.cores"
 _ID_STEP: Final = "barnabas.cores.id.step"
 _PORT_STEP: Final = "barnabas.cores.port.step"
-_MOST_AUTOMATIC: Final = 20
+_MAX_AUTOMATIC: Final = 20
 """From port 9092, one more would take the usual port for HTTP."""
 _FOLDER: Final = "core."
 _FOLDERS: Final = ("metadata.log.dir", "barnabas.remote.storage.cache.dir")
@@ -60,7 +60,7 @@ def brokers_of(settings: Settings, *, may_be_several: bool) -> list[Settings]:
 
 def automatic_count(cpus: int) -> int:
     """A quarter of the cores stays free for the kernel's work."""
-    return max(1, min(cpus * 3 // 4, _MOST_AUTOMATIC))
+    return max(1, min(cpus * 3 // 4, _MAX_AUTOMATIC))
 
 
 def usable_cpus(cgroups: Path = Path("/sys/fs/cgroup"), own: Path = Path("/proc/self/cgroup")) -> int:

@@ -8,8 +8,8 @@ from typing import Final
 
 import h11
 
-_MOST_BYTES: Final = 64 * 1024 * 1024
-_MOST_HEAD_BYTES: Final = 256 * 1024
+_MAX_BYTES: Final = 64 * 1024 * 1024
+_MAX_HEAD_BYTES: Final = 256 * 1024
 """Identity providers send long cookies and policies in their headers."""
 PIECE: Final = 16 * 1024
 
@@ -22,7 +22,7 @@ class Request:
     target: str
     headers: Sequence[tuple[str, str]] = ()
     body: bytes = b""
-    most_bytes: int = _MOST_BYTES
+    most_bytes: int = _MAX_BYTES
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,7 @@ class Conversation:
     """The bytes of one request, and the reader of its answer. No I/O."""
 
     def __init__(self, host: str, request: Request) -> None:
-        self._h11: Final = h11.Connection(h11.CLIENT, max_incomplete_event_size=_MOST_HEAD_BYTES)
+        self._h11: Final = h11.Connection(h11.CLIENT, max_incomplete_event_size=_MAX_HEAD_BYTES)
         self._most: Final = request.most_bytes
         self._head: h11.Response | None = None
         self._body: Final = bytearray()

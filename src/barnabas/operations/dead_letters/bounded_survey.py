@@ -19,7 +19,7 @@ from barnabas.operations.records.pages import read_all
 from barnabas.operations.records.reader import TopicReader
 from barnabas.operations.records.slices import Entry
 
-_MOST_CAUSES: Final = 1000
+_MAX_CAUSES: Final = 1000
 _LONGEST_NAME: Final = 1000
 _LONGEST_TEXT: Final = 8000
 
@@ -54,5 +54,5 @@ def _count(tally: Tally, entries: Sequence[Entry], choice: Choice, done: Replaye
             raise OperationError(f"offset {entry.offset} of partition {entry.partition} has overlong headers")
         message, trace = (text and text[:_LONGEST_TEXT] for text in (failure.message, failure.stack_trace))
         tally.add(entry.timestamp, msgspec.structs.replace(failure, message=message, stack_trace=trace))
-        if len(tally) > _MOST_CAUSES:
-            raise OperationError(f"there are more than {_MOST_CAUSES} causes; `barnabas dead-letters show` lists them")
+        if len(tally) > _MAX_CAUSES:
+            raise OperationError(f"there are more than {_MAX_CAUSES} causes; `barnabas dead-letters show` lists them")

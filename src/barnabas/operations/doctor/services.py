@@ -25,7 +25,7 @@ from barnabas.operations.wording import counted, listed
 T = TypeVar("T")
 _Obstacle = Callable[[str], Awaitable[tuple[str, bool] | None]]
 _SECOND_LOOK: Final = 0.4
-_MOST_BYTES: Final = 64 * 1024 * 1024
+_MAX_BYTES: Final = 64 * 1024 * 1024
 _ASK_FOR_ACCESS: Final = "ask for access, or let a user who has it run `barnabas doctor`"
 _READ_LOG: Final = "check that it reaches the brokers; its log has the reason"
 
@@ -133,7 +133,7 @@ class _Visit:
             ("Accept", "application/json"),
             ("Content-Type", "application/json"),
         ]
-        request = Request("POST" if body else "GET", to.path + path, headers, body, _MOST_BYTES)
+        request = Request("POST" if body else "GET", to.path + path, headers, body, _MAX_BYTES)
         try:
             with trio.fail_after(self._patience), closing(await to.connect()) as transport:
                 return await exchange(transport, to.authority, request)

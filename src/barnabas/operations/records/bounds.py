@@ -10,15 +10,15 @@ from barnabas.schemas.avro.bounds import checked_size
 from barnabas.schemas.avro.types import AvroType
 
 _DEEPEST: Final = 200
-_MOST_VALUES: Final = 400_000
-_MOST_PARTS: Final = 100_000
+_MAX_VALUES: Final = 400_000
+_MAX_PARTS: Final = 100_000
 _VARINT, _FIXED_64, _DELIMITED, _GROUP, _FIXED_32 = 0, 1, 2, 3, 5
 """Protobuf's wire types."""
 
 
 def check_avro(type: AvroType, data: bytes) -> None:
     """Raises ValueError unless the data is exactly one value of this type, of a reasonable size and depth."""
-    if checked_size(type, data, most_values=min(2000 + 16 * len(data), _MOST_VALUES), deepest=_DEEPEST) < len(data):
+    if checked_size(type, data, most_values=min(2000 + 16 * len(data), _MAX_VALUES), deepest=_DEEPEST) < len(data):
         raise ValueError("it has more bytes than the schema describes")
 
 
@@ -27,7 +27,7 @@ def check_protobuf(data: bytes) -> None:
 
     Without the schema, a string looks like a message. It counts as one, and soon stops making sense.
     """
-    if len(data) <= 2 * _MOST_PARTS:
+    if len(data) <= 2 * _MAX_PARTS:
         return
     steps, at = decode_varint(data, 0)
     for _ in range(min(steps, _DEEPEST)):  # the place of the message in its schema
@@ -36,7 +36,7 @@ def check_protobuf(data: bytes) -> None:
     while waiting:
         at, end = waiting.pop()
         with suppress(ValueError, IndexError):
-            while at < end and parts <= _MOST_PARTS:
+            while at < end and parts <= _MAX_PARTS:
                 tag, at = _unsigned(data, at)
                 if (kind := tag & 7) in (_VARINT, _DELIMITED):
                     number, at = _unsigned(data, at)
@@ -48,7 +48,7 @@ def check_protobuf(data: bytes) -> None:
                 else:
                     at += 8 if kind == _FIXED_64 else 4 if kind == _FIXED_32 else 0
                     parts += kind == _GROUP
-    if parts > _MOST_PARTS:
+    if parts > _MAX_PARTS:
         raise ValueError("it has too many values")
 
 

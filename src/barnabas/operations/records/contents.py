@@ -27,7 +27,7 @@ FORMATS: Final[tuple[Format, ...]] = get_args(Format)
 _BINARY: Final = re.compile(rb"[\x00-\x08\x0b\x0c\x0e-\x1a\x1c-\x1f]")
 _JSON_START: Final = re.compile(rb"\s*[\[{]")
 _SCHEMA_NAMES: Final = {"AVRO": "Avro", "PROTOBUF": "Protobuf", "JSON": "JSON Schema"}
-_MOST_MISSES: Final = 10
+_MAX_MISSES: Final = 10
 """Binary data, such as a number, often looks as if it began with a schema's id. The registry is spared those."""
 _TURN_SECONDS: Final = 0.05
 _TURN_ENTRIES: Final = 1000
@@ -99,7 +99,7 @@ class Decoder:
         if self._schemas.trust < inf:
             self._found = {key: each for key, each in self._found.items() if isinstance(each, str)}
         for key, is_key in dict.fromkeys(self._schema_keys(entries) if decodes and self._topic not in CODECS else ()):
-            if key not in self._found and self._misses[is_key] < _MOST_MISSES:
+            if key not in self._found and self._misses[is_key] < _MAX_MISSES:
                 found = self._found[key] = await self._schemas.find(key)
                 self._misses[is_key] += isinstance(found, str)
 

@@ -13,7 +13,7 @@ import msgspec
 _TOKEN: Final = re.compile(r'"[^"\\]*+(?:\\.[^"\\]*+)*+"(\s*+:)?|\[\s*+\]|\{\s*+\}|[\[\]{},]|[^\s\[\]{},"]++')
 _NOT_JSON: Final = frozenset({"NaN", "Infinity", "-Infinity"})
 _DEEPEST_INDENT: Final = 40
-_MOST_VALUES: Final = 300_000
+_MAX_VALUES: Final = 300_000
 """Two characters can make a value, which takes a hundred bytes."""
 _SURROGATE: Final = re.compile("[\ud800-\udfff]")
 
@@ -26,7 +26,7 @@ class Number(str):
 
 def parse_json(text: str) -> Any:
     """The value, in which numbers are `Number`s. Raises ValueError."""
-    if len(text) > _MOST_VALUES and sum(map(text.count, ",[{")) > _MOST_VALUES:
+    if len(text) > _MAX_VALUES and sum(map(text.count, ",[{")) > _MAX_VALUES:
         raise ValueError("it has too many values")
     try:
         return json.loads(text, parse_int=Number, parse_float=Number, parse_constant=Number)

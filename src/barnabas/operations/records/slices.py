@@ -24,7 +24,7 @@ _OBJECT_BYTES: Final = 150
 """About what a record or a header costs in memory, besides its bytes."""
 _PORTION: Final = 256
 _SMALL_BATCH_BYTES: Final = 1024 * 1024
-_MOST_OBJECTS: Final = 500_000
+_MAX_OBJECTS: Final = 500_000
 """Records and headers in a batch. A small batch cannot have more, because each takes at least two bytes."""
 
 
@@ -153,15 +153,15 @@ def _payload(batch: RecordBatch, max_bytes: int, large: bool) -> memoryview:
         raise DecompressionLimitExceeded(f"it expands to more than {bytes_text(max_bytes)}") from None
     if len(payload) > _SMALL_BATCH_BYTES and not large:
         raise LargeBatch
-    if len(payload) > _SMALL_BATCH_BYTES and _objects_in(payload, batch.records_count) > _MOST_OBJECTS:
-        raise DecompressionLimitExceeded(f"it has more than {_MOST_OBJECTS:,} records and headers")
+    if len(payload) > _SMALL_BATCH_BYTES and _objects_in(payload, batch.records_count) > _MAX_OBJECTS:
+        raise DecompressionLimitExceeded(f"it has more than {_MAX_OBJECTS:,} records and headers")
     return payload
 
 
 def _objects_in(payload: memoryview, records: int) -> int:
     """Counts the records and their headers, without making an object for any."""
     count, position = records, 0
-    for _ in range(records if records <= _MOST_OBJECTS else 0):
+    for _ in range(records if records <= _MAX_OBJECTS else 0):
         length, start = decode_varint(payload, position)
         _, at = decode_varint(payload, start + 1)  # the timestamp, after the attributes
         _, at = decode_varint(payload, at)  # the offset

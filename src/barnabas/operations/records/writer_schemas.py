@@ -20,8 +20,8 @@ from barnabas.operations.records.limits import aside
 from barnabas.schemas.avro.parser import parse_avro
 
 _PATIENCE: Final = 3.0
-_MOST_KEPT: Final = 200
-_MOST_FIELDS: Final = 1_000_000
+_MAX_KEPT: Final = 200
+_MAX_FIELDS: Final = 1_000_000
 _KEPT_SECONDS: Final = 300.0
 _FAILURE_SECONDS: Final = 10.0
 
@@ -71,7 +71,7 @@ class WriterSchemas:
             now + (_FAILURE_SECONDS if isinstance(found, str) else min(_KEPT_SECONDS, self.trust)),
             found,
         )
-        if len(self._kept) > _MOST_KEPT:
+        if len(self._kept) > _MAX_KEPT:
             del self._kept[next(iter(self._kept))]
         return found
 
@@ -80,7 +80,7 @@ def _protobuf(decode: Callable[[bytes], Any], data: bytes) -> Any:
     from barnabas.schemas.protobuf.as_json import with_defaults  # noqa: PLC0415 - needs an extra
 
     check_protobuf(data)
-    return with_defaults(decode(data), _MOST_FIELDS)
+    return with_defaults(decode(data), _MAX_FIELDS)
 
 
 def prepared(written: WithReferences) -> WriterSchema:

@@ -6,7 +6,7 @@ import json
 from decimal import Decimal, InvalidOperation
 from typing import Any, Final
 
-_MOST_DIGITS: Final = 4000
+_MAX_DIGITS: Final = 4000
 """Arithmetic on a number such as 1e999999999 would never end."""
 _write: Final = json.JSONEncoder(ensure_ascii=False).encode
 
@@ -28,11 +28,11 @@ def json_text(raw: Any, *, sorts: bool) -> str:
 
 def _number(text: str) -> Decimal:
     try:
-        if len(text) <= _MOST_DIGITS and abs((found := Decimal(text)).adjusted()) <= _MOST_DIGITS:
+        if len(text) <= _MAX_DIGITS and abs((found := Decimal(text)).adjusted()) <= _MAX_DIGITS:
             return found
     except InvalidOperation:
         pass
-    raise ValueError(f"the number {text[:40]} has more than {_MOST_DIGITS} digits")
+    raise ValueError(f"the number {text[:40]} has more than {_MAX_DIGITS} digits")
 
 
 def _number_text(number: Decimal) -> str:

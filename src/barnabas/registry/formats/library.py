@@ -25,7 +25,7 @@ Raises ValueError with the reason.
 MODULES: Final[Mapping[str, str]] = {AVRO: "avro", "JSON": "json_schema", "PROTOBUF": "protobuf"}
 _Key: TypeAlias = tuple[Schema, tuple[tuple[str, str], ...], bool]
 """The arguments of `Parse`. The number of a version would not do: it can be deleted, and given to another text."""
-_MOST_KEPT: Final = 2_000_000
+_MAX_KEPT: Final = 2_000_000
 """The cache's limit, in characters of schema text. Each character takes up to 20 bytes once parsed."""
 
 
@@ -73,7 +73,7 @@ class Library:
         if key not in self._parsed:
             self._parsed[key] = parsed, characters
             self._characters += characters
-        while self._characters > _MOST_KEPT:
+        while self._characters > _MAX_KEPT:
             self._characters -= self._parsed.popitem(last=False)[1][1]
 
     def _check_length(self, schema: Schema) -> None:

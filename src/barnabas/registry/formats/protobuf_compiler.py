@@ -24,8 +24,8 @@ from barnabas.registry.long_work import LONG
 from barnabas.schemas.protobuf.built_in import built_in
 
 ROOT: Final = "barnabas.registry.root.proto"
-_MOST_ERRORS: Final = 20
-_MOST_ATTEMPTS: Final = 24
+_MAX_ERRORS: Final = 20
+_MAX_ATTEMPTS: Final = 24
 _OWN_LOG: Final = re.compile(r"WARNING: All log messages before|[IWEF]\d{4} |.*: warning: ")
 """Matches the log lines of protoc's own libraries, and its warnings."""
 _WELL_KNOWN: Final = Path(grpc_tools.__file__).parent / "_proto"
@@ -47,7 +47,7 @@ def compile_file(text: str, references: Mapping[str, str]) -> Compiled:
     undefined: list[Undefined] = []
     missing: list[str] = []
     told = ""
-    for _ in range(_MOST_ATTEMPTS):
+    for _ in range(_MAX_ATTEMPTS):
         with TemporaryDirectory(prefix="barnabas-") as directory, TemporaryFile() as errors:
             _write(directory, _built_in_texts(texts) | texts)
             found = Path(directory, "barnabas.registry.found")
@@ -69,7 +69,7 @@ def compile_file(text: str, references: Mapping[str, str]) -> Compiled:
             break
     lines = [f"{name}: File not found" for name in dict.fromkeys(missing)]
     lines += [line for line in told.replace(f"{ROOT}:", "line ").splitlines() if not _OWN_LOG.match(line)]
-    raise ValueError("; ".join([*lines[:_MOST_ERRORS], *(["..."] if len(lines) > _MOST_ERRORS else [])]))
+    raise ValueError("; ".join([*lines[:_MAX_ERRORS], *(["..."] if len(lines) > _MAX_ERRORS else [])]))
 
 
 def _write(directory: str, texts: Mapping[str, str]) -> None:

@@ -18,7 +18,7 @@ from google.protobuf.descriptor_pb2 import DescriptorProto
 
 from barnabas.schemas.protobuf.built_in import built_in
 
-_MOST_IMPORTS: Final = 100
+_MAX_IMPORTS: Final = 100
 _TOO_LONG: Final = 1000
 """No option has a name of this length. Repeating one for each item of a list would take all memory."""
 _SKIPPED: Final = r"""//[^\n]*|/\*.*?(?:\*/|\Z)|"(?:[^"\\\n]|\\.)*+"?|'(?:[^'\\\n]|\\.)*+'?"""
@@ -77,7 +77,7 @@ def mended(texts: Mapping[str, str], errors: str) -> dict[str, str]:
     for file in {file for file, _ in shadowed} & found.keys():
         found[file] = _with_dots(found[file], {name for each, name in shadowed if each == file})
     needed = {(file, name) for file, name in _UNDEFINED.findall(errors) if name.startswith(tuple(_FILES))}
-    for file, name in sorted(needed | shadowed)[:_MOST_IMPORTS]:
+    for file, name in sorted(needed | shadowed)[:_MAX_IMPORTS]:
         if file in found and (defining := _file_of(name)) and defining not in imports(found[file]):
             found[file] += f'\nimport "{defining}";'
     for file in found:

@@ -11,7 +11,7 @@ from typing import Final
 from barnabas.registry.state import State
 from barnabas.runtime.http.server import Answer
 
-_MOST_BYTES: Final = 4 * 1024 * 1024
+_MAX_BYTES: Final = 4 * 1024 * 1024
 _OVERHEAD: Final = 500
 """Bytes that an answer takes besides its body."""
 
@@ -19,7 +19,7 @@ _OVERHEAD: Final = 500
 class KeptAnswers:
     """See the module's text. The answers must follow from the state alone."""
 
-    def __init__(self, state: State, most_bytes: int = _MOST_BYTES) -> None:
+    def __init__(self, state: State, most_bytes: int = _MAX_BYTES) -> None:
         self._state: Final = state
         self._most_bytes: Final = most_bytes
         self._answers: Final[dict[Hashable, Answer]] = {}

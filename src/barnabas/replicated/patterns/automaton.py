@@ -13,8 +13,8 @@ from barnabas.replicated.patterns.charset import CharSet
 from barnabas.replicated.patterns.syntax import PatternError, parse
 from barnabas.replicated.patterns.tree import Anchor, Choice, Node, Repeat, Sequence
 
-_MOST_STATES: Final = 10_000
-_MOST_REMEMBERED: Final = 200_000
+_MAX_STATES: Final = 10_000
+_MAX_REMEMBERED: Final = 200_000
 """The total number of states in the cache: a few MB."""
 _NOTHING: Final = CharSet()
 _NOWHERE: Final = -1
@@ -49,7 +49,7 @@ class Pattern:
         return self._is_end(key)
 
     def _step(self, key: _Key, char: str) -> _Key:
-        if self._remembered >= _MOST_REMEMBERED:
+        if self._remembered >= _MAX_REMEMBERED:
             self._steps.clear()
             self._ends.clear()
             self._remembered = 0
@@ -128,7 +128,7 @@ class _States:
         return found
 
     def _new(self, chars: CharSet, then: int, free: tuple[int, ...] = (), anchor: Anchor | None = None) -> int:
-        if len(self.chars) >= _MOST_STATES:
+        if len(self.chars) >= _MAX_STATES:
             raise PatternError("expression too large")
         self.chars.append(chars)
         self.next.append(then)

@@ -21,7 +21,7 @@ from barnabas.replicated.patterns.charset import ANY, CharSet, union
 from barnabas.replicated.patterns.classes import escaped_class, fold, named_class, unicode_class
 from barnabas.replicated.patterns.tree import Anchor, Choice, Node, Repeat, Sequence
 
-_MOST_REPEATS: Final = 1000
+_MAX_REPEATS: Final = 1000
 _DEEPEST: Final = 100
 _LONGEST: Final = 10_000
 _REPEAT: Final = re.compile(r"\{(0|[1-9][0-9]*)(,(0|[1-9][0-9]*)?)?\}")
@@ -109,7 +109,7 @@ class _Parser:
             least = int(counts[1][:_DIGITS])
             most = least if counts[2] is None else int(counts[3][:_DIGITS]) if counts[3] else None
             bounds = least, most
-            if max(least, most or 0) > _MOST_REPEATS or (most is not None and most < least):
+            if max(least, most or 0) > _MAX_REPEATS or (most is not None and most < least):
                 raise PatternError("invalid repeat count")
         else:
             return None

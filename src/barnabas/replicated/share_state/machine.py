@@ -56,7 +56,7 @@ if TYPE_CHECKING:
 
 _AT_ONCE: Final = 500
 """The most snapshots or tombstones of one timed decision."""
-_MOST_IN_SNAPSHOT: Final = 40_000
+_MAX_IN_SNAPSHOT: Final = 40_000
 """More batches would not fit into a record. Such a share partition gets only updates until it has fewer."""
 _RECORDS_FOR_EACH: Final = 4
 """The log may have this many records for each share partition, even if that exceeds `long_log`."""
@@ -168,7 +168,7 @@ class ShareCoordinator:
             (change.start_offset, change.delivery_complete_count), (state.start_offset, state.delivery_complete_count)
         )
         written = combine(change.batches, start) if change.batches else []
-        if state.updates < self._config.updates_per_snapshot or len(state.batches) + len(written) > _MOST_IN_SNAPSHOT:
+        if state.updates < self._config.updates_per_snapshot or len(state.batches) + len(written) > _MAX_IN_SNAPSHOT:
             return update(key, state.snapshot_epoch, leader_epoch, start, complete, written)
         batches = combine([*state.batches, *written], start)
         after = Stored(state.snapshot_epoch + 1, state.state_epoch, leader_epoch, start, complete, now_ms, batches)
@@ -230,7 +230,7 @@ class ShareCoordinator:
 
     def _snapshot_cold(self, now: float, now_ms: int) -> Decision:
         old = takewhile(lambda each: each[1].snapshot_offset < self._cold_before, self.states.items())
-        fitting = ((key, state) for key, state in old if len(state.batches) <= _MOST_IN_SNAPSHOT)
+        fitting = ((key, state) for key, state in old if len(state.batches) <= _MAX_IN_SNAPSHOT)
         records = [
             snapshot(key, replace(state, snapshot_epoch=state.snapshot_epoch + 1), now_ms)
             for key, state in islice(fitting, _AT_ONCE)

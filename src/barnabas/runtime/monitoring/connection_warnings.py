@@ -16,7 +16,7 @@ from barnabas.runtime.logging import get_logger
 log = get_logger("barnabas.server.complaints")
 
 _AGAIN_SECONDS: Final = 60.0
-_MOST_REMEMBERED: Final = 1000
+_MAX_REMEMBERED: Final = 1000
 
 
 class _Told(msgspec.Struct):
@@ -40,7 +40,7 @@ class Complaints:
             return
         if told is not None and told.since:
             values["more"] = told.since
-        if len(self._told) >= _MOST_REMEMBERED:
+        if len(self._told) >= _MAX_REMEMBERED:
             self._told.clear()
         self._told[key] = _Told(now)
         log.warning(event, reason=reason, peer=peer, **values)

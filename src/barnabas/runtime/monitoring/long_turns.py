@@ -33,7 +33,7 @@ _LONG_SECONDS: Final = 0.25
 """A sixth of the silence after which a broker may be fenced."""
 _LOOK_SECONDS: Final = _LONG_SECONDS / 2
 _SAMPLE_SECONDS: Final = 0.02
-_MOST_SAMPLES: Final = 500
+_MAX_SAMPLES: Final = 500
 _CPU_READING_SECONDS: Final = 0.02
 """Reading a thread's CPU time is a system call, so turns within this time share one reading."""
 _AGAIN_SECONDS: Final = 60.0
@@ -69,7 +69,7 @@ class LongTurns(trio.abc.Instrument):
     ) -> None:
         self.began = inf
         """Infinity while the loop waits."""
-        self.samples: Final[deque[Sample]] = deque(maxlen=_MOST_SAMPLES)
+        self.samples: Final[deque[Sample]] = deque(maxlen=_MAX_SAMPLES)
         self._pauses: Final = pauses
         self._clock: Final = clock
         self._cpu_clock: Final = cpu_clock
@@ -161,7 +161,7 @@ class _Sampler:
         self.stopped: Final = threading.Event()
         self._turns: Final = turns
         self._loop, self._native_loop = threading.get_ident(), threading.get_native_id()
-        self._asked: Final[deque[tuple[float, bool]]] = deque(maxlen=_MOST_SAMPLES)
+        self._asked: Final[deque[tuple[float, bool]]] = deque(maxlen=_MAX_SAMPLES)
         """The turn, and whether the loop waited for the disk. During a system call the requests add up."""
 
     def run(self) -> None:

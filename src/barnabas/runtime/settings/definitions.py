@@ -28,7 +28,7 @@ Value: TypeAlias = setting_values.Value | None
 
 _VALIDATION: Final = "barnabas.record.validation"
 _SENT: Final = "text in requests"
-_MOST_SENT: Final = (1 << 15) - 1
+_MAX_SENT: Final = (1 << 15) - 1
 
 
 class Definition(msgspec.Struct, frozen=True):
@@ -60,8 +60,8 @@ class Definition(msgspec.Struct, frozen=True):
             parse_host_port(str(value))
         if self.valid == "topic name" and text and (reason := reason_invalid(text)):
             raise ValueError(reason)
-        if self.valid == _SENT and len(text.encode()) > _MOST_SENT:
-            raise ValueError(f"is longer than {_MOST_SENT} bytes, the most that a request can hold")
+        if self.valid == _SENT and len(text.encode()) > _MAX_SENT:
+            raise ValueError(f"is longer than {_MAX_SENT} bytes, the most that a request can hold")
         return _without_gaps(value)
 
 

@@ -17,7 +17,7 @@ _DEEPEST: Final = 2000
 _LONGEST_DECIMAL: Final = 1000
 """Bytes. The time to convert a decimal grows with the square of its length."""
 _SIZES: Final = {"null": 0, "boolean": 1, "float": 4, "double": 8}
-_MOST_IN_NO_BYTES: Final = 16
+_MAX_IN_NO_BYTES: Final = 16
 _COLLECTION: Final = 3
 """A record, an array or a map takes about as much more memory as this many plain values."""
 
@@ -38,7 +38,7 @@ def is_unbounded(root: AvroType) -> bool:
     for type in inner_first:
         if type.kind in ("null", "fixed", "record") and not type.size and all(each in empty for each in parts[type]):
             empty[type] = 1 + sum(empty[each] for each in parts[type])
-            if empty[type] > _MOST_IN_NO_BYTES:
+            if empty[type] > _MAX_IN_NO_BYTES:
                 return True
     return any(type.kind == "array" and type.inner in empty for type in parts)
 

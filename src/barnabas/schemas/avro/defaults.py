@@ -7,7 +7,7 @@ from typing import Any, Final
 from barnabas.schemas.avro.types import UNDEFINED, AvroType
 
 _BITS: Final = {"int": 31, "long": 63}
-_MOST_STEPS: Final = 2_000_000
+_MAX_STEPS: Final = 2_000_000
 _NONE: Final = object()
 
 
@@ -26,7 +26,7 @@ class Defaults:
     def fits(self, value: Any, type: AvroType) -> bool:
         """Raises ValueError once all checks together have taken too long."""
         self._steps += 1
-        if self._steps > _MOST_STEPS:
+        if self._steps > _MAX_STEPS:
             raise ValueError("its defaults are too complex to be checked")
         if not isinstance(value, dict | list):
             return self._fits(value, type)

@@ -15,7 +15,7 @@ from barnabas.schemas.avro.types import PRIMITIVES, AvroType
 Conversions: TypeAlias = Callable[[AvroType], Callable[[Any], Any] | None]
 """Gives the function, if any, through which the values of a type without parts go."""
 
-MOST_INLINED: Final = 300
+MAX_INLINED: Final = 300
 """Further parts cost a call each. Python needs much memory to compile a long function."""
 
 
@@ -51,7 +51,7 @@ class Program:
 
     def inlines(self, type: AvroType) -> bool:
         self._inlined += 1
-        return type.kind not in ("record", "array", "map") and self._inlined <= MOST_INLINED
+        return type.kind not in ("record", "array", "map") and self._inlined <= MAX_INLINED
 
     def compile(self, root: AvroType, body_of: Callable[[AvroType], str]) -> Any:
         first, compiled = self.function(root), dict[str, Any]()

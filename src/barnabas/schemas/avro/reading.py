@@ -8,7 +8,7 @@ from math import inf
 from typing import Any, Final
 
 from barnabas.schemas.avro.bounds import check_bounds, is_unbounded
-from barnabas.schemas.avro.program import MOST_INLINED, Conversions, Program, block
+from barnabas.schemas.avro.program import MAX_INLINED, Conversions, Program, block
 from barnabas.schemas.avro.types import AvroType
 
 _SIZE: Final = """\
@@ -118,7 +118,7 @@ class _Compiler(Program):
 
     def _code(self, type: AvroType) -> str:
         match type.kind, type.inner:
-            case "record", _ if len(type.fields) > MOST_INLINED:
+            case "record", _ if len(type.fields) > MAX_INLINED:
                 return "value = {}\n" + self.each_field(type, f"value[name], at = {self._call('function')}")
             case "record", _:
                 fields = [f"{self._part(each.type)}\nfield{at} = value\n" for at, each in enumerate(type.fields)]

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from barnabas.protocol.types import encode_varint
-from barnabas.schemas.avro.program import MOST_INLINED, Conversions, Program, block
+from barnabas.schemas.avro.program import MAX_INLINED, Conversions, Program, block
 from barnabas.schemas.avro.types import AvroType
 
 _SIZED: Final = """\
@@ -97,7 +97,7 @@ class _Compiler(Program):
 
     def _code(self, type: AvroType) -> str:
         match type.kind, type.inner:
-            case "record", _ if len(type.fields) > MOST_INLINED:
+            case "record", _ if len(type.fields) > MAX_INLINED:
                 return self.each_field(type, "function(out, value[name])")
             case "record", _:
                 fields = (f"\nvalue = record[{each.name!r}]\n{self._part(each.type)}" for each in type.fields)

@@ -23,7 +23,7 @@ from barnabas.schemas.protobuf.built_in import built_in
 
 Place: TypeAlias = tuple[int, ...]
 _FIRST: Final = (0,)
-_MOST_STEPS: Final = 100
+_MAX_STEPS: Final = 100
 """The maximum nesting depth of messages."""
 
 
@@ -156,7 +156,7 @@ def _read_place(data: bytes) -> tuple[Place, int]:
     if data[:1] == b"\0":
         return _FIRST, 1
     steps, at = _read_varint(data, 0)
-    if not 0 < steps <= _MOST_STEPS:
+    if not 0 < steps <= _MAX_STEPS:
         raise ValueError(f"a place of {steps} steps makes no sense")
     place = []
     for _ in range(steps):

@@ -96,7 +96,7 @@ SOMETIMES_ACTS: Final[Mapping[ApiKey, Callable[[Request[Any]], bool]]] = {
 group, aborts a transaction, or changes the state of a share partition by hand.
 """
 
-MOST_CHARACTERS: Final = 400_000
+MAX_CHARACTERS: Final = 400_000
 """The length above which an act is split. Topics take records of a megabyte by default."""
 _LONGEST_TEXT: Final = 1 << 15
 _HIDDEN: Final = frozenset({"error_message", "timeout_ms", "throttle_time_ms"})
@@ -166,7 +166,7 @@ def names_for(body: Any, image: MetadataImage, token_secret: str | None) -> dict
     return {}
 
 
-def parts_of(event: dict[str, Any], most: int = MOST_CHARACTERS) -> list[dict[str, Any]]:
+def parts_of(event: dict[str, Any], most: int = MAX_CHARACTERS) -> list[dict[str, Any]]:
     """An act as one event, or as several that each have a part of its `asked` or of its `answer`."""
     if _size(event) <= most:
         return [event]

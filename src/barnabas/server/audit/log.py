@@ -54,9 +54,9 @@ Sink: TypeAlias = Callable[[Sequence[bytes]], Awaitable[None]]
 
 FILE: Final = "barnabas.audit.log.file"
 TOPIC: Final = "barnabas.audit.topic"
-_MOST_LINES: Final = 10_000
-_MOST_BYTES_OF_ACTS: Final = 64 << 20
-_MOST_AT_ONCE: Final = 500
+_MAX_LINES: Final = 10_000
+_MAX_BYTES_OF_ACTS: Final = 64 << 20
+_MAX_AT_ONCE: Final = 500
 _PAUSE_SECONDS: Final = 1.0
 _LAST_SECONDS: Final = 1.0
 
@@ -64,7 +64,7 @@ _LAST_SECONDS: Final = 1.0
 class Outlet:
     """The queue of lines for one destination. A slow destination does not hold up the others."""
 
-    def __init__(self, line_of: Callable[[dict[str, Any]], bytes], most_lines: int = _MOST_LINES) -> None:
+    def __init__(self, line_of: Callable[[dict[str, Any]], bytes], most_lines: int = _MAX_LINES) -> None:
         self._line_of: Final = line_of
         self._most: Final = most_lines
         self._lines: Final[deque[tuple[bytes, bool]]] = deque()
@@ -84,7 +84,7 @@ class Outlet:
 
     def add_act(self, lines: Sequence[bytes]) -> None:
         """Queue all lines of an act, however many, unless too many earlier acts are still waiting."""
-        if self._bytes_of_acts >= _MOST_BYTES_OF_ACTS:
+        if self._bytes_of_acts >= _MAX_BYTES_OF_ACTS:
             self._dropped += len(lines)
             return
         self._bytes_of_acts += sum(map(len, lines))
@@ -106,7 +106,7 @@ class Outlet:
 
     async def drain(self, sink: Sink) -> None:
         """Give the queued lines to the sink."""
-        while lines := [each for each, _ in islice(self._lines, _MOST_AT_ONCE)]:
+        while lines := [each for each, _ in islice(self._lines, _MAX_AT_ONCE)]:
             await self.write(sink, lines)
             for _ in lines:
                 written, is_act = self._lines.popleft()

@@ -41,7 +41,7 @@ from barnabas.server.startup.initial_users import doubtful_salts
 _Entry = DescribeConfigsResponse.DescribeConfigsResourceResult
 
 DYNAMIC_BROKER_LOGGER_CONFIG: Final = 6
-_MOST_CHARACTERS: Final = 8000
+_MAX_CHARACTERS: Final = 8000
 """Even in UTF-8, this fits into a text of the protocol."""
 _OF_REQUESTS: Final = (ConfigSource.DYNAMIC_BROKER_CONFIG, ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG)
 _TEXTS: Final = ("STRING", "LIST", "CLASS")
@@ -185,7 +185,7 @@ class DescribeConfigsHandler:
             )
         first_users = self._view.broker_value(FIRST_USERS) or ""
         return [self._own_entry(key, synonyms) for key in self._view.broker_names()] + [
-            _entry(key, ",".join(users)[:_MOST_CHARACTERS], [], synonyms, read_only=True, config_type=ConfigType.LIST)
+            _entry(key, ",".join(users)[:_MAX_CHARACTERS], [], synonyms, read_only=True, config_type=ConfigType.LIST)
             for key, users in doubtful_salts(self._image().users, first_users).items()
         ]
 

@@ -20,7 +20,7 @@ from typing import Final
 from barnabas.metadata.records import UserScramCredentialRecord
 from barnabas.metadata.users import (
     LEAST_ITERATIONS,
-    MOST_ITERATIONS,
+    MAX_ITERATIONS,
     OLD_SALT_BYTES,
     SALT_BYTES,
     SCRAM_MECHANISMS,
@@ -100,8 +100,8 @@ def parse_first_user(text: str, new_salt: Callable[[], bytes]) -> UserScramCrede
     if ("password" in given) == ("saltedpassword" in given) or ("saltedpassword" in given and "salt" not in given):
         raise ValueError(f"user {given['name']} needs a password, or a saltedpassword with its salt")
     iterations = given.get("iterations", str(LEAST_ITERATIONS))
-    if not iterations.isdecimal() or not LEAST_ITERATIONS <= int(iterations) <= MOST_ITERATIONS:
-        raise ValueError(f"iterations={iterations} must be {LEAST_ITERATIONS} to {MOST_ITERATIONS}")
+    if not iterations.isdecimal() or not LEAST_ITERATIONS <= int(iterations) <= MAX_ITERATIONS:
+        raise ValueError(f"iterations={iterations} must be {LEAST_ITERATIONS} to {MAX_ITERATIONS}")
     salt = _bytes("salt", given) if "salt" in given else new_salt()
     if "password" in given:
         key = salted(mechanism, given["password"], salt, int(iterations))

@@ -38,9 +38,9 @@ log = get_logger("barnabas.access")
 TRUST_SECONDS: Final = 5.0
 """How long an answer of the brokers is used."""
 _ANSWER_SECONDS: Final = 15.0
-_MOST_ANSWERS: Final = 100_000
+_MAX_ANSWERS: Final = 100_000
 _ANY: Final = 1
-_MOST_TOKENS: Final = 1000
+_MAX_TOKENS: Final = 1000
 _LONGEST_NAME: Final = 8000
 """Characters that surely fit into a string of the protocol."""
 _NAMING_REFUSALS: Final = (
@@ -76,7 +76,7 @@ class Brokers:
             raise AccessError(401, "This token has expired.")
         async with self._turns.setdefault(credentials, trio.Lock()):
             now = trio.current_time()
-            while self._granted and (len(self._granted) > _MOST_ANSWERS or next(iter(self._granted.values())) <= now):
+            while self._granted and (len(self._granted) > _MAX_ANSWERS or next(iter(self._granted.values())) <= now):
                 self._granted.popitem(last=False)
             known = {each for each in wanted if self._granted.get((credentials, each), now) > now}
             unknown = set(wanted) - known
@@ -93,7 +93,7 @@ class Brokers:
         if token not in self._users:
             async with self._logged_in(token) as cluster:
                 name = await _own_name(cluster)
-            if len(self._users) >= _MOST_TOKENS:
+            if len(self._users) >= _MAX_TOKENS:
                 self._users.popitem(last=False)
             self._users[token] = name
         return self._users[token]

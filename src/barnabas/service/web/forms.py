@@ -14,7 +14,7 @@ import trio
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
-_MOST_FIELDS: Final = 1000
+_MAX_FIELDS: Final = 1000
 _PIECE_BYTES: Final = 32 * 1024
 
 
@@ -28,8 +28,8 @@ async def read_form(request: Request, most_bytes: int) -> list[tuple[str, str]]:
             body += chunk
             if len(body) > most_bytes:
                 raise HTTPException(413, f"The form is larger than {most_bytes:,} bytes.")
-    if body.count(b"&") >= _MOST_FIELDS:
-        raise HTTPException(413, f"The form has more than {_MOST_FIELDS:,} fields.")
+    if body.count(b"&") >= _MAX_FIELDS:
+        raise HTTPException(413, f"The form has more than {_MAX_FIELDS:,} fields.")
     items: list[tuple[str, str]] = []
     start = 0
     while start < len(body):

@@ -27,7 +27,7 @@ from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.web")
 
-MOST_REQUESTS: Final = 100
+MAX_REQUESTS: Final = 100
 """At once on a connection. h2 tells the client this number."""
 WINDOW_BYTES: Final = 65_535
 """The credit with which a request's body begins, as the protocol has it."""
@@ -84,7 +84,7 @@ class Http2Connection:
         """Serve until the client leaves and all requests have ended. `first` has the bytes that were read already."""
         self._h2.initiate_connection()
         # h2 gives credit back in halves of the window. With this one, unread bodies cannot use up the other half.
-        self._h2.increment_flow_control_window(2 * MOST_REQUESTS * _DUPLEX_BYTES)
+        self._h2.increment_flow_control_window(2 * MAX_REQUESTS * _DUPLEX_BYTES)
         self._reading.deadline = trio.current_time() + self._idle_seconds
         writing = trio.CancelScope()
         async with trio.open_nursery() as nursery:
@@ -155,7 +155,7 @@ class Http2Connection:
     # -- a request ---------------------------------------------------------------------------------------------------
 
     def _begin(self, event: events.RequestReceived, nursery: trio.Nursery) -> None:
-        if len(self._requests) >= MOST_REQUESTS:
+        if len(self._requests) >= MAX_REQUESTS:
             self._reset(event.stream_id, ErrorCodes.REFUSED_STREAM)
             return
         scope = self._scope_of(event)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from barnabas.sql.catalog import QueryPlan, Source, plans
 from barnabas.sql.engine.commands.state import State
 from barnabas.sql.formats.layouts import innermost, types_in
-from barnabas.sql.functions.limits import LIMITS, MOST_COUNTED
+from barnabas.sql.functions.limits import LIMITS, MAX_COUNTED
 from barnabas.sql.language.expressions import Call
 
 
@@ -55,7 +55,7 @@ def about_limits(query: QueryPlan) -> Iterator[str]:
                 f"{name} keeps at most {most:,} values for each group, and drops the rest. "
                 f"The server's ksql.functions.{name.lower()}.limit sets that number."
             )
-    counted = f"keeps at most {MOST_COUNTED:,} different values for each group"
+    counted = f"keeps at most {MAX_COUNTED:,} different values for each group"
     if "HISTOGRAM" in names:
         yield f"HISTOGRAM {counted}, and drops the rest. To count them all, group by the value too."
     if "ATTR" in names and all(source.kind == "TABLE" for source in query.sources):

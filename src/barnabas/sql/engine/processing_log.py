@@ -33,7 +33,7 @@ from barnabas.streams.runtime.environment import Environment
 
 log = get_logger("barnabas.sql.processing")
 
-_MOST_WAITING: Final = 16 << 20
+_MAX_WAITING: Final = 16 << 20
 """Bytes. Further entries are only counted."""
 _LONGEST_TEXT: Final = 2000
 _LONGEST_RECORD: Final = 256 << 10
@@ -154,7 +154,7 @@ class ProcessingLog:
             return
         entry = msgspec.json.encode({"level": "ERROR", "logger": logger, "time": int(now * 1000), "message": message})
         with self._lock:
-            if self._waiting_bytes >= _MOST_WAITING:
+            if self._waiting_bytes >= _MAX_WAITING:
                 self.counts["dropped"] += 1
                 return
             self._waiting.append(entry)

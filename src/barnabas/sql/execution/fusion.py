@@ -41,7 +41,7 @@ _OF_RECORD: Final = {
     "WINDOWSTART": "window.start",
     "WINDOWEND": "window.end",
 }
-_MOST_TIMEOUTS: Final = 2
+_MAX_TIMEOUTS: Final = 2
 """In one batch, during which the server does nothing else."""
 _PLACE: Final = "(failures, index)"
 _NO_WINDOW: Final[Any] = Windowed(None, None, None)  # type: ignore[arg-type]  # a null key has null bounds
@@ -303,7 +303,7 @@ def raise_error(error: Exception, text: str, row: object) -> NoReturn:
 def _note_failure(error: Exception, text: str, place: tuple[Failures, int]) -> None:
     failures, index = place
     failures.append((index, _in_expression(error, text)))
-    if isinstance(error, OutOfTime) and sum(isinstance(each, OutOfTime) for _, each in failures) > _MOST_TIMEOUTS:
+    if isinstance(error, OutOfTime) and sum(isinstance(each, OutOfTime) for _, each in failures) > _MAX_TIMEOUTS:
         raise SqlError(f"The query is too slow for one row after another. {text}: {error}.")
 
 

@@ -22,7 +22,7 @@ from barnabas.streams.steps.step import Context, Step
 if TYPE_CHECKING:
     from barnabas.sql.formats.schemas import Registry
 
-_MOST_NAMED: Final = 50
+_MAX_NAMED: Final = 50
 _OTHERS: Final = ("other fields",)
 
 
@@ -174,7 +174,7 @@ class Watch(Step):
 
     def _count(self, paths: list[Path], batch: Batch, index: int) -> None:
         counts, known = self._left_out, len(self._left_out)
-        unnamed = [it for it in dict.fromkeys(paths) if it not in counts][max(_MOST_NAMED - known, 0) :]
+        unnamed = [it for it in dict.fromkeys(paths) if it not in counts][max(_MAX_NAMED - known, 0) :]
         counts.update(dict.fromkeys([it for it in paths if it not in unnamed] + [_OTHERS] * bool(unnamed), 1))
         if len(counts) > known:
             self.context.failed(batch, index, LeftOut(counts))

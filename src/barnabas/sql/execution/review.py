@@ -36,7 +36,7 @@ _UNAVAILABLE: Final = "is a large value that the update has left out. Give the t
 _FOR_KEYS: Final = "Capture the keys as AVRO"
 _PLACES_OF_ROWS: Final = (("PAYLOAD", "AFTER"), ("AFTER",), ("PAYLOAD",), ())
 _MARKED_UNITS: Final = (DAY, MILLI, MICRO, NANO)
-_MOST_MARKS: Final = 64
+_MAX_MARKS: Final = 64
 """A broker limits the metadata of an offset."""
 
 
@@ -232,7 +232,7 @@ class Review(Step):
         marks, mark = self.context.marks, self._mark(path)
         cure = _FOR_KEYS if path in self._plain_keys else layouts.AS_TIME
         firsts = [self._first_units.setdefault(path, unit)]
-        if mark in marks or len(marks) < _MOST_MARKS:
+        if mark in marks or len(marks) < _MAX_MARKS:
             firsts.append(_MARKED_UNITS[marks.setdefault(mark, _MARKED_UNITS.index(unit))])
         if first := next((it for it in firsts if it != unit), None):
             table.remarks[path] = layouts.mixed(unit, first, cure)

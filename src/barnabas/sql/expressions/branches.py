@@ -12,7 +12,7 @@ from barnabas.sql.expressions.emitter import Code, Emitter, indented
 from barnabas.sql.types import BOOLEAN, NULL, SqlType
 from barnabas.sql.types.coercion import common_type
 
-_MOST_ELIFS = 50
+_MAX_ELIFS = 50
 
 
 class Branch(msgspec.Struct, frozen=True):
@@ -44,7 +44,7 @@ def chosen(out: Emitter, conditions: Sequence[Branch], results: Sequence[Branch]
     *bodies, otherwise = (
         indented([*result.lines, f"{name} = {converted(out, result.code, type).nullable}"]) for result in results
     )
-    if len(conditions) <= _MOST_ELIFS and not any(condition.lines for condition in conditions[1:]):
+    if len(conditions) <= _MAX_ELIFS and not any(condition.lines for condition in conditions[1:]):
         out.lines += conditions[0].lines
         for number, (condition, body) in enumerate(zip(conditions, bodies, strict=True)):
             out.lines += [f"{'elif' if number else 'if'} {condition.code.nullable}:", *body]

@@ -9,7 +9,7 @@ from barnabas.sql.errors import Position, SqlError, did_you_mean
 from barnabas.sql.language.expressions import ArrayOf, MapOf, NamedType, StructOf, TypeName
 from barnabas.sql.types import PRIMITIVES, ArrayType, DecimalType, Field, MapType, SqlType, StructType, is_compound
 
-_MOST_PARTS: Final = 10_000
+_MAX_PARTS: Final = 10_000
 _DEEPEST: Final = 100
 _STANDARD: Final = {"TEXT": "STRING", "NUMERIC": "DECIMAL", "FLOAT": "DOUBLE", "FLOAT8": "DOUBLE", "BOOL": "BOOLEAN"}
 """CREATE TYPE may give these names another meaning."""
@@ -52,7 +52,7 @@ def map_type(key: SqlType, value: SqlType) -> MapType:
 def check_type_size(whole: TypeName | SqlType, custom: Mapping[str, SqlType], position: Position | None) -> None:
     """The parser's limits do not cover types made of other types, which can double with every statement or lambda."""
     waiting: list[tuple[TypeName | SqlType, int]] = [(whole, 1)]
-    for _ in range(_MOST_PARTS):
+    for _ in range(_MAX_PARTS):
         if not waiting:
             return
         part, depth = waiting.pop()
@@ -69,4 +69,4 @@ def check_type_size(whole: TypeName | SqlType, custom: Mapping[str, SqlType], po
                 waiting += [(type, depth + 1) for _, type in pairs]
             case StructType(fields):
                 waiting += [(field.type, depth + 1) for field in fields]
-    raise SqlError(f"A type must have fewer than {_MOST_PARTS} parts, and at most {_DEEPEST} levels.", position)
+    raise SqlError(f"A type must have fewer than {_MAX_PARTS} parts, and at most {_DEEPEST} levels.", position)

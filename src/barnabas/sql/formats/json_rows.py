@@ -23,7 +23,7 @@ from barnabas.sql.types import ArrayType, Field, MapType, SqlType, StructType, c
 from barnabas.sql.types.decimals import decimal_text
 from barnabas.sql.types.inexact import without_null_key
 
-_MOST_NAMES: Final = 500
+_MAX_NAMES: Final = 500
 _NO_NAME_FOR_A_STRUCT: Final = re.compile(r'["\\\x00-\x1f]')
 _PLAIN: Final[dict[str, Any]] = {"BOOLEAN": bool, "DOUBLE": float, "STRING": str} | {
     kind: Annotated[int, msgspec.Meta(ge=allowed.start, le=LAST_MILLIS if kind == "TIMESTAMP" else allowed.stop - 1)]
@@ -108,7 +108,7 @@ class _Decoder:
         if found is None:
             return None
         row = general(found)
-        if len(self._names) + len(found) <= _MOST_NAMES:
+        if len(self._names) + len(found) <= _MAX_NAMES:
             self._names |= dict.fromkeys(found)
         self._misses += 1
         if self._misses.bit_count() == 1:  # ever more rarely, because some topics never suit the quick way

@@ -21,7 +21,7 @@ from barnabas.sql.types import DecimalType
 _FORMATS: Final = {type: name for name, type in SCHEMA_TYPES.items()}
 _NUMBERS: Final = {4: "KAFKA_INT", 8: "KAFKA_BIGINT"}
 _json: Final = msgspec.json.Encoder(decimal_format="number").encode
-_MOST_SCHEMAS: Final = 1000
+_MAX_SCHEMAS: Final = 1000
 _LIKELY_TIMES: Final = range(946_684_800_000, 4_102_444_800_000)
 """The years 2000 to 2099. A key that ends with such a number probably has a window."""
 
@@ -60,7 +60,7 @@ class Printer:
         return "UNRECOGNISED", f"0x{data.hex()}"
 
     async def _reader(self, id: int | str) -> tuple[str, Callable[[bytes], Any]] | None:
-        if self._registry is not None and id not in self._readers and len(self._readers) < _MOST_SCHEMAS:
+        if self._registry is not None and id not in self._readers and len(self._readers) < _MAX_SCHEMAS:
             written = await schemas.by_id(self._registry, id, self._subject)
             self._readers[id] = None
             if written is not None:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from barnabas.sql.formats.schemas import Registry
 
 _log: Final = get_logger("barnabas.sql")
-_MOST_FAILURES: Final = 100_000
+_MAX_FAILURES: Final = 100_000
 
 
 def functions(registry: Registry | None, evolution: Evolution, wanted: Sequence[bool], topic: str) -> Functions:
@@ -122,7 +122,7 @@ class _Reading:
         raise ValueError(self._failures[id])
 
     async def _look_up(self, id: int | str) -> None:
-        if len(self._failures) >= _MOST_FAILURES:
+        if len(self._failures) >= _MAX_FAILURES:
             self._failures.clear()
             self._misses.clear()
         written = await schemas.by_id(self._registry, id, self._subject)

@@ -12,7 +12,7 @@ from barnabas.sql.errors import EvaluationError
 _Sized = TypeVar("_Sized", bound=Sized)
 ITEM_SIZE = 16
 """An item of an array or a map counts as this many characters."""
-MOST_COUNTED = 1_000
+MAX_COUNTED = 1_000
 """The most different values that HISTOGRAM and ATTR count."""
 
 

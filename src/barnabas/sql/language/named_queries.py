@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from barnabas.sql.errors import SqlError
 from barnabas.sql.language.statements import Query, Relation
 
-MOST_SUBQUERIES: Final = 16
+MAX_SUBQUERIES: Final = 16
 """Each makes the calls of a running query deeper, and a name that stands twice doubles their number."""
 
 
@@ -40,7 +40,7 @@ def _checked(query: Query) -> Query:
     waiting, count = [query], 0
     while waiting:
         inner = [it.query for it in waiting.pop().relations if it.query is not None]
-        if (count := count + len(inner)) > MOST_SUBQUERIES:
-            raise SqlError(f"A statement can have at most {MOST_SUBQUERIES} subqueries.", query.position)
+        if (count := count + len(inner)) > MAX_SUBQUERIES:
+            raise SqlError(f"A statement can have at most {MAX_SUBQUERIES} subqueries.", query.position)
         waiting += inner
     return query

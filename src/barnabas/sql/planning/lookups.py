@@ -23,7 +23,7 @@ from barnabas.sql.types import Field
 Choices = list[dict[str, Any]]
 """A row can match only if its key columns have the values in one of these."""
 
-_MOST_KEYS: Final = 100_000
+_MAX_KEYS: Final = 100_000
 _MIRRORED: Final = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
 
@@ -42,7 +42,7 @@ def keys_in(
     remaining = []
     for condition in conditions:
         its_choices, is_exact = _choices(condition, columns)
-        if len(choices) * len(its_choices) > _MOST_KEYS:
+        if len(choices) * len(its_choices) > _MAX_KEYS:
             return None, conditions
         choices = _both(choices, its_choices)
         if not is_exact:
@@ -60,7 +60,7 @@ def _choices(condition: Expression, columns: dict[str, Field]) -> tuple[Choices,
             (one, is_exact), (other, is_other_exact) = _choices(left, columns), _choices(right, columns)
             if operator == "OR":
                 return one + other, is_exact and is_other_exact
-            if len(one) * len(other) <= _MOST_KEYS:
+            if len(one) * len(other) <= _MAX_KEYS:
                 return _both(one, other), is_exact and is_other_exact
         case Comparison("=", ColumnReference(name), value) if name in columns:
             return _values(columns[name], [value])

@@ -29,7 +29,7 @@ from barnabas.sql.planning.pipeline import KeyPart, Pipeline
 from barnabas.sql.planning.projection import Projection
 from barnabas.sql.planning.scope import Scope, calls_in
 
-_MOST_TERMS: Final = 10_000
+_MAX_TERMS: Final = 10_000
 
 
 def plan_query(query: Query, scope: Scope, facts: Facts, *, is_persistent: bool) -> tuple[Pipeline, list[Computed]]:
@@ -97,8 +97,8 @@ def _without_aliases(clause: Sequence[Expression], query: Query, scope: Scope) -
         if isinstance(it, SelectColumn) and it.alias and not scope.has(it.alias)
     }
     sizes = {alias: sum(1 for _ in walk(expression)) for alias, expression in aliases.items()}
-    if sum(sizes.get(node, 0) for it in clause for node in walk(it) if isinstance(node, ColumnReference)) > _MOST_TERMS:
-        raise SqlError(f"The aliases here stand for more than {_MOST_TERMS:,} terms.", clause[0].position)
+    if sum(sizes.get(node, 0) for it in clause for node in walk(it) if isinstance(node, ColumnReference)) > _MAX_TERMS:
+        raise SqlError(f"The aliases here stand for more than {_MAX_TERMS:,} terms.", clause[0].position)
     return [rewrite(it, lambda node: aliases.get(node) if isinstance(node, ColumnReference) else None) for it in clause]
 
 

@@ -17,13 +17,13 @@ from barnabas.sql.planning.facts import Facts
 from barnabas.sql.planning.queries import plan_query
 from barnabas.sql.planning.scope import Scope, Subquery
 
-_MOST_JOINS: Final = 32  # each makes the calls of a running query deeper
+_MAX_JOINS: Final = 32  # each makes the calls of a running query deeper
 
 
 def scope_of(query: Query, catalog: Catalog, facts: Facts) -> Scope:
     """That of the outermost SELECT."""
-    if len(sources := query.sources) > _MOST_JOINS + 1:
-        raise SqlError(f"A query can have at most {_MOST_JOINS} joins.", sources[_MOST_JOINS + 1].position)
+    if len(sources := query.sources) > _MAX_JOINS + 1:
+        raise SqlError(f"A query can have at most {_MAX_JOINS} joins.", sources[_MAX_JOINS + 1].position)
     return _scope(query, catalog, facts, 0, count(1))
 
 

@@ -14,7 +14,7 @@ _DEFAULT_RETENTION_MS: Final = 86_400_000
 _MINUTE_MS, _HOUR_MS = 60_000, 3_600_000
 _CLOSED_WINDOWS_KEPT: Final = 6
 _LONGEST_MS: Final = 1000 * 366 * 86_400_000
-_MOST_WINDOWS_OF_A_ROW: Final = 100_000
+_MAX_WINDOWS_OF_A_ROW: Final = 100_000
 
 
 def checked_duration(ms: int, name: str, *, least: int = 1) -> int:
@@ -33,8 +33,8 @@ def windows_of(window: Window, silence: int | None, *, is_final: bool) -> Window
     advance = size if window.advance_ms is None else checked_duration(window.advance_ms, "ADVANCE BY")
     if advance > size:
         raise SqlError("ADVANCE BY is longer than SIZE, so some rows would be in no window.", window.position)
-    if size // advance > _MOST_WINDOWS_OF_A_ROW:
-        raise SqlError(f"Each row would be in more than {_MOST_WINDOWS_OF_A_ROW:,} windows.", window.position)
+    if size // advance > _MAX_WINDOWS_OF_A_ROW:
+        raise SqlError(f"Each row would be in more than {_MAX_WINDOWS_OF_A_ROW:,} windows.", window.position)
     retention = None if window.retention_ms is None else checked_duration(window.retention_ms, "RETENTION")
     if window.grace_ms is not None:
         grace = checked_duration(window.grace_ms, "GRACE PERIOD", least=0)

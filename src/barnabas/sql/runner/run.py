@@ -22,7 +22,7 @@ from barnabas.sql.runner.records import TopicFormats, with_schemas
 from barnabas.sql.runner.script import Script
 from barnabas.streams import App, StreamsError
 
-_MOST_HOPS: Final = 500
+_MAX_HOPS: Final = 500
 
 
 class Result(msgspec.Struct):
@@ -93,7 +93,7 @@ def _process(first: ConsumerRecord[Any, Any], queries: list[_Query]) -> list[Rec
     waiting = deque([(first, 0)])
     while waiting:
         record, hops = waiting.popleft()
-        if hops > _MOST_HOPS:
+        if hops > _MAX_HOPS:
             raise SqlError(f"Records return to the topic {record.topic} without end.")
         for query in queries:
             for result in query.process(record):

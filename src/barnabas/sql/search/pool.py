@@ -18,7 +18,7 @@ from barnabas.operations.errors import InvalidInput
 from barnabas.operations.records.where import Decoded, Findings, Where
 
 CPU_SECONDS: Final = 3.0
-_MOST_WORKERS: Final = 3
+_MAX_WORKERS: Final = 3
 
 
 class SearchPool:
@@ -27,7 +27,7 @@ class SearchPool:
     def __init__(self, nursery: trio.Nursery) -> None:
         self._nursery: Final = nursery
         self._idle: Final[list[trio.Process]] = []
-        self._turns: Final = trio.Semaphore(_MOST_WORKERS)
+        self._turns: Final = trio.Semaphore(_MAX_WORKERS)
 
     async def condition(self, text: str, zone: tzinfo) -> Where:
         """Raises InvalidInput, with the position of the mistake."""

@@ -34,7 +34,7 @@ from barnabas.storage.compaction.offset_map import OffsetMap
 _EMPTY_FLAGS: Final = TIMESTAMP_TYPE_FLAG | TRANSACTIONAL_FLAG | CONTROL_FLAG
 _NEVER_MS: Final = 1 << 62
 """The latest delete horizon. Timestamps relative to it fit into 64 bits, even negative ones."""
-_MOST_HELD_BYTES: Final = 4 * 1024 * 1024
+_MAX_HELD_BYTES: Final = 4 * 1024 * 1024
 
 _Runs: TypeAlias = Iterable[tuple[Buffer, int]]
 """The bytes of a batch's records in parts, each with the number of its records."""
@@ -83,7 +83,7 @@ class BatchFilter:
         held: list[tuple[Buffer, int]] = []
         for data, (stays, timestamp, tombstones_stay, keyless) in self._map.choose(batch, expired):
             size += len(data)
-            if size <= _MOST_HELD_BYTES:
+            if size <= _MAX_HELD_BYTES:
                 held.append((data, len(stays)))
             keep += stays
             latest.append(timestamp)
@@ -94,7 +94,7 @@ class BatchFilter:
         new_horizon_ms = self._horizon_ms if has_tombstones and horizon_ms is None else None
         if new_horizon_ms is None and 0 not in keep:
             return batch
-        runs = held if size <= _MOST_HELD_BYTES else _runs(batch)
+        runs = held if size <= _MAX_HELD_BYTES else _runs(batch)
         return _rebuild(
             batch, runs, keep, batch.max_timestamp if batch.log_append_time else max(latest), new_horizon_ms
         )

@@ -35,7 +35,7 @@ _METADATA_FOLDER: Final = "__cluster_metadata-"
 _UNSUPPORTED: Final = (errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS)
 _BAD_BLOCK: Final = (errno.EIO, errno.EBADMSG, errno.EILSEQ, errno.ENODATA, getattr(errno, "EUCLEAN", errno.EIO))
 _UNCACHED_BLOCK: Final = 1 << 18
-_MOST_LOADS_IN_VAIN: Final = 4
+_MAX_LOADS_IN_VAIN: Final = 4
 """In a row. One may only have met an append, but then this file system never has data ready."""
 _LOADED_AROUND: Final = 1 << 17
 """A search goes on near the bytes that it has missed."""
@@ -144,7 +144,7 @@ class RealFile:
             self.read(start, position - start + size + _LOADED_AROUND)
         is_in_vain = len(self.read(position, size)) == size and self.try_read(position, size) is None
         self._loads_in_vain = self._loads_in_vain + 1 if is_in_vain else 0
-        if self._loads_in_vain >= _MOST_LOADS_IN_VAIN:
+        if self._loads_in_vain >= _MAX_LOADS_IN_VAIN:
             self._nowait = False
 
     def _read_rest(self, data: bytes, position: int, size: int) -> memoryview:

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.producer_snapshots import ProducerSnapshots
 
-_MOST_FOLDERS = 256
+_MAX_FOLDERS = 256
 """To sync one by one. A shutdown may have to wait for them."""
 
 
@@ -165,7 +165,7 @@ class Checkpoint(msgspec.Struct):
         """Write the changes. Returns the errors of directories that must go offline."""
         errors: list[StorageError] = []
         for directory, folders in self.folders.items():
-            disk, are_many = directory.disk, len(folders) > _MOST_FOLDERS
+            disk, are_many = directory.disk, len(folders) > _MAX_FOLDERS
             for sync in [disk.sync] if are_many else [partial(disk.fsync_directory, each) for each in folders]:
                 try:
                     sync()

@@ -14,8 +14,8 @@ from barnabas.storage.disk.waiting import WouldBlock, without_waiting
 from barnabas.storage.segments.checked_batches import USUAL_FOR_ONE, CheckedBatches, DamagedBatch
 from barnabas.storage.segments.segment import Segment
 
-_MOST_ON_LOOP: Final = 4 << 20
-_MOST_BATCHES_ON_LOOP: Final = 1000
+_MAX_ON_LOOP: Final = 4 << 20
+_MAX_BATCHES_ON_LOOP: Final = 1000
 """Either takes about a millisecond to check. Usual batches count for less."""
 _REMEMBERED: Final = 16
 """Checked ranges of a segment. A share group comes back to its range for every few records."""
@@ -82,10 +82,10 @@ class SegmentSlice(LogSlice):
         """None if `read` would hold up the event loop, or raise."""
         header = self.file.try_read(self.offset, LOG_OVERHEAD) if self.file.knows_cache else None
         first_size = 0 if header is None or not self.file.knows_cache else int.from_bytes(header[LENGTH_OFFSET:])
-        most_batches = _MOST_BATCHES_ON_LOOP * (1 if len(self._segment.gap_index) else USUAL_FOR_ONE)
-        if self.size <= min(_MOST_ON_LOOP, first_size * most_batches) and super().is_cached():
+        most_batches = _MAX_BATCHES_ON_LOOP * (1 if len(self._segment.gap_index) else USUAL_FOR_ONE)
+        if self.size <= min(_MAX_ON_LOOP, first_size * most_batches) and super().is_cached():
             with suppress(DamagedBatch, WouldBlock):
-                return without_waiting(self.read, _MOST_BATCHES_ON_LOOP)
+                return without_waiting(self.read, _MAX_BATCHES_ON_LOOP)
         return None
 
     def distrust(self) -> None:

@@ -62,7 +62,7 @@ _MAX_RECORD_ERRORS = 100
 """Clients show only the first few. A million of them would make the answer larger than the request."""
 _RECORD_COST = 256
 """A record that Python code handles takes about as long as this many bytes take to decompress."""
-_MOST_HELD_RATIO = 16
+_MAX_HELD_RATIO = 16
 _LEAST_HELD_BYTES = 16 * 1024 * 1024
 
 _LZ4, _LAST_CODEC = int(Compression.LZ4), int(max(Compression))
@@ -126,7 +126,7 @@ class ProduceRules:
         """The most that a batch may expand to if its records are needed all at once: to check their schemas, or to
         number them again.
         """
-        return min(self.max_decompressed_bytes, max(_LEAST_HELD_BYTES, _MOST_HELD_RATIO * self.max_message_bytes))
+        return min(self.max_decompressed_bytes, max(_LEAST_HELD_BYTES, _MAX_HELD_RATIO * self.max_message_bytes))
 
     @classmethod
     def of(cls, config: LogConfig, *, full: bool = False) -> ProduceRules:

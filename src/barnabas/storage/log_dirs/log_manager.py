@@ -43,7 +43,7 @@ from barnabas.storage.log_dirs.moved_logs import left_behind
 from barnabas.storage.log_dirs.stray_logs import make_way, take_back, wanted_again
 
 _SYNC_ALL_ABOVE = 32
-_MOST_PREFERRED = 100_000
+_MAX_PREFERRED = 100_000
 """The number of directories to remember for logs that do not exist. Clients may name topics that never will."""
 
 
@@ -353,7 +353,7 @@ class LogManager:
         """Create the partition's log in this directory if this process ever has to create one."""
         self._preferred.pop((topic, partition), None)
         self._preferred[topic, partition] = directory
-        if len(self._preferred) > _MOST_PREFERRED:
+        if len(self._preferred) > _MAX_PREFERRED:
             del self._preferred[next(iter(self._preferred))]
 
     def _choose(

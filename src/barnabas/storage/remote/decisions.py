@@ -27,7 +27,7 @@ from barnabas.storage.remote.segments import Pages, RemoteSegment, Run, drop_bef
 
 LATE_REQUEST_MS: Final = 600_000
 """A store may carry out a request this long after its sender gave up. Then the objects are deleted once more."""
-_MOST_DOOMED: Final = 256
+_MAX_DOOMED: Final = 256
 
 
 class Replica(msgspec.Struct, frozen=True):
@@ -194,7 +194,7 @@ def trimmed(head: Head, pages: Pages) -> Head:
     """Doom some of the objects below the starts. The next heads doom the rest. Raises PageNeeded."""
     doomed, histories = list(head.doomed), []
     for history in (head.log, *head.set_aside):
-        entries, freed = drop_before(history.entries, history.start, pages, _MOST_DOOMED - len(doomed))
+        entries, freed = drop_before(history.entries, history.start, pages, _MAX_DOOMED - len(doomed))
         histories.append(replace(history, entries=entries))
         doomed += freed
     return replace(head, log=histories[0], set_aside=_with_entries(*histories[1:]), doomed=tuple(doomed))

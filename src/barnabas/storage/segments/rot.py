@@ -15,13 +15,13 @@ _FEW_ZEROS: Final = 16
 """A transaction marker ends with some."""
 _LARGEST: Final = 16 << 20
 _CRC32C_POLYNOMIAL: Final = 0x82F63B78
-_MOST_ELECTIONS: Final = 255
+_MAX_ELECTIONS: Final = 255
 """Between two batches. Only a jump by a power of two is ever doubted."""
 
 
 def may_follow(epoch: int, listed: int) -> bool:
     """Whether a batch may begin this epoch, although a crash has left only the note of the `listed` one."""
-    return 0 <= epoch - listed <= _MOST_ELECTIONS
+    return 0 <= epoch - listed <= _MAX_ELECTIONS
 
 
 def has_rotted(

@@ -9,7 +9,7 @@ from typing import Final
 from barnabas.compiled import compiled
 
 _TAIL_BATCHES: Final = 1024
-_MOST_BATCHES: Final = 2 * _TAIL_BATCHES
+_MAX_BATCHES: Final = 2 * _TAIL_BATCHES
 
 
 @compiled
@@ -30,7 +30,7 @@ class Tail:
         """A batch was appended."""
         self.offsets.append(next_offset)
         self.positions.append(end_position)
-        if len(self.offsets) > _MOST_BATCHES:
+        if len(self.offsets) > _MAX_BATCHES:
             del self.offsets[:_TAIL_BATCHES], self.positions[:_TAIL_BATCHES]
 
     def reset(self, offset: int, position: int) -> None:

@@ -38,7 +38,7 @@ from barnabas.streams.task.watermark import Need, Watermark
 
 _ENOUGH_BUFFERED: Final = 1000
 """Records of one partition, as Java's `buffered.records.per.partition`."""
-_MOST_HELD: Final = 16 * 1024 * 1024
+_MAX_HELD: Final = 16 * 1024 * 1024
 """Bytes of outputs, after which a commit is due early."""
 _LONGEST_OUTPUT: Final = 1000
 """The producer passes over its columns several times, which is a third quicker while they fit the CPU's cache."""
@@ -217,7 +217,7 @@ class Cycle:
                 turn.wanted_ends.update((topic, task_id[1]) for topic in each.task.topics)
 
     def _is_due(self, now: float) -> bool:
-        is_full = self._held.size >= _MOST_HELD or self._budget.wants_commit
+        is_full = self._held.size >= _MAX_HELD or self._budget.wants_commit
         return is_full or not 0 <= now - self._committed_at < self._interval
 
     def _seal(self) -> Commit | None:

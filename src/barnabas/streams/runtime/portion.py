@@ -13,7 +13,7 @@ from math import inf
 from typing import Final
 
 _USUAL_SECONDS: Final = 0.125
-_MOST_SECONDS: Final = 1.0
+_MAX_SECONDS: Final = 1.0
 """It limits both the records' time and the overhead within a turn, because interactive queries wait for the turn."""
 _FIRST, _LARGEST = 8, 10_000
 
@@ -32,13 +32,13 @@ class Portion:
     def adapt(self, taken: int, seconds: float, pause: float) -> None:
         """The busiest task has taken this many records, in a turn that began `pause` seconds after the one before."""
         if self._was_full:
-            self._between += (min(pause, 4 * _MOST_SECONDS) - self._between) / 4
+            self._between += (min(pause, 4 * _MAX_SECONDS) - self._between) / 4
         self._was_full = taken == self.size
         if not taken:
             return
         is_no_shorter = seconds > 0.75 * self._cut_after
-        self._within, self._cut_after = min(seconds, _MOST_SECONDS if is_no_shorter else self._within), inf
-        allowed = min(max(self._between + self._within, _USUAL_SECONDS), _MOST_SECONDS)
+        self._within, self._cut_after = min(seconds, _MAX_SECONDS if is_no_shorter else self._within), inf
+        allowed = min(max(self._between + self._within, _USUAL_SECONDS), _MAX_SECONDS)
         spent = seconds - self._within
         if spent > allowed:
             self.size, self._cut_after = max(1, int(taken * min(allowed / spent, 0.5))), seconds

@@ -28,7 +28,7 @@ _COLLECTIONS: Final[dict[type, type]] = {
 }
 _UNDECLARED: Final = inspect.type_info(str | int | float | bool | None)
 _DEEPEST: Final = 8
-_MOST_NAMES: Final = 500
+_MAX_NAMES: Final = 500
 """Classes that refer to each other have endless paths."""
 _GIVE_UP: Final = "return careful(v0)"
 
@@ -54,7 +54,7 @@ class _Writer:
         """Indented statements that give up unless the expression `source` has this type."""
         it = f"v{depth}"
         lines, word = [] if source == it else [f"{it} = {source}"], "if"
-        if depth < _DEEPEST and len(self.names) < _MOST_NAMES:
+        if depth < _DEEPEST and len(self.names) < _MAX_NAMES:
             for test, body in self._cases(declared, it, depth + 1):
                 lines += [f"{word} {test}:", *(body or [" pass"])]
                 word = "elif"

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_MOST_UNKNOWN: Final = 100_000
+_MAX_UNKNOWN: Final = 100_000
 
 
 def avro(registry: schemas.SchemaRegistry | str, type: type[T] | None = None, **options: Any) -> Serde[T]:
@@ -99,7 +99,7 @@ class _RegistrySerde(Serde[T]):
                 raise ValueError(f"no schema can have the id {id}") from None
             raise SchemaNotLookedUp(missing.look_up) from None
         except SchemaRegistryError as error:
-            if len(self._unknown) >= _MOST_UNKNOWN:
+            if len(self._unknown) >= _MAX_UNKNOWN:
                 self._unknown.clear()
                 self._misses.clear()
             self._unknown[split(data, (), is_key=self._is_key)[0]] = error.again()

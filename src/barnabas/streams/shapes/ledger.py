@@ -30,7 +30,7 @@ Side: TypeAlias = Literal["key", "value", "part of a record", "whole record"]
 
 SHAPE_PREFIX: Final = b"shape/"
 _VERSIONED: Final = b"\xc1"
-_MOST_MIGRATIONS: Final = 255
+_MAX_MIGRATIONS: Final = 255
 
 
 class Shape(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -56,8 +56,8 @@ class Ledger:
 
     def __init__(self, migrations: Migrations) -> None:
         for holder, steps in migrations.items():
-            if not isinstance(steps, Sequence) or not all(map(callable, steps)) or len(steps) > _MOST_MIGRATIONS:
-                raise TopologyError(f"the migrations of {holder} must be a list of up to {_MOST_MIGRATIONS} functions")
+            if not isinstance(steps, Sequence) or not all(map(callable, steps)) or len(steps) > _MAX_MIGRATIONS:
+                raise TopologyError(f"the migrations of {holder} must be a list of up to {_MAX_MIGRATIONS} functions")
         self._migrations: Final = {holder: tuple(steps) for holder, steps in migrations.items()}
         self._can_migrate: Final[set[str]] = set()
         self.versions: Final = {holder: len(steps) for holder, steps in sorted(migrations.items()) if steps}

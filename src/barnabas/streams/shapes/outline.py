@@ -14,7 +14,7 @@ from msgspec import NODEFAULT, inspect
 from barnabas.streams.serdes.json_models import described, field_types
 
 ANY: Final = "any"
-_DEEPEST, _MOST_PATHS = 12, 1000
+_DEEPEST, _MAX_PATHS = 12, 1000
 """Classes that refer to each other have endless paths."""
 _NAMES: Final = {"vartuple": "tuple", "typeddict": "dict", "raw": ANY, "custom": ANY}
 
@@ -42,7 +42,7 @@ def outline_of_type(kind: object) -> Outline:
         for part in _note_types(outline[path], declared, is_json=True):
             if isinstance(part, inspect.EnumType):
                 outline[path].members |= _members(part.cls)
-            elif depth < _DEEPEST and len(outline) < _MOST_PATHS:
+            elif depth < _DEEPEST and len(outline) < _MAX_PATHS:
                 outline[path].members |= _positions(part)
                 for step, slot, inner in _fields(part):
                     outline.setdefault(path + step, slot)

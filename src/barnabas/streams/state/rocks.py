@@ -30,7 +30,7 @@ _CHECKPOINTS: Final = b"c"
 _ROWS: Final = b"r"
 _WRITES: Final = b"w"
 _NOT_DAMAGE: Final = ("No space left", "Disk quota", "Too many open files", "Permission denied", "Read-only file")
-_MOST_DELETED_SPANS: Final = 256
+_MAX_DELETED_SPANS: Final = 256
 """In one write buffer. After each new span, a read sorts out their overlaps in quadratic time."""
 
 
@@ -108,7 +108,7 @@ class Database:
     def write(self, batch: rocksdict.WriteBatch, deleted_spans: int = 0) -> None:
         self._call(self._write, batch)
         self._deleted_spans += deleted_spans
-        if self._deleted_spans >= _MOST_DELETED_SPANS:
+        if self._deleted_spans >= _MAX_DELETED_SPANS:
             self._deleted_spans = 0
             self._call(partial(self._rocks.flush, wait=False))
 

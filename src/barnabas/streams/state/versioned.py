@@ -22,7 +22,7 @@ from barnabas.streams.state.timed import BIAS, DATA, EARLIEST, FOREVER, INDEX, P
 
 LATEST: Final = -1
 """What `put` returns for a version that no other follows."""
-_MOST_PRUNED: Final = 20_000
+_MAX_PRUNED: Final = 20_000
 """Keys in one commit. A leap in time must not fill the memory with tombstones."""
 _VALUE: Final = b"\1"
 _DELETION: Final = b"\0"
@@ -126,7 +126,7 @@ class VersionedStore(Store[K, V]):
         """Delete the versions that no time within the history can see."""
         newest: dict[bytes, int] = {}
         for index_key, _ in self._cache.scan(time_span(INDEX, self._pruned_until, self._horizon - 1)):
-            if len(newest) == _MOST_PRUNED:
+            if len(newest) == _MAX_PRUNED:
                 break
             newest[index_key[9:]] = self._pruned_until = time_of(index_key)
             self._cache.put(index_key, ABSENT)

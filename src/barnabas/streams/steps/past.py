@@ -12,7 +12,7 @@ from barnabas.streams.state import KeyValueStore, WindowStore
 from barnabas.streams.steps.batch import Batch
 
 _ROW, _NO_ROW = b"\1", b"\0"
-_MOST_FORGOTTEN: Final = 20_000
+_MAX_FORGOTTEN: Final = 20_000
 """Beyond those that one commit has added. A leap in time must not fill the memory with tombstones."""
 
 
@@ -57,7 +57,7 @@ class Past:
         return self.time if is_kept else self._table.changed_at(key)
 
     def forget_until(self, time: int) -> None:
-        most, self._added, time = self._added + _MOST_FORGOTTEN, 0, min(time, self.newest)
+        most, self._added, time = self._added + _MAX_FORGOTTEN, 0, min(time, self.newest)
         if self._oldest <= time:
             rows = list(islice(self._replaced.between(self._oldest, time), most))
             for key, at, _, _ in rows:

@@ -11,7 +11,7 @@ from barnabas.streams.state.timed import FOREVER
 from barnabas.streams.steps.step import Held
 
 ALL_STEPS: Final = ""
-_MOST_BYTES: Final = 4096
+_MAX_BYTES: Final = 4096
 """The default of `offset.metadata.max.bytes`."""
 
 
@@ -61,7 +61,7 @@ class Checkpoint(msgspec.Struct, omit_defaults=True):
 
     def text(self) -> str:
         """The metadata for an offset. If it must be shorter, later tasks learn less, and wait longer."""
-        if len(data := msgspec.json.encode(self)) > _MOST_BYTES:
+        if len(data := msgspec.json.encode(self)) > _MAX_BYTES:
             held = {ALL_STEPS: min(self.held.values())} if self.held else {}
             data = msgspec.json.encode(msgspec.structs.replace(self, watermarks={}, held=held))
         return data.decode()

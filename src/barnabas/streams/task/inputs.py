@@ -36,7 +36,7 @@ Undecodable = tuple[str, Exception]
 
 _YEAR_10000: Final = 253_402_300_800_000
 _RELEASED_AT_ONCE: Final = 1000
-_MOST_STAIRS: Final = 8
+_MAX_STAIRS: Final = 8
 _NO_TIME: Final = -1
 """That of a record from the future. It goes first, so it neither moves time nor holds up those behind it."""
 
@@ -335,7 +335,7 @@ class Inputs:
         for one in self.sorted:
             one.is_replacing &= one.source.topic not in shuffled
         # Each watermark can leave a stair in the metadata, and only a complete one clears them.
-        is_steep = time < FOREVER and any(len(one.stairs()) >= _MOST_STAIRS for one in self.sorted)
+        is_steep = time < FOREVER and any(len(one.stairs()) >= _MAX_STAIRS for one in self.sorted)
         self._ends, self._cut, self._is_read = ends, cut, False
         self._bound, self._limit, self.is_gate_shut = EARLIEST if is_steep else time, EARLIEST, not self._gated
 

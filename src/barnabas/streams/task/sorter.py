@@ -22,7 +22,7 @@ from barnabas.streams.steps.origins import origin_of
 Row: TypeAlias = tuple[int, int, int, bytes | None, bytes | None, Headers]
 """A record's event time, offset, timestamp, key, value and headers."""
 
-MOST_BYTES = 2 << 20
+MAX_BYTES = 2 << 20
 _BLOCKS_IN_A_SPILL: Final = 16
 _ROW_OVERHEAD: Final = 250
 _OFFSET, _KEY, _VALUE, _HEADERS = (itemgetter(column) for column in (1, 3, 4, 5))
@@ -61,7 +61,7 @@ class Sorter:
         self._rows += rows
         self._rows.sort()
         self._size += _size(rows)
-        if self._size > MOST_BYTES:
+        if self._size > MAX_BYTES:
             self._spill()
 
     def oldest(self) -> int:
@@ -106,7 +106,7 @@ class Sorter:
 
     def tidy(self, end: int) -> None:
         """Forget what no waiting record needs. All before `end` have been added."""
-        if len(self._latest) * _ROW_OVERHEAD > MOST_BYTES:
+        if len(self._latest) * _ROW_OVERHEAD > MAX_BYTES:
             lowest = self.lowest_offset(end)
             if needed := {key: at for key, at in self._latest.items() if at > lowest}:
                 self._write([(b"k" + key, at.to_bytes(8)) for key, at in needed.items()])

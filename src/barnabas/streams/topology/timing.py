@@ -15,7 +15,7 @@ T = TypeVar("T", bound=Hashable)
 
 QUIET_AFTER: Final = 60.0
 """Seconds. It outlasts a producer's reconnect."""
-_MOST_PUBLISHED: Final = 1000
+_MAX_PUBLISHED: Final = 1000
 """Characters of topics' names. An offset's metadata is limited, and readers can do without these times."""
 
 
@@ -316,7 +316,7 @@ class Timings:
             if self._feeding[node] & unsorted or any(it.follows_stream_time for it in _ancestors(node))
         }
         topics = sorted({topic for topic, _ in sinks} - disordered)
-        while sum(len(topic) + 20 for topic in topics) > _MOST_PUBLISHED:
+        while sum(len(topic) + 20 for topic in topics) > _MAX_PUBLISHED:
             topics.pop()
         return frozenset(topics)
 

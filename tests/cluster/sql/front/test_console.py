@@ -125,14 +125,14 @@ def test_an_export_keeps_digits_text_and_zones(pages):
 
 
 def test_an_export_is_whole_or_says_that_it_is_not(pages, monkeypatch):
-    monkeypatch.setattr(editor, "MOST_ROWS", 1)
+    monkeypatch.setattr(editor, "MAX_ROWS", 1)
     for query in "SELECT * FROM orders", "SELECT * FROM orders EMIT CHANGES LIMIT 3":
         text, found = exported(pages, query, "jsonl")
         assert (text.count("\n"), found["save"]) == (3, "results.jsonl")
     _, found = exported(pages, "SELECT CAST(product AS INT) FROM orders", "csv")
     assert found["save"] == "results-incomplete.csv"
     assert "could not be read" in found["note"]
-    monkeypatch.setattr(export, "_MOST_CHARACTERS", 1)
+    monkeypatch.setattr(export, "_MAX_CHARACTERS", 1)
     for query in "SELECT * FROM orders EMIT CHANGES", "PRINT orders", "DROP TABLE sold", "SELECT * FROM orders":
         assert {"failed", "save"} & exported(pages, query, "csv")[1].keys() == {"failed"}
 

@@ -233,7 +233,7 @@ async def test_a_few_load_at_a_time(house: LedgerHarness, nothing_cached: None) 
 
 
 async def test_others_get_their_turn_meanwhile(house: LedgerHarness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(portions, "_MOST_STEPS", 1)
+    monkeypatch.setattr(portions, "_MAX_STEPS", 1)
     await house.lead()
     records = [entry(f"n{number}", number, note="x" * 50) for number in range(100)]
     for _ in range(100):

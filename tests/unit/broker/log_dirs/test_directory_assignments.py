@@ -13,9 +13,9 @@ import trio
 from barnabas.broker.channels.controller_channel import ControllerUnavailable
 from barnabas.broker.log_dirs.assignment_sender import AssignmentSender
 from barnabas.broker.log_dirs.assignments import (
+    MAX_IN_REQUEST,
     MAX_PAUSE,
     MIN_PAUSE,
-    MOST_IN_REQUEST,
     DirectoryAssignments,
     assignment_request,
 )
@@ -104,13 +104,13 @@ def test_pauses_grow_while_requests_fail() -> None:
 
 def test_requests_are_limited_and_a_full_one_does_not_wait() -> None:
     core = DirectoryAssignments(1)
-    count = MOST_IN_REQUEST + 5
+    count = MAX_IN_REQUEST + 5
     for index in range(count):
         core.assign((TOPIC, index), A)
     assert core.pause == 0.0
     cluster = image(*[B] * count)
     sent = core.take(cluster)
-    assert len(sent) == MOST_IN_REQUEST
+    assert len(sent) == MAX_IN_REQUEST
     core.handle_answer(dict.fromkeys(sent, ErrorCode.NONE))
     assert len(core.take(cluster)) == 5
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.broker.logs.disk_space import MOST_KEPT_FREE, Room
+from barnabas.broker.logs.disk_space import MAX_KEPT_FREE, Room
 from barnabas.protocol.errors import ErrorCode
 from barnabas.storage.disk.real_disk import RealDisk
 from tests.support.nodes.broker_harness import BrokerHarness, batch, fill, produced, values
@@ -38,7 +38,7 @@ def broker(tmp_path: Path, space: Space) -> BrokerHarness:
 
 @pytest.mark.parametrize(
     ("configured", "total", "kept_free"),
-    [(None, 100 * GIB, MOST_KEPT_FREE), (None, 1000, 50), (0, 1000, 0), (7, 1000, 7)],
+    [(None, 100 * GIB, MAX_KEPT_FREE), (None, 1000, 50), (0, 1000, 0), (7, 1000, 7)],
 )
 def test_how_much_stays_free(configured: int | None, total: int, kept_free: int) -> None:
     room = Room(configured)

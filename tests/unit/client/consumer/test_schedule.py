@@ -2,7 +2,7 @@
 
 import pytest
 
-from barnabas.client.consumer.schedule import AHEAD, MOST_BYTES, Job, Schedule
+from barnabas.client.consumer.schedule import AHEAD, MAX_BYTES, Job, Schedule
 
 PLACE = ("t", 0)
 
@@ -30,7 +30,7 @@ def test_one_handler_keeps_the_order_of_the_log():
     assert [job.offset for job in iter(schedule.start, None)] == [1]
 
 
-@pytest.mark.parametrize(("size", "most"), [(1, 2 * AHEAD), (MOST_BYTES // 4, 4), (MOST_BYTES, 2)])
+@pytest.mark.parametrize(("size", "most"), [(1, 2 * AHEAD), (MAX_BYTES // 4, 4), (MAX_BYTES, 2)])
 def test_a_busy_key_takes_limited_memory(size, most):
     schedule = Schedule(2)
     for offset in range(most):

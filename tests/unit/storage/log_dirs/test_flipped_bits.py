@@ -144,7 +144,7 @@ def test_no_flipped_bit_changes_an_answer(moment, step):
 
 
 def test_the_event_loop_checks_few_batches(monkeypatch):
-    monkeypatch.setattr(segment_slice, "_MOST_BATCHES_ON_LOOP", 100)
+    monkeypatch.setattr(segment_slice, "_MAX_BATCHES_ON_LOOP", 100)
     log = written()[1].get(*KEY)
     first = log.log_end_offset
     for time, size in [(50, 9000)] + [(50, 1)] * 3000 + [(51, 1)]:

@@ -45,7 +45,7 @@ _HAS_ZONE: Final = re.compile(r"[T ].*[Z+-]")
 _ESCAPES: Final = {"n": "\n", "t": "\t", "r": "\r", "0": "\0", "b": "\b", "f": "\f"}
 _SHORT: Final = [bytes((length,)) for length in range(128)]
 _EXACT: Final = Context(MAX_PREC, ROUND_HALF_UP)
-_MOST_DIGITS: Final = 80
+_MAX_DIGITS: Final = 80
 _YEAR_1900: Final = -25_567 * DAY
 _YEAR_2300: Final = 120_530 * DAY
 _MILLI: Final = SECOND // 1000
@@ -196,7 +196,7 @@ def _text(value: Any, schema: Schema | None) -> bytes:
             return _JSON.encode(_READABLE.value(SinkRecord("", value, value_schema=schema)))
         case Temporal() | Infinity() | Interval():
             return value.text().encode()
-        case Decimal() if abs(value.adjusted()) < _MOST_DIGITS:
+        case Decimal() if abs(value.adjusted()) < _MAX_DIGITS:
             return f"{value:f}".encode()
     return scalar_text(value, schema).encode()
 
@@ -230,7 +230,7 @@ def _number(value: Any, schema: Schema | None) -> Decimal:
 
 
 def _scaled(number: Decimal, scale: int, rounds: bool) -> int:
-    if number and number.adjusted() > _MOST_DIGITS:
+    if number and number.adjusted() > _MAX_DIGITS:
         raise ValueError("the value is out of range")
     fitted = _EXACT.quantize(number, Decimal(1).scaleb(-scale))
     if fitted != number and not rounds:

@@ -32,7 +32,7 @@ from barnabas.schemas.avro.writing import writer
 from barnabas.schemas.matching_texts import matching
 
 Draw = Callable[[Random], Any]
-MOST_COST: Final = 1_000_000
+MAX_COST: Final = 1_000_000
 _ATTEMPTS: Final = 10_000
 
 
@@ -79,8 +79,8 @@ class Generator:
 
     def _spend(self, cost: int) -> None:
         self.cost += cost
-        if self.cost > MOST_COST:
-            raise ValueError(f"a record could be too large, with more than {MOST_COST:,} values and characters")
+        if self.cost > MAX_COST:
+            raise ValueError(f"a record could be too large, with more than {MAX_COST:,} values and characters")
 
     def _options(self, type: AvroType, given: list[Any], times: int) -> Draw:
         options, write = [], writer(type)
@@ -142,7 +142,7 @@ class Generator:
             case "string" if rules.regex is not None:
                 draw, cost = matching(rules.regex, sizes[-1])
                 self._spend(times * cost)
-                return draw if rules.length is None else _of_length(draw, sizes, min(_ATTEMPTS, MOST_COST // cost))
+                return draw if rules.length is None else _of_length(draw, sizes, min(_ATTEMPTS, MAX_COST // cost))
             case "string" if type.properties.get("logicalType") == "uuid" and rules.length is None:
                 return lambda random: str(UUID(bytes=random.randbytes(16), version=4))
             case "string":

@@ -17,7 +17,7 @@ _LIMITS: Final = {"int": 2**31, "long": 2**63, "string": 2**63, "float": 2**127,
 _DAYS: Final = (18262, 21915)
 """From 2020 to 2030."""
 _UNITS_OF_A_DAY: Final = {"date": 1, "millis": 86_400 * 10**3, "micros": 86_400 * 10**6, "nanos": 86_400 * 10**9}
-_MOST_DIGITS: Final = 1000
+_MAX_DIGITS: Final = 1000
 _RULES_OF_KINDS: Final = {
     **dict.fromkeys(("int", "long", "float", "double"), ("range", "iteration")),
     "decimal": ("range",),
@@ -98,8 +98,8 @@ def numbers(type: AvroType, rule: Range) -> Callable[[Random], float]:
 
 def decimals(type: AvroType, rule: Range) -> Callable[[Random], bytes]:
     precision, scale = type.properties.get("precision"), type.properties.get("scale", 0)
-    if not (isinstance(precision, int) and isinstance(scale, int) and 0 <= scale <= precision <= _MOST_DIGITS):
-        raise ValueError(f"a decimal needs 0 <= scale <= precision <= {_MOST_DIGITS}")
+    if not (isinstance(precision, int) and isinstance(scale, int) and 0 <= scale <= precision <= _MAX_DIGITS):
+        raise ValueError(f"a decimal needs 0 <= scale <= precision <= {_MAX_DIGITS}")
     limit: int = 10**precision
     low = 1 - limit if rule.min is None else ceil(Decimal(str(rule.min)).scaleb(scale))
     high = limit if rule.max is None else ceil(Decimal(str(rule.max)).scaleb(scale))

@@ -10,7 +10,7 @@ from random import Random, uniform
 from typing import Final
 
 from barnabas.connect.api import Offsets, SettingError, Settings, Source, setting
-from barnabas.connect.connectors.datagen.generator import MOST_COST, Generator
+from barnabas.connect.connectors.datagen.generator import MAX_COST, Generator
 from barnabas.connect.connectors.datagen.quickstarts import QUICKSTARTS
 from barnabas.connect.data import Header, Schema, SourceRecord
 
@@ -66,7 +66,7 @@ class Datagen(Source[DatagenSettings]):
         self._due = time.monotonic()
 
     def poll(self) -> list[SourceRecord]:
-        now, most = time.monotonic(), min(_BATCH, MOST_COST // self._generator.cost)
+        now, most = time.monotonic(), min(_BATCH, MAX_COST // self._generator.cost)
         if self.settings.iterations > 0:
             most = min(most, self.settings.iterations - self._count)
         self._due = max(self._due, now - 1)  # a pause ends without a flood

@@ -17,7 +17,7 @@ from barnabas.connect.data import DataError
 from barnabas.net.addresses import host_port_text
 
 _MAX_RESPONSE_BYTES: Final = 64 * 1024
-_MOST_SHOWN: Final = 500
+_MAX_SHOWN: Final = 500
 _NO_SUCH_ROUTE: Final = (404, 410)
 
 
@@ -62,7 +62,7 @@ class Endpoint:
         self.response = response
         if response.is_success or (method == "DELETE" and response.status in (404, 410)):
             return
-        text = f"{self._host} answered {response.status}: {response.text[:_MOST_SHOWN].strip()}"
+        text = f"{self._host} answered {response.status}: {response.text[:_MAX_SHOWN].strip()}"
         is_retried = self._settings.is_retried(response.status)
         if not is_retried and self._settings.blames_record(response.status):
             raise DataError(text)

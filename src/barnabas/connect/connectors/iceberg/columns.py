@@ -44,7 +44,7 @@ _TYPES: Final[dict[str, types.IcebergType]] = {
 }
 _WIDER: Final = {(types.IntegerType, "int64"), (types.FloatType, "float64")}
 _GUESSED: Final = "guessed from a value"
-MOST_DIGITS: Final = 38
+MAX_DIGITS: Final = 38
 _UNSTATED: Final = "64"
 """Avro's converters give this precision to a decimal that has none."""
 _DEEPEST: Final = 50
@@ -160,7 +160,7 @@ class Types:
     def of(self, schema: Schema) -> types.IcebergType:
         if schema.logical == DECIMAL:
             digits = _digits(schema, scale := max(schema.scale, 0))
-            return types.StringType() if digits > MOST_DIGITS else types.DecimalType(digits, scale)
+            return types.StringType() if digits > MAX_DIGITS else types.DecimalType(digits, scale)
         if (logical := logical_type(schema)) and logical.kind in _TYPES:
             return _TYPES[logical.kind]
         if schema.type == "struct":
@@ -182,7 +182,7 @@ def _digits(schema: Schema, scale: int) -> int:
     """How many a column with this scale needs for a decimal."""
     stated = schema.parameters.get(PRECISION, "")
     is_known = stated.isdecimal() and stated != _UNSTATED
-    return max(int(stated) - schema.scale + scale if is_known else MOST_DIGITS, scale, 1)
+    return max(int(stated) - schema.scale + scale if is_known else MAX_DIGITS, scale, 1)
 
 
 def arrow_schema(fields: Sequence[types.NestedField]) -> pyarrow.Schema:
@@ -251,7 +251,7 @@ def changes(
     elif is_guessed(schema):
         return
     elif isinstance(column, types.DecimalType) and schema.logical == DECIMAL:
-        if (digits := min(_digits(schema, column.scale), MOST_DIGITS)) > column.precision:
+        if (digits := min(_digits(schema, column.scale), MAX_DIGITS)) > column.precision:
             yield partial(UpdateSchema.update_column, path=path, field_type=types.DecimalType(digits, column.scale))
     elif (type(column), schema.logical or schema.type) in _WIDER:
         yield partial(UpdateSchema.update_column, path=path, field_type=_TYPES[schema.type])

@@ -14,7 +14,7 @@ import pyarrow
 from pyiceberg import types
 from pyiceberg.table.metadata import TableMetadata
 
-from barnabas.connect.connectors.iceberg.columns import MOST_DIGITS, Types, arrow_schema, is_guessed
+from barnabas.connect.connectors.iceberg.columns import MAX_DIGITS, Types, arrow_schema, is_guessed
 from barnabas.connect.data import Schema
 from barnabas.schemas import decimals
 
@@ -40,7 +40,7 @@ def wider_type(column: types.IcebergType, schema: Schema | None, *, is_copy: boo
     new, digits = Types(all_optional=True).of(schema), _digits(column)
     if digits is not None and isinstance(new, types.DecimalType):
         scale = max(digits[1], new.scale)
-        return types.DecimalType(min(max(digits[0], new.precision - new.scale) + scale, MOST_DIGITS), scale)
+        return types.DecimalType(min(max(digits[0], new.precision - new.scale) + scale, MAX_DIGITS), scale)
     if isinstance(column, types.IntegerType) and isinstance(new, types.DoubleType):
         return new
     becomes_text = digits is not None and isinstance(new, types.StringType)

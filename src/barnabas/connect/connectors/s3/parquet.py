@@ -21,7 +21,7 @@ from barnabas.schemas.times import MICRO, MILLI, NANO
 
 _UNITS: Final = {MILLI: "ms", MICRO: "us", NANO: "ns"}
 _ALIASES: Final = {"bytes": "binary", "boolean": "bool"}
-_MOST_PRECISION: Final = 76
+_MAX_PRECISION: Final = 76
 _USUAL_PRECISION: Final = 38
 """The most that Spark, Trino and Athena read."""
 
@@ -90,7 +90,7 @@ def _type(schema: Schema) -> pyarrow.DataType:
     if schema.logical == DECIMAL:
         scale = max(schema.scale, 0)
         stated = int(schema.parameters.get(PRECISION, _USUAL_PRECISION)) + scale - schema.scale
-        precision = min(max(stated, scale), _MOST_PRECISION)
+        precision = min(max(stated, scale), _MAX_PRECISION)
         return (pyarrow.decimal128 if precision <= _USUAL_PRECISION else pyarrow.decimal256)(precision, scale)
     if (logical := time_type(schema)) and (schema.logical or ANNOTATED in schema.parameters):
         if logical.kind == "date":

@@ -29,9 +29,9 @@ _ABOUT_AN_EVENT: Final = (_NO_DATA, 6, 12, 13, 15)
 """Also: an invalid format, no `event`, an empty one, and invalid indexed fields."""
 _CONNECT_SECONDS: Final = 10
 _MAX_RESPONSE_BYTES: Final = 64 * 1024
-_MOST_IDS: Final = 2000
+_MAX_IDS: Final = 2000
 """In one poll, so that its response is read whole."""
-_MOST_SHOWN: Final = 300
+_MAX_SHOWN: Final = 300
 
 
 class _Body(msgspec.Struct):
@@ -97,10 +97,10 @@ class Collector:
         found, usable = {id: set[int]() for id in awaited}, self._usable()
         for id, ids in awaited.items():
             channel = self._with_ids[id]
-            for first in range(0, len(ids), _MOST_IDS):
+            for first in range(0, len(ids), _MAX_IDS):
                 try:
                     if channel.uri in usable:
-                        found[id] |= await self._poll(channel, ids[first : first + _MOST_IDS])
+                        found[id] |= await self._poll(channel, ids[first : first + _MAX_IDS])
                 except RetriableError as error:
                     usable.remove(channel.uri)
                     self._rest(channel.uri)
@@ -160,7 +160,7 @@ class Collector:
 
     def _told(self, channel: _Channel, answer: Response) -> str:
         text = answer.text.replace(self._token, MASK)
-        return f"{_host(channel)} answered {answer.status}: {text[:_MOST_SHOWN].strip()}"
+        return f"{_host(channel)} answered {answer.status}: {text[:_MAX_SHOWN].strip()}"
 
     def _usable(self) -> set[str]:
         return {uri for uri, until in self._rests_until.items() if until <= self._now()} or set(self._uris)

@@ -8,7 +8,7 @@ from typing import Final
 from sqlalchemy.dialects import mysql
 
 from barnabas.connect.connectors.sql import transactions, zones
-from barnabas.connect.connectors.sql.census import MOST_ROWS
+from barnabas.connect.connectors.sql.census import MAX_ROWS
 from barnabas.connect.connectors.sql.database import Database
 from barnabas.connect.connectors.sql.rows import (
     Column,
@@ -51,7 +51,7 @@ def blind_spots(settings: SourceSettings) -> str:
             unseen.append("late commits, because wait.for.transactions is false")
         if settings.behavior_on_late_rows != "ignore":
             cure += (
-                f". A count of the newest {MOST_ROWS:,} rows reports those that were passed over, "
+                f". A count of the newest {MAX_ROWS:,} rows reports those that were passed over, "
                 "but deletes and updates at the same time can hide them"
             )
     return f"mode={settings.mode} cannot see: {'; '.join(unseen)}. {cure}"

@@ -4,7 +4,7 @@ Rows are counted in groups. A group may lose rows, but it gains only those that 
 one that joins its group, so there are two groupings:
 
 - The recent rows are grouped by slot: a minute, or a run of numbers. A slot also knows the residues of its rows.
-- The newest `MOST_ROWS` are grouped by residue: a number's remainder, or a time's second. A private offset keeps these
+- The newest `MAX_ROWS` are grouped by residue: a number's remainder, or a time's second. A private offset keeps these
   counts, for the rows that come while no task runs.
 """
 
@@ -31,13 +31,13 @@ from barnabas.connect.connectors.sql.source_settings import SourceSettings
 from barnabas.connect.data.logical import timestamp_from_millis
 from barnabas.runtime.logging import get_logger
 
-MOST_ROWS: Final = 1_000_000
+MAX_ROWS: Final = 1_000_000
 _RECENT_TIME: Final = timedelta(hours=27)
 """No two zones are further apart."""
 _RECENT_NUMBERS: Final = 100_000
 _RESIDUES: Final = 61
 """A prime, because numbers may grow in steps. Each residue has a bit in a BIGINT."""
-_MOST_SLOTS: Final = 5000
+_MAX_SLOTS: Final = 5000
 """More than twice the recent ones."""
 _COUNT_EVERY_SECONDS: Final = 60.0
 _REST_AFTER_COUNT: Final = 100
@@ -77,7 +77,7 @@ class Census:
         rows, residues = self._slots.get(slot, (0, 0))
         self._slots[slot] = _Slot(rows + 1, residues | 1 << residue)
         self._counts[residue] += 1
-        if len(self._slots) > _MOST_SLOTS:
+        if len(self._slots) > _MAX_SLOTS:
             self._slots.popitem(last=False)
 
     def store(self, position: Position, remember: Callable[[Json, Json], None]) -> None:
@@ -146,7 +146,7 @@ class Census:
     def _furthest(self, position: Position) -> Position:
         initial, column = self._settings.timestamp_initial, self._column()
         low = Position(None if initial is None or initial < 0 else timestamp_from_millis(initial))
-        select = self._select(low, position, column).order_by(column.desc()).offset(MOST_ROWS).limit(1)
+        select = self._select(low, position, column).order_by(column.desc()).offset(MAX_ROWS).limit(1)
         if (found := self._database.connection.scalar(select)) is None:
             return low
         if not self._settings.by_time:

@@ -42,11 +42,11 @@ from barnabas.schemas.times import UNITS
 
 _LONGEST_NAME: Final = 63
 """In bytes. PostgreSQL would cut a longer name, so two fields could meet in one column."""
-_MOST_COLUMNS: Final = 1000
-_MOST_PLANS: Final = 1000
-_MOST_TWINS: Final = 64
-_MOST_KEYS: Final = 10_000
-_MOST_TIMES: Final = 100_000
+_MAX_COLUMNS: Final = 1000
+_MAX_PLANS: Final = 1000
+_MAX_TWINS: Final = 64
+_MAX_KEYS: Final = 10_000
+_MAX_TIMES: Final = 100_000
 """A sample for times of day, which may begin at midnight."""
 _KEY_TYPES: Final = {"longtext": "varchar(255)", "mediumtext": "varchar(254)", "longblob": "varbinary(255)"}
 """MariaDB cannot index all of a long value."""
@@ -152,9 +152,9 @@ class Tables:
             return ()
         if all(change.fields[name].source for name in change.key):
             self._true_keys[change.table, key] = None
-            if len(self._true_keys) > _MOST_KEYS:
+            if len(self._true_keys) > _MAX_KEYS:
                 self._true_keys.popitem(last=False)
-        twins = islice(product(*map(dict.fromkeys, forms)), 1, _MOST_TWINS)
+        twins = islice(product(*map(dict.fromkeys, forms)), 1, _MAX_TWINS)
         return tuple(each for each in twins if (change.table, each) not in self._true_keys)
 
     def _value(self, change: Change, field: Field, name: str, column: Column, writer: Writer) -> Any:
@@ -182,7 +182,7 @@ class Tables:
         if is_harmless or place in self._padded or not self._settings.pk_check_forms:
             return
         length = f"{'LENGTH' if database.dialect == 'sqlite' else 'CHAR_LENGTH'}({quoted(database, column.name)})"
-        rows = f"SELECT {length} AS width FROM {quoted(database, *change.table)} LIMIT {_MOST_KEYS}"
+        rows = f"SELECT {length} AS width FROM {quoted(database, *change.table)} LIMIT {_MAX_KEYS}"
         with database.connection.begin():
             if ask(database, f"SELECT 1 FROM ({rows}) AS sample WHERE width < {width} LIMIT 1"):
                 cure = "pad them" if database.dialect == "sqlite" else f"give it the type char({width})"
@@ -229,7 +229,7 @@ class Tables:
     def _check_unit(self, table: TableName, column: Column, logical: Logical, count: int) -> None:
         if (unit := self._units.get((table, column.name))) == logical.unit:
             return
-        older = self._sample(table, column, _MOST_TIMES if logical.kind == "time" else SAMPLE)
+        older = self._sample(table, column, _MAX_TIMES if logical.kind == "time" else SAMPLE)
         shown = unit_of_day(older) if logical.kind == "time" else unit_shown(older, logical)
         if logical.kind == "time" and shown and logical.unit < shown and unit_of_day([*older, count]) == shown:
             shown = None  # this one is as near to midnight, so they may all be
@@ -267,7 +267,7 @@ class Tables:
         columns, keys = tuple(column for _, column, _ in writers), len(change.key)
         has_upsert = layout.has_upsert(frozenset(column.name for column in columns[:keys]))
         shape = Shape(change.table, change.action, columns, keys, has_upsert, layout.rolls_back)
-        if len(self._plans) >= _MOST_PLANS:
+        if len(self._plans) >= _MAX_PLANS:
             self._plans.clear()
         plan = self._plans[key] = _Plan(shape, writers, [name for name, column in found.items() if column is None])
         return plan
@@ -332,8 +332,8 @@ class Tables:
 
     def _additions(self, change: Change, layout: Layout) -> list[str]:
         lacking, table = self._lacking(change, layout), quoted(self._database, *change.table)
-        if len(layout.columns) + len(lacking) > _MOST_COLUMNS and lacking:
-            raise DataError(f"the table {change.table} would have more than {_MOST_COLUMNS} columns")
+        if len(layout.columns) + len(lacking) > _MAX_COLUMNS and lacking:
+            raise DataError(f"the table {change.table} would have more than {_MAX_COLUMNS} columns")
         if not layout.columns:
             if not self._settings.auto_create:
                 raise MissingTarget(f"the table {change.table} does not exist: create it, or set auto.create=true")

@@ -21,8 +21,8 @@ Json = Any
 DEFAULT_GROUP: Final = "default"
 LATEST: Final = "latest"
 _LATEST_BRANCH: Final = "branch=latest"
-_MOST_VERSIONS: Final = 100
-_MOST_LOOKUPS: Final = 10
+_MAX_VERSIONS: Final = 100
+_MAX_LOOKUPS: Final = 10
 """Each lookup parses the schema again."""
 
 
@@ -51,12 +51,12 @@ class Artifacts:
         check_context(subject)
         text = valid(text)
         bodies: list[Json] = []
-        for number in (await self._find("GET", "subjects", subject, "versions") or [])[: -_MOST_VERSIONS - 1 : -1]:
+        for number in (await self._find("GET", "subjects", subject, "versions") or [])[: -_MAX_VERSIONS - 1 : -1]:
             known = await self._ask("GET", "subjects", subject, "versions", str(number))
             body = {"schema": text, "schemaType": known["schemaType"], "references": known.get("references")}
             if body not in bodies:
                 bodies.append(body)
-        for body in bodies[:_MOST_LOOKUPS]:
+        for body in bodies[:_MAX_LOOKUPS]:
             if (found := await self._find("POST", "subjects", subject, body=body)) is not None:
                 return found
         return None

@@ -36,7 +36,7 @@ from barnabas.streams.topology.nodes import StoreSpec
 Keys = Sequence[tuple[Any, ...]]
 
 _FEW_ROWS: Final = 16
-_MOST_TEMPLATES: Final = 256
+_MAX_TEMPLATES: Final = 256
 _LONGEST_TEMPLATE: Final = 2000
 _BY_KEY: Final = re.compile(r"([^'$;]*\sWHERE\s+[\w.`]+\s*=\s*+)(?:'((?:[^'$]|'')*)'|(-?[0-9]{1,18}))\s*+;?\s*", re.I)
 """A statement that ends with `WHERE column = literal`, and has no other string and no variable."""
@@ -154,7 +154,7 @@ class Templates:
 
     def remember(self, text: str, catalog: Catalog, reader: Reader) -> None:
         """Only if the plan shows that the literal is the key, and has no other effect."""
-        if catalog is not self._catalog or len(self._readers) >= _MOST_TEMPLATES:
+        if catalog is not self._catalog or len(self._readers) >= _MAX_TEMPLATES:
             self._readers.clear()
             self._catalog = catalog
         parts, query = _BY_KEY.fullmatch(text) if len(text) <= _LONGEST_TEMPLATE else None, reader.query

@@ -8,7 +8,7 @@ from typing import Any
 
 from barnabas.sql.errors import SqlError
 from barnabas.sql.functions.aggregate.base import Aggregator, Undoable
-from barnabas.sql.functions.limits import LIMITS, MOST_COUNTED
+from barnabas.sql.functions.limits import LIMITS, MAX_COUNTED
 from barnabas.sql.functions.model import Category
 from barnabas.sql.functions.scalar.collections import array_distinct
 from barnabas.sql.functions.scalar.numbers import refuse_booleans
@@ -16,12 +16,12 @@ from barnabas.sql.functions.values import sort_key
 from barnabas.sql.types import ArrayType, Field, SqlType, StructType
 
 define = Category("Aggregates that keep values", "aggregate")
-_MOST_KEPT = 100_000
+_MAX_KEPT = 100_000
 
 
 def _checked(count: int) -> int:
-    if not 1 <= count <= _MOST_KEPT:
-        raise SqlError(f"The number of values to keep must be between 1 and {_MOST_KEPT:,}, not {count}.")
+    if not 1 <= count <= _MAX_KEPT:
+        raise SqlError(f"The number of values to keep must be between 1 and {_MAX_KEPT:,}, not {count}.")
     return count
 
 
@@ -101,12 +101,12 @@ class Histogram(Undoable):
     def merge(self, earlier: dict[str, int], later: dict[str, int]) -> dict[str, int]:
         counts = dict(earlier)
         for value, count in later.items():
-            if value in counts or len(counts) < MOST_COUNTED:
+            if value in counts or len(counts) < MAX_COUNTED:
                 counts[value] = counts.get(value, 0) + count
         return counts
 
     def most_kept(self) -> int:
-        return MOST_COUNTED
+        return MAX_COUNTED
 
 
 @define("ATTR", "value T -> T")
@@ -132,10 +132,10 @@ class Attribute(Undoable):
         for value, count in later:
             count += sum(pair[1] for pair in earlier if pair[0] == value)
             earlier = [pair for pair in earlier if pair[0] != value] + ([[value, count]] if count > 0 else [])
-        return earlier[:MOST_COUNTED]
+        return earlier[:MAX_COUNTED]
 
     def most_kept(self) -> int:
-        return MOST_COUNTED
+        return MAX_COUNTED
 
     def result(self, state: list[list[Any]]) -> Any:
         return state[0][0] if len(state) == 1 else None

@@ -10,7 +10,7 @@ from barnabas.client.admin import Admin
 from barnabas.client.errors import ClientError
 from tests.simulation.faults.schedule import Fault, Nemesis
 
-_MOST_DIRECTORIES: Final = 4
+_MAX_DIRECTORIES: Final = 4
 _ANSWER_SECONDS: Final = 5.0
 
 
@@ -24,7 +24,7 @@ async def shuffle_directories(nemesis: Nemesis) -> None:
         with trio.CancelScope(shield=True):
             await node.kill()
             paths = node.settings.list("log.dirs")
-            is_added = node.is_broker and len(paths) < _MOST_DIRECTORIES and rng.random() < 0.5
+            is_added = node.is_broker and len(paths) < _MAX_DIRECTORIES and rng.random() < 0.5
             paths = [*paths, f"/added{len(paths)}"] if is_added else paths
             order = ",".join(rng.sample(paths, len(paths)))
             nemesis.note(f"{node} gets log.dirs={order}")

@@ -10,7 +10,7 @@ from barnabas.connect.connectors.capture.incremental.state import Cursor, Job, K
 from barnabas.connect.connectors.capture.settings import CaptureSettings
 from barnabas.connect.connectors.capture.tables import Texts, is_secret_order
 
-_MOST_TIES: Final = 10_000
+_MAX_TIES: Final = 10_000
 
 
 class Ranges(Protocol):
@@ -36,9 +36,9 @@ def next_range(ranges: Ranges, job: Job, size: int) -> tuple[Sequence[Texts], Cu
     if last is None:
         return [], None, True
     end = ranges.key_at(after, last, size - 1) or last
-    while len(rows := ranges.rows(after, end, size + _MOST_TIES)) == size + _MOST_TIES:
+    while len(rows := ranges.rows(after, end, size + _MAX_TIES)) == size + _MAX_TIES:
         if (nearer := ranges.key_at(after, last, size - 1) or last) == end:
-            raise Refused(f"more than {_MOST_TIES} rows have the same surrogate key")
+            raise Refused(f"more than {_MAX_TIES} rows have the same surrogate key")
         end = nearer  # rows were inserted meanwhile
     return rows, None if end == last or job.is_sample else Cursor(ranges.order, end, last), after is None
 
