@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from barnabas.protocol.types import ZERO_UUID
+from barnabas.protocol.types import ZERO_UUID, TopicPartition
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.settings.settings import Settings
 from barnabas.server.quorum.metadata_directory import metadata_home, note_home
 from barnabas.server.settings.log_dirs import log_directories, own_log_directories
-from barnabas.storage.disk.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties, TopicPartition
+from barnabas.storage.disk.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties
 from barnabas.storage.disk.disk import DirectoryLocked, Disk, StorageError
 from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory
 from barnabas.storage.log_dirs.log_manager import LogManager

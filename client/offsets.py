@@ -15,7 +15,7 @@ from barnabas.client.metadata import ClusterView, Node
 from barnabas.client.network.connection import ConnectionLost
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
-from barnabas.protocol.types import ANY_REPLICA
+from barnabas.protocol.types import ANY_REPLICA, TopicPartition
 
 OffsetSpec = (
     int | Literal["earliest", "latest", "max_timestamp", "earliest_local", "latest_tiered", "earliest_pending_upload"]
@@ -25,7 +25,6 @@ OffsetSpec = (
 With tiered storage, also the first record on the leader's disk, the last one in the bucket, or the first one that is
 not in the bucket yet. The last two are -1 for a topic without tiered storage.
 """
-Place = tuple[str, int]
 
 _SPECIAL: Final = {
     "latest": -1,
@@ -49,19 +48,25 @@ class ListedOffset:
 
 
 async def list_offsets(
-    cluster: Cluster, wanted: Mapping[Place, OffsetSpec], *, read_committed: bool = False, patience: float = math.inf
-) -> dict[Place, ListedOffset | ClientError]:
+    cluster: Cluster,
+    wanted: Mapping[TopicPartition, OffsetSpec],
+    *,
+    read_committed: bool = False,
+    patience: float = math.inf,
+) -> dict[TopicPartition, ListedOffset | ClientError]:
     """The offset in each partition, or the partition's error.
 
     `read_committed`: a log ends where its first open transaction begins. After `patience` seconds, partitions that are
     not available are not asked again.
     """
-    found: dict[Place, ListedOffset | ClientError] = {}
+    found: dict[TopicPartition, ListedOffset | ClientError] = {}
     backoff = cluster.backoff("offsets")
     last_try = trio.current_time() + patience
     known_by = trio.current_time() + TOPIC_PATIENCE
     while True:
-        pending: dict[Place, OffsetSpec] = {place: spec for place, spec in wanted.items() if place not in found}
+        pending: dict[TopicPartition, OffsetSpec] = {
+            place: spec for place, spec in wanted.items() if place not in found
+        }
         answers = await ask_for_offsets(cluster, pending, read_committed=read_committed)
         is_late = trio.current_time() >= known_by
         refused = {
@@ -83,20 +88,24 @@ def _is_unknown(error: ClientError) -> bool:
     return isinstance(error, BrokerError) and error.code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 
 
-def _is_missing(view: ClusterView, place: Place, is_late: bool) -> bool:
+def _is_missing(view: ClusterView, place: TopicPartition, is_late: bool) -> bool:
     """Any broker may not know a new topic yet, even the one that the metadata names as its leader."""
     return view.partition(*place) is None and (is_late or view.has_partitions(place[0]))
 
 
 async def ask_for_offsets(
-    cluster: Cluster, wanted: Mapping[Place, OffsetSpec], *, read_committed: bool = False, patience: float = math.inf
-) -> dict[Place, ListedOffset | ClientError]:
+    cluster: Cluster,
+    wanted: Mapping[TopicPartition, OffsetSpec],
+    *,
+    read_committed: bool = False,
+    patience: float = math.inf,
+) -> dict[TopicPartition, ListedOffset | ClientError]:
     """Like `list_offsets`, but asks each leader only once, for at most `patience` seconds. A partition without a leader
     gets an error.
     """
     view = cluster.view
-    answers: dict[Place, ListedOffset | ClientError] = {}
-    groups: dict[Node, dict[Place, OffsetSpec]] = {}
+    answers: dict[TopicPartition, ListedOffset | ClientError] = {}
+    groups: dict[Node, dict[TopicPartition, OffsetSpec]] = {}
     if leaderless := {topic for topic, partition in wanted if view.leader(topic, partition) is None}:
         try:
             await cluster.refresh(leaderless)
@@ -109,7 +118,7 @@ async def ask_for_offsets(
         elif place not in answers:
             answers[place] = _no_leader(cluster, place)
 
-    async def ask(leader: Node, group: dict[Place, OffsetSpec]) -> None:
+    async def ask(leader: Node, group: dict[TopicPartition, OffsetSpec]) -> None:
         for place, answer in (await _ask_leader(cluster, leader, group, read_committed)).items():
             if isinstance(answer, ClientError) and answer.retriable:
                 view.forget_leader(*place)
@@ -125,7 +134,7 @@ async def ask_for_offsets(
     return answers
 
 
-async def replica_offset(cluster: Cluster, broker: int, place: Place, spec: OffsetSpec) -> int:
+async def replica_offset(cluster: Cluster, broker: int, place: TopicPartition, spec: OffsetSpec) -> int:
     """Ask this broker about its own replica, whether it leads or not."""
     request = _request(cluster, {place: spec}, read_committed=False)
     request.replica_id, request.topics[0].partitions[0].current_leader_epoch = ANY_REPLICA, -1
@@ -134,7 +143,7 @@ async def replica_offset(cluster: Cluster, broker: int, place: Place, spec: Offs
     return answer.offset
 
 
-def _no_leader(cluster: Cluster, place: Place) -> ClientError:
+def _no_leader(cluster: Cluster, place: TopicPartition) -> ClientError:
     topic, partition = place
     known = cluster.view.topics.get(topic)
     if known is None or known.error:
@@ -149,8 +158,8 @@ def _no_leader(cluster: Cluster, place: Place) -> ClientError:
 
 
 async def _ask_leader(
-    cluster: Cluster, leader: Node, wanted: Mapping[Place, OffsetSpec], read_committed: bool
-) -> dict[Place, ListedOffset | ClientError]:
+    cluster: Cluster, leader: Node, wanted: Mapping[TopicPartition, OffsetSpec], read_committed: bool
+) -> dict[TopicPartition, ListedOffset | ClientError]:
     try:
         connection = await cluster.to(leader)
         response = await cluster.request(connection, _request(cluster, wanted, read_committed), ListOffsetsResponse)
@@ -163,7 +172,7 @@ async def _ask_leader(
     return {place: answers[place] for place in wanted}
 
 
-def _request(cluster: Cluster, wanted: Mapping[Place, OffsetSpec], read_committed: bool) -> ListOffsetsRequest:
+def _request(cluster: Cluster, wanted: Mapping[TopicPartition, OffsetSpec], read_committed: bool) -> ListOffsetsRequest:
     topics: dict[str, ListOffsetsRequest.ListOffsetsTopic] = {}
     for (topic, partition), spec in wanted.items():
         point = ListOffsetsRequest.ListOffsetsPartition(
@@ -180,7 +189,7 @@ def _request(cluster: Cluster, wanted: Mapping[Place, OffsetSpec], read_committe
     )
 
 
-def _answers(response: ListOffsetsResponse) -> Iterable[tuple[Place, ListedOffset | ClientError]]:
+def _answers(response: ListOffsetsResponse) -> Iterable[tuple[TopicPartition, ListedOffset | ClientError]]:
     for topic in response.topics:
         for p in topic.partitions:
             place = (topic.name, p.partition_index)

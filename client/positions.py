@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final, Generic, Literal, NamedTuple
 
 from barnabas.client.errors import ClientError
-from barnabas.protocol.types import ZERO_UUID
+from barnabas.protocol.types import ZERO_UUID, TopicPartition
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
@@ -22,9 +22,6 @@ else:
     from typing import TypeVar
 
     K, V = TypeVar("K"), TypeVar("V")
-
-Place = tuple[str, int]
-"""A topic and a partition of it."""
 
 
 @dataclass(slots=True)
@@ -184,7 +181,7 @@ class Position:
         return self.cursor.offset
 
     @property
-    def place(self) -> Place:
+    def place(self) -> TopicPartition:
         """Topic and partition."""
         return self.topic, self.partition
 

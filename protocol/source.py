@@ -98,7 +98,7 @@ def struct_class(message: type[Message], name: str) -> type[Struct]:
     return nested
 
 
-class Place(NamedTuple):
+class FieldLocation(NamedTuple):
     """A place in a message: bytes from the run's start to the value's end (0: unknown), and its path."""
 
     end: int
@@ -111,19 +111,19 @@ class Source:
     def __init__(self, title: str, head: str, root: str, names: dict[str, Any]) -> None:
         self.title = title
         self._lines = [head]
-        self.places: list[tuple[Place, ...]] = [(Place(0, root),)]
+        self.places: list[tuple[FieldLocation, ...]] = [(FieldLocation(0, root),)]
         self._depth = 1
         self._count = 0
         self.names = names
         self.path = root
 
-    def add(self, line: str, places: tuple[Place, ...] = ()) -> None:
+    def add(self, line: str, places: tuple[FieldLocation, ...] = ()) -> None:
         """Add a line about `places`, by default about the field that is being written."""
         self._lines.append("    " * self._depth + line)
         if not places:
             # Most lines are about the same field as the previous line, so they share its entry.
             last = self.places[-1]
-            places = last if last == (Place(0, self.path),) else (Place(0, self.path),)
+            places = last if last == (FieldLocation(0, self.path),) else (FieldLocation(0, self.path),)
         self.places.append(places)
 
     @contextmanager
@@ -168,7 +168,7 @@ class Compiled(NamedTuple):
     """A compiled function, and a map from each of its lines to the field that it handles."""
 
     run: Callable[..., Any]
-    places: Sequence[tuple[Place, ...]]
+    places: Sequence[tuple[FieldLocation, ...]]
 
     def where(self, error: BaseException, size: int | None = None) -> tuple[int, str]:
         """Offset and path at which `error` occurred, given the size of the data that was read."""
@@ -192,16 +192,16 @@ class Run:
         self._method = method
         self.formats: list[str] = []
         self.values: list[str] = []
-        self.places: list[Place] = []
+        self.places: list[FieldLocation] = []
 
     def add(self, code: str, value: str) -> None:
         """Add a value of format `code`: the place to store it when reading, an expression when writing."""
         self.formats.append(code)
         if value:
             self.values.append(value)
-        self.places.append(Place(struct.calcsize(">" + "".join(self.formats)), self._source.path))
+        self.places.append(FieldLocation(struct.calcsize(">" + "".join(self.formats)), self._source.path))
 
-    def take(self) -> tuple[str, int, list[str], tuple[Place, ...]]:
+    def take(self) -> tuple[str, int, list[str], tuple[FieldLocation, ...]]:
         """The bound `struct` method's name, the run's size, its values and places; then the run is empty."""
         packer = _packer(">" + "".join(self.formats))
         name = "_".join((self._method, *self.formats)).replace("?", "t")

@@ -11,6 +11,11 @@ from typing import TypeAlias
 
 from barnabas.protocol.errors import LocalProtocolError
 
+TopicPartition: TypeAlias = tuple[str, int]
+"""A topic's name and a partition's index."""
+TopicIdPartition: TypeAlias = tuple[bytes, int]
+"""A topic's id and a partition's index. A topic that is created again under its name has another id."""
+
 ANY_REPLICA = -2
 """The replica id of Kafka's debugging consumer, which may ask followers for offsets."""
 NOTHING_WANTED = -1

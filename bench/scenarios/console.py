@@ -20,7 +20,8 @@ import trio
 from barnabas.client import Producer
 from barnabas.client.admin import Admin, ClientError, NewTopic
 from barnabas.client.admin.one_by_one import for_each
-from barnabas.client.offsets import OffsetSpec, Place
+from barnabas.client.offsets import OffsetSpec
+from barnabas.protocol.types import TopicPartition
 from barnabas.testing.ports import claimed
 from bench.report.results import Figures
 from bench.servers.cluster import HOST, PAUSABLE, started
@@ -119,7 +120,7 @@ async def _fill(bootstrap: str, topics: Sequence[str], groups: int) -> None:
 
 async def _until_served(admin: Admin, topic: str) -> None:
     """Each node leads a partition of the topic, so then all nodes know it and the topics before it."""
-    ends: dict[Place, OffsetSpec] = {(topic, index): "latest" for index in range(PARTITIONS)}
+    ends: dict[TopicPartition, OffsetSpec] = {(topic, index): "latest" for index in range(PARTITIONS)}
     with trio.move_on_after(TIMEOUT):
         while any(isinstance(each, ClientError) for each in (await admin.list_offsets(ends)).values()):  # noqa: ASYNC110
             await trio.sleep(0.1)

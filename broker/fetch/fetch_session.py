@@ -40,7 +40,7 @@ _MAX_PLACE: Final = 0xFFFFFFFF
 
 TopicKey = bytes | str
 """A topic's id (from Fetch v13 on) or its name."""
-PartitionKey = tuple[TopicKey, int]
+SessionPartitionKey = tuple[TopicKey, int]
 """Topic and partition index, as the session's version of the protocol names them."""
 
 
@@ -177,7 +177,7 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
     created_at: float = 0.0
     last_used_at: float = 0.0
     cached_size: int = 0
-    partitions: dict[PartitionKey, SessionPartition] = msgspec.field(default_factory=dict)
+    partitions: dict[SessionPartitionKey, SessionPartition] = msgspec.field(default_factory=dict)
     news: BitMap = msgspec.field(default_factory=BitMap)
     waiter: Waiter | None = None
     _by_place: dict[int, SessionPartition] = msgspec.field(default_factory=dict)

@@ -19,7 +19,8 @@ from barnabas.runtime.logging import get_logger
 if TYPE_CHECKING:
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
-    from barnabas.metadata.topics import PartitionImage, PartitionKey
+    from barnabas.metadata.topics import PartitionImage
+    from barnabas.protocol.types import TopicIdPartition
 
 log = get_logger("barnabas.broker.groups")
 
@@ -55,7 +56,7 @@ class CutOffsets:
     def __init__(self, image: Callable[[], MetadataImage], peers: PeerChannels) -> None:
         self._image: Final = image
         self._peers: Final = peers
-        self._known: dict[PartitionKey, tuple[int, dict[int, int]]] = {}
+        self._known: dict[TopicIdPartition, tuple[int, dict[int, int]]] = {}
         self.report_move: Final = lru_cache(_REMEMBERED_MOVES)(_report_move)
         """Warns only once, because lag monitors ask for the same offset again and again."""
 

@@ -16,10 +16,11 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 import msgspec
 import trio
 
-from barnabas.broker.groups.partition_ends import EARLIEST, NamedPartition, counts_of, ends_of
+from barnabas.broker.groups.partition_ends import EARLIEST, counts_of, ends_of
 from barnabas.broker.groups.share_offsets import UNKNOWN_LAG, ShareOffsets
 from barnabas.net.portions import Portion, in_portions
 from barnabas.protocol.lag import Counts, Span, is_short, span_of, unread_in
+from barnabas.protocol.types import TopicPartition
 from barnabas.replicated.groups.classic.group import ClassicGroup
 from barnabas.replicated.groups.consumer.group import ConsumerGroup
 from barnabas.replicated.groups.group import SHARE, Group
@@ -49,7 +50,7 @@ class Position(msgspec.Struct, frozen=True, gc=False):
     """A group in a partition. Only a share group has `unfinished`."""
 
     group: str
-    place: NamedPartition
+    place: TopicPartition
     offset: int | None
     unfinished: int | None = None
     is_known: bool = True
@@ -172,13 +173,13 @@ class GroupLags:
     async def _measure(self, lists: list[list[Position]]) -> tuple[_Lags, int]:
         """No two lists may have the same group and topic. They are freed in portions too."""
         image = self._cache.image
-        places: set[NamedPartition] = set()
+        places: set[TopicPartition] = set()
         async for positions in in_portions(lists):
             places.update([each.place for each in positions])
         ends = await ends_of(places, image, self._peers)
         answering = (place for place, end in ends.items() if isinstance(end, int))
         starts = await ends_of(answering, image, self._peers, EARLIEST)
-        short: defaultdict[NamedPartition, set[Span]] = defaultdict(set)
+        short: defaultdict[TopicPartition, set[Span]] = defaultdict(set)
 
         def span(position: Position) -> Span | None:
             start, end = starts.get(position.place), ends[position.place]

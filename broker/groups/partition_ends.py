@@ -25,6 +25,7 @@ from barnabas.protocol.lag import (
 )
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
+from barnabas.protocol.types import TopicPartition
 from barnabas.runtime.logging import get_logger
 
 if TYPE_CHECKING:
@@ -38,16 +39,15 @@ EARLIEST: Final = -2
 _PARTITIONS_IN_A_REQUEST: Final = 500
 """The leader answers a request in one turn of its event loop."""
 
-NamedPartition: TypeAlias = tuple[str, int]
-Ends: TypeAlias = dict[NamedPartition, int | WireError]
+Ends: TypeAlias = dict[TopicPartition, int | WireError]
 
 
 async def ends_of(
-    partitions: Iterable[NamedPartition], image: MetadataImage, peers: PeerChannels, point: int = _LATEST
+    partitions: Iterable[TopicPartition], image: MetadataImage, peers: PeerChannels, point: int = _LATEST
 ) -> Ends:
     """The high watermark of each partition, or with EARLIEST its start, or the reason why it is not known."""
     ends: Ends = dict.fromkeys(partitions, WireError(ErrorCode.LEADER_NOT_AVAILABLE))
-    by_leader: defaultdict[int, list[NamedPartition]] = defaultdict(list)
+    by_leader: defaultdict[int, list[TopicPartition]] = defaultdict(list)
     async for name, index in in_portions(sorted(ends)):
         topic = image.topics.by_name(name)
         state = None if topic is None else topic.partitions.get(index)
@@ -59,7 +59,7 @@ async def ends_of(
     return ends
 
 
-async def _ask(peers: PeerChannels, leader: int, partitions: Sequence[NamedPartition], point: int, ends: Ends) -> None:
+async def _ask(peers: PeerChannels, leader: int, partitions: Sequence[TopicPartition], point: int, ends: Ends) -> None:
     for first in range(0, len(partitions), _PARTITIONS_IN_A_REQUEST):
         request = _list_offsets(partitions[first : first + _PARTITIONS_IN_A_REQUEST], point)
         try:
@@ -73,7 +73,7 @@ async def _ask(peers: PeerChannels, leader: int, partitions: Sequence[NamedParti
                 ends[answered.name, answer.partition_index] = end
 
 
-def _list_offsets(partitions: Iterable[NamedPartition], point: int) -> ListOffsetsRequest:
+def _list_offsets(partitions: Iterable[TopicPartition], point: int) -> ListOffsetsRequest:
     topics: dict[str, ListOffsetsRequest.ListOffsetsTopic] = {}
     for name, index in partitions:
         topic = topics.setdefault(name, ListOffsetsRequest.ListOffsetsTopic(name=name))
@@ -82,7 +82,7 @@ def _list_offsets(partitions: Iterable[NamedPartition], point: int) -> ListOffse
 
 
 async def counts_of(
-    short: Mapping[NamedPartition, Set[Span]], image: MetadataImage, peers: PeerChannels, known: Counts
+    short: Mapping[TopicPartition, Set[Span]], image: MetadataImage, peers: PeerChannels, known: Counts
 ) -> Counts:
     """The records in short spans of this image's partitions. `known` is the previous result."""
     counts: dict[Span, Unread] = {}

@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from barnabas.broker.coordinators.shard import Shard
     from barnabas.broker.coordinators.share_states import ShareStates
     from barnabas.metadata.image import MetadataImage
+    from barnabas.protocol.types import TopicIdPartition
     from barnabas.replicated.groups.draft import Draft
     from barnabas.replicated.groups.machine import GroupCoordinator
-    from barnabas.replicated.groups.share.group import Place
     from barnabas.replicated.groups.share.groups import ShareGroups
     from barnabas.replicated.groups.share.state_changes import StateChange
 
@@ -102,7 +102,7 @@ class ShareOffsets:
         finally:
             self._initializing.pop(group_id).set()
 
-    async def _lost(self, shard: Shard[GroupCoordinator], group_id: str) -> list[Place]:
+    async def _lost(self, shard: Shard[GroupCoordinator], group_id: str) -> list[TopicIdPartition]:
         places = await _decided(shard, lambda share, draft: share.handle_check(group_id, draft))
         found = await _gathered(places, lambda place, then: self._states.summarize(ShareKey(group_id, *place), then))
         lost = [place for place in places if found[place] == StateSummary()]
@@ -112,12 +112,16 @@ class ShareOffsets:
             )
         return lost
 
-    async def alter(self, group_id: str, offsets: Mapping[Place, int]) -> Mapping[Place, WireError | None]:
+    async def alter(
+        self, group_id: str, offsets: Mapping[TopicIdPartition, int]
+    ) -> Mapping[TopicIdPartition, WireError | None]:
         """Set start offsets, and forget what was delivered after them. Returns the outcome for each partition."""
         async with self._turn(group_id) as shard:
             return await self._change(shard, lambda share, draft: share.handle_alter(group_id, offsets, draft))
 
-    async def delete(self, group_id: str, topics: Collection[bytes] | None) -> Mapping[Place, WireError | None]:
+    async def delete(
+        self, group_id: str, topics: Collection[bytes] | None
+    ) -> Mapping[TopicIdPartition, WireError | None]:
         """Delete the state of these topics, or of all. Topics without state are missing from the outcomes."""
         async with self._turn(group_id) as shard:
             return await self._change(shard, lambda share, draft: share.handle_delete(group_id, topics, draft))
@@ -130,7 +134,7 @@ class ShareOffsets:
 
     async def _change(
         self, shard: Shard[GroupCoordinator], begin: Callable[[ShareGroups, Draft], StateChange]
-    ) -> Mapping[Place, WireError | None]:
+    ) -> Mapping[TopicIdPartition, WireError | None]:
         change = await _decided(shard, begin)
         outcomes = await _gathered([*change.initialize, *change.delete], partial(self._carry_out, change))
         if outcomes:
@@ -138,7 +142,9 @@ class ShareOffsets:
             await _decided(shard, lambda share, draft: share.handle_changed(change, failed, draft))
         return outcomes
 
-    def _carry_out(self, change: StateChange, place: Place, then: Callable[[WireError | None], None]) -> None:
+    def _carry_out(
+        self, change: StateChange, place: TopicIdPartition, then: Callable[[WireError | None], None]
+    ) -> None:
         key = ShareKey(change.group_id, *place)
         if place in change.initialize:
             self._states.initialize(key, change.state_epoch, change.initialize[place], then)
@@ -186,7 +192,9 @@ def first_error(outcomes: Iterable[WireError | None]) -> WireError | None:
     return next((error for error in outcomes if error is not None), None)
 
 
-def _begin_initialize(group_id: str, lost: Collection[Place], share: ShareGroups, draft: Draft) -> StateChange:
+def _begin_initialize(
+    group_id: str, lost: Collection[TopicIdPartition], share: ShareGroups, draft: Draft
+) -> StateChange:
     return share.handle_initialize(group_id, lost, draft)
 
 

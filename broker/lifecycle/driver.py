@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from barnabas.metadata.cluster import BrokerRegistration
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
-    from barnabas.metadata.topics import PartitionKey
     from barnabas.net.transport import Network
+    from barnabas.protocol.types import TopicIdPartition
     from barnabas.runtime.settings.endpoints import ListenerAddress
 
 log = get_logger("barnabas.broker.lifecycle_driver")
@@ -111,8 +111,8 @@ class LifecycleDriver:
         self._load = load
         self._peers = peers or Peers()
         self._rooms: Callable[[], dict[bytes, int]] = dict
-        self._written: Callable[[], Sequence[PartitionKey]] = tuple
-        self._buckets: Callable[[], Sequence[tuple[PartitionKey, UsedBucket]]] = tuple
+        self._written: Callable[[], Sequence[TopicIdPartition]] = tuple
+        self._buckets: Callable[[], Sequence[tuple[TopicIdPartition, UsedBucket]]] = tuple
         self._load_from = NOTHING_WANTED
         """The part of that report that the controller wants next."""
         self._request_timeout = request_timeout

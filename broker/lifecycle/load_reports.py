@@ -17,7 +17,7 @@ from barnabas.storage.disk.disk import StorageError
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.metadata.topics import PartitionKey
+    from barnabas.protocol.types import TopicIdPartition
     from barnabas.storage.disk.log_directory import LogDirectory
 
 MAX_IN_A_PART: Final = 1000
@@ -45,7 +45,7 @@ class LoadReports:
         self._clock = clock
         self._most = most
         self._looked_at: float | None = None
-        self._ends: dict[PartitionKey, int] = {}
+        self._ends: dict[TopicIdPartition, int] = {}
         """The log end offsets of the in-sync replicas at the last measurement."""
         self._report: list[_Load] = []
         self._capacity = 0

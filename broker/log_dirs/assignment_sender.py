@@ -16,10 +16,10 @@ from barnabas.broker.log_dirs.assignments import (
 )
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import DIRECTORY_LOST
-from barnabas.metadata.topics import PartitionKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.assign_replicas_to_dirs import AssignReplicasToDirsResponse
+from barnabas.protocol.types import TopicIdPartition
 from barnabas.runtime.logging import get_logger
 
 log = get_logger("barnabas.broker.assignment_sender")
@@ -51,12 +51,12 @@ class AssignmentSender:
         self._wake = trio.Event()
         self._all_told = trio.Event()
 
-    def assign(self, partition: PartitionKey, directory_id: bytes) -> None:
+    def assign(self, partition: TopicIdPartition, directory_id: bytes) -> None:
         """This broker's replica is in this directory, and the metadata names another one."""
         self.core.assign(partition, directory_id)
         self._wake.set()
 
-    async def report(self, partitions: Collection[PartitionKey], directory_id: bytes = DIRECTORY_LOST) -> None:
+    async def report(self, partitions: Collection[TopicIdPartition], directory_id: bytes = DIRECTORY_LOST) -> None:
         """Report that the logs of these replicas are gone, or cannot be used. Returns when the controller no longer
         counts on them, however long that takes. New logs may only be created after that.
         """

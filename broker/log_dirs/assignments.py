@@ -14,12 +14,12 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from barnabas.metadata.records import DIRECTORY_LOST
-from barnabas.metadata.topics import PartitionKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.assign_replicas_to_dirs import (
     AssignReplicasToDirsRequest,
     AssignReplicasToDirsResponse,
 )
+from barnabas.protocol.types import TopicIdPartition
 
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
@@ -30,7 +30,7 @@ MIN_PAUSE: Final = 0.1
 """Seconds to wait for more assignments before a request is sent."""
 MAX_PAUSE: Final = 10.0
 
-Assignments: TypeAlias = dict[PartitionKey, bytes]
+Assignments: TypeAlias = dict[TopicIdPartition, bytes]
 """Ids of log directories by partition. `DIRECTORY_LOST` means that the replica's log is gone."""
 
 
@@ -49,7 +49,7 @@ class DirectoryAssignments:
         """The number of replicas whose directory the controller has not accepted yet."""
         return len(self._ready.keys() | self._in_flight.keys())
 
-    def assign(self, partition: PartitionKey, directory_id: bytes) -> None:
+    def assign(self, partition: TopicIdPartition, directory_id: bytes) -> None:
         """This broker's replica is in this directory, and the metadata names another one."""
         if self._in_flight.get(partition) != directory_id:
             self._ready[partition] = directory_id
@@ -72,13 +72,13 @@ class DirectoryAssignments:
                 self._in_flight[partition] = directory_id
         return self._in_flight
 
-    def _is_news(self, image: MetadataImage, partition: PartitionKey, directory_id: bytes) -> bool:
+    def _is_news(self, image: MetadataImage, partition: TopicIdPartition, directory_id: bytes) -> bool:
         state = image.topics.partition(*partition)
         if state is None or self._broker_id not in state.replicas:
             return False
         return directory_id == DIRECTORY_LOST or state.directory(self._broker_id) != directory_id
 
-    def handle_answer(self, errors: Mapping[PartitionKey, ErrorCode]) -> Assignments:
+    def handle_answer(self, errors: Mapping[TopicIdPartition, ErrorCode]) -> Assignments:
         """The controller has answered for these partitions. Returns those that it did not accept, which are
         sent again.
         """
@@ -119,7 +119,7 @@ def assignment_request(broker_id: int, broker_epoch: int, assignments: Assignmen
     return request
 
 
-def errors_by_partition(response: AssignReplicasToDirsResponse) -> dict[PartitionKey, ErrorCode]:
+def errors_by_partition(response: AssignReplicasToDirsResponse) -> dict[TopicIdPartition, ErrorCode]:
     """The result for each partition of a request."""
     return {
         (topic.topic_id, partition.partition_index): ErrorCode.of(partition.error_code)

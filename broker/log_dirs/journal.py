@@ -14,7 +14,7 @@ from barnabas.storage.disk.repair_state import REPAIR_STATE, Aside, Loss
 
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
-    from barnabas.metadata.topics import PartitionKey
+    from barnabas.protocol.types import TopicIdPartition
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.partition_log import PartitionLog
 
@@ -41,7 +41,7 @@ class Journal:
         return ((topics[loss.topic_id].name, loss) for loss in found if loss.topic_id in topics)
 
     def lose(
-        self, log: PartitionLog, key: PartitionKey, start: int, end: int, *, is_exact: bool = True, why: str = ""
+        self, log: PartitionLog, key: TopicIdPartition, start: int, end: int, *, is_exact: bool = True, why: str = ""
     ) -> None:
         losses, now_ms = self._logs.directory_of(log).repairs.losses, self._context.environment.clock_ms()
         if (known := losses.get((key, start))) is not None:

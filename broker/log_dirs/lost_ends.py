@@ -33,7 +33,8 @@ if TYPE_CHECKING:
     from barnabas.broker.log_dirs.journal import Journal
     from barnabas.broker.partitions.leader import LeaderRole
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.metadata.topics import PartitionImage, PartitionKey
+    from barnabas.metadata.topics import PartitionImage
+    from barnabas.protocol.types import TopicIdPartition
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.partition_log import PartitionLog
     from barnabas.storage.producers.state import ProducerState
@@ -67,7 +68,7 @@ class LostEnds:
         if system.IS_LINUX and not context.environment.boot_id:
             logger.warning("the host's boot id is hidden, so a power cut may go unreported", advice="show /proc/sys")
 
-    def of(self, key: PartitionKey) -> LostEnd | None:
+    def of(self, key: TopicIdPartition) -> LostEnd | None:
         return next(filter(None, (each.repairs.lost_ends.get(key) for each in self._logs.online)), None)
 
     def obstacle(self, lost: LostEnd) -> str:
@@ -84,22 +85,24 @@ class LostEnds:
         for directory in (own or self._logs.online)[:1]:
             directory.repairs.lost_ends[lost.key] = lost
 
-    def _forget(self, key: PartitionKey) -> None:
+    def _forget(self, key: TopicIdPartition) -> None:
         for directory in self._logs.directories:
             directory.repairs.lost_ends.pop(key, None)
         self.journal.save_soon()
 
-    def _log_of(self, key: PartitionKey) -> PartitionLog | None:
+    def _log_of(self, key: TopicIdPartition) -> PartitionLog | None:
         topic = self._context.image().topics.by_id.get(key[0])
         return None if topic is None else self._logs.get(topic.name, key[1])
 
     # When logs are opened
 
-    async def note_loaded(self, directories: Sequence[LogDirectory], earlier_ends: Mapping[PartitionKey, int]) -> None:
+    async def note_loaded(
+        self, directories: Sequence[LogDirectory], earlier_ends: Mapping[TopicIdPartition, int]
+    ) -> None:
         """The logs of all these directories are loaded. `earlier_ends` were noted on the disk with the metadata."""
         logs, topics, me = self._logs, self._context.image().topics, self._context.broker_id
         all_work, ids = all(each.offline is None for each in directories), {each.directory_id for each in directories}
-        found: dict[PartitionKey, Findings] = {}
+        found: dict[TopicIdPartition, Findings] = {}
         unpowered = [each.disk for each in directories if self._has_lost_power(each)]
         unlisted, flawed, missing = set(), [], dict(logs.missing) if all_work else {}
         for state in topics.hosted_by(me):
@@ -140,7 +143,9 @@ class LostEnds:
         configs = [log.config, *([self._context.replicas.log_config(TRANSACTIONS_TOPIC)] if has_open else ())]
         return all(each.flush_messages == 1 for each in configs)
 
-    async def note(self, found: Mapping[PartitionKey, Findings], unlisted: Collection[PartitionKey] = ()) -> None:
+    async def note(
+        self, found: Mapping[TopicIdPartition, Findings], unlisted: Collection[TopicIdPartition] = ()
+    ) -> None:
         """Act on these verdicts. Afterwards replicas may take the logs, or create them."""
         emptied = [key for key, each in found.items() if judge(each) in (Verdict.INCOMPLETE, Verdict.FOREIGN)]
         for key, findings in found.items():

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.metadata.topics import PartitionKey
+    from barnabas.protocol.types import TopicIdPartition
 
 LONGEST_HOLD: Final = 0.5
 """Seconds."""
@@ -42,7 +42,7 @@ class FirstRecords:
             partition.acks.hold()
             self.look_at(partition)
 
-    def written(self) -> list[PartitionKey]:
+    def written(self) -> list[TopicIdPartition]:
         """The partitions to report with the next heartbeat."""
         return [partition.key for partition in islice(self._written, _MAX_IN_HEARTBEAT)]
 

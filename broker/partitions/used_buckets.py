@@ -13,7 +13,8 @@ from barnabas.metadata.uploads import NO_UPLOADS, Uploaded
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.metadata.topics import PartitionImage, PartitionKey
+    from barnabas.metadata.topics import PartitionImage
+    from barnabas.protocol.types import TopicIdPartition
 
 _MAX_IN_HEARTBEAT: Final = 500
 
@@ -47,6 +48,6 @@ class UsedBuckets:
         """There is nothing to report."""
         self._news.pop(partition, None)
 
-    def news(self) -> list[tuple[PartitionKey, UsedBucket]]:
+    def news(self) -> list[tuple[TopicIdPartition, UsedBucket]]:
         """For the next heartbeat."""
         return [(partition.key, used) for partition, used in islice(self._news.items(), _MAX_IN_HEARTBEAT)]

@@ -18,7 +18,7 @@ from barnabas.storage.disk.disk import StorageError
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
     from barnabas.broker.log_dirs.lost_ends import LostEnds
-    from barnabas.metadata.topics import PartitionKey
+    from barnabas.protocol.types import TopicIdPartition
     from barnabas.storage.log.partition_log import PartitionLog
 
 NO_END: Final = (1 << 63) - 1
@@ -37,7 +37,7 @@ class Copies:
         self._peers: Final = context.channels_to_brokers("repairs")
 
     async def ask(
-        self, broker_id: int, key: PartitionKey, offset: int = NO_END, *, checks_only: bool = False
+        self, broker_id: int, key: TopicIdPartition, offset: int = NO_END, *, checks_only: bool = False
     ) -> ReadReplicaResponse | None:
         request = ReadReplicaRequest(topic_id=key[0], partition=key[1], offset=offset, checks_only=checks_only)
         is_own = broker_id == self._context.broker_id

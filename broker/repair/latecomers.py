@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from barnabas.broker.log_dirs.journal import Journal
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.replication.replica_fetcher import Diverged
-    from barnabas.metadata.topics import PartitionKey
+    from barnabas.protocol.types import TopicIdPartition
 
 
 class Latecomers:
@@ -32,7 +32,7 @@ class Latecomers:
         self._context: Final = context
         self._journal: Final = journal
         self._cuts: Final = cuts
-        self._cleared: Final[dict[PartitionKey, tuple[int, int] | None]] = {}
+        self._cleared: Final[dict[TopicIdPartition, tuple[int, int] | None]] = {}
         """The leader epoch and the end at which a log may be truncated. None while that is being prepared."""
 
     def may_truncate(self, partition: Partition, diverged: Diverged) -> bool:

@@ -8,37 +8,36 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 import trio
 
+from barnabas.protocol.types import TopicPartition
+
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
-    from barnabas.metadata.topics import PartitionKey
-
-Name: TypeAlias = tuple[str, int]
-"""A topic's name and a partition's index, which make the name of a log's folder."""
+    from barnabas.protocol.types import TopicIdPartition
 
 
 class Backlog:
     """Only the state. `ReplicaChanges` works it off."""
 
     def __init__(self) -> None:
-        self.since: Final[dict[PartitionKey, MetadataImage]] = {}
+        self.since: Final[dict[TopicIdPartition, MetadataImage]] = {}
         """For each replica that is behind, the image that it had reached."""
-        self.unwanted: Final[OrderedDict[Name, Callable[[], None]]] = OrderedDict()
+        self.unwanted: Final[OrderedDict[TopicPartition, Callable[[], None]]] = OrderedDict()
         """For the log of each removed replica, the call that deletes it or sets it aside."""
-        self.on_disk: Final[dict[Name, list[PartitionKey]]] = {}
+        self.on_disk: Final[dict[TopicPartition, list[TopicIdPartition]]] = {}
         """The logs that a thread works on, each with the replicas that wait for it."""
         self.is_draining = False
-        self._hosted: Final[OrderedDict[PartitionKey, None]] = OrderedDict()
-        self._new: Final[OrderedDict[PartitionKey, None]] = OrderedDict()
+        self._hosted: Final[OrderedDict[TopicIdPartition, None]] = OrderedDict()
+        self._new: Final[OrderedDict[TopicIdPartition, None]] = OrderedDict()
         self._caught_up: trio.Event | None = None
 
-    def make_due(self, key: PartitionKey, *, is_hosted: bool) -> None:
+    def make_due(self, key: TopicIdPartition, *, is_hosted: bool) -> None:
         (self._hosted if is_hosted else self._new)[key] = None
 
-    def take_due(self) -> Iterator[PartitionKey]:
+    def take_due(self) -> Iterator[TopicIdPartition]:
         """Clients wait for the roles of existing replicas, so those come first.
 
         New ones come after all removals, so that one checkpoint forgets all the old logs of their names.
@@ -48,7 +47,7 @@ class Backlog:
             if key in self.since:
                 yield key
 
-    def removable(self) -> Name | None:
+    def removable(self) -> TopicPartition | None:
         return next((name for name in self.unwanted if name not in self.on_disk), None)
 
     @property

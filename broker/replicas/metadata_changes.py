@@ -37,10 +37,10 @@ from barnabas.storage.disk.markers import (
 from barnabas.storage.disk.waiting import Steps, Work, WouldBlock, without_waiting
 
 if TYPE_CHECKING:
-    from barnabas.broker.replicas.backlog import Name
     from barnabas.broker.replicas.replica_manager import ReplicaManager
     from barnabas.metadata.image import MetadataImage
-    from barnabas.metadata.topics import PartitionImage, PartitionKey
+    from barnabas.metadata.topics import PartitionImage
+    from barnabas.protocol.types import TopicIdPartition, TopicPartition
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.partition_log import PartitionLog
 
@@ -96,7 +96,7 @@ class ReplicaChanges:
 
     # The backlog
 
-    def _catch_up(self, keys: Sequence[PartitionKey]) -> None:
+    def _catch_up(self, keys: Sequence[TopicIdPartition]) -> None:
         backlog = self._backlog
         for _ in range(_WITH_THEIR_DELTA):
             if (name := backlog.removable()) is not None:
@@ -111,7 +111,7 @@ class ReplicaChanges:
         self._note_new_logs()
         self._drain_soon()
 
-    def _later(self, key: PartitionKey, before: MetadataImage) -> None:
+    def _later(self, key: TopicIdPartition, before: MetadataImage) -> None:
         self._backlog.since.setdefault(key, before)
         self._backlog.make_due(key, is_hosted=True)
         self._drain_soon()
@@ -140,7 +140,7 @@ class ReplicaChanges:
         backlog.is_draining = False
         self._note_new_logs()
 
-    def _update(self, key: PartitionKey) -> PartitionImage | None:
+    def _update(self, key: TopicIdPartition) -> PartitionImage | None:
         """Give the replica its newest state, and return that. None if it must wait, or is not wanted here."""
         manager, backlog = self._manager, self._backlog
         topics = manager.metadata.image.topics
@@ -166,7 +166,7 @@ class ReplicaChanges:
             self._take_role(partition, state, before)
         return state
 
-    def _prepare(self, name: Name, key: PartitionKey, work: Work) -> Steps[None]:
+    def _prepare(self, name: TopicPartition, key: TopicIdPartition, work: Work) -> Steps[None]:
         try:
             yield work
         except StorageError as error:
@@ -179,12 +179,12 @@ class ReplicaChanges:
         self._backlog.on_disk.setdefault(name, [])
         self._manager.rewinds.afterwards(partition, partial(self._disk_is_done, name))
 
-    def _disk_is_done(self, name: Name) -> None:
+    def _disk_is_done(self, name: TopicPartition) -> None:
         for key in self._backlog.on_disk.pop(name):
             self._backlog.make_due(key, is_hosted=self._hosted(key) is not None)
         self._drain_soon()
 
-    def _hosted(self, key: PartitionKey) -> Partition | None:
+    def _hosted(self, key: TopicIdPartition) -> Partition | None:
         return self._manager.by_id.get(key[0], {}).get(key[1])
 
     def _note_new_logs(self) -> None:
@@ -331,7 +331,7 @@ class ReplicaChanges:
 
     # Replicas that are added or removed
 
-    def _create(self, name: Name, state: PartitionImage, before: MetadataImage) -> Partition | None:
+    def _create(self, name: TopicPartition, state: PartitionImage, before: MetadataImage) -> Partition | None:
         """None if its disk fails, or during its repair. Raises WouldBlock."""
         manager, topic = self._manager, name[0]
         if (drop := self._backlog.unwanted.pop(name, None)) is not None:
@@ -363,7 +363,9 @@ class ReplicaChanges:
         manager.by_id.setdefault(state.topic_id, {})[state.index] = partition
         return partition
 
-    def _not_created(self, name: Name, key: PartitionKey, before: MetadataImage, error: StorageError) -> None:
+    def _not_created(
+        self, name: TopicPartition, key: TopicIdPartition, before: MetadataImage, error: StorageError
+    ) -> None:
         log.error("cannot create a replica", topic=name[0], partition=name[1], reason=str(error))
         self._manager.storage_failed(error)
         if error.is_shortage:
@@ -492,7 +494,7 @@ class ReplicaChanges:
             for partition, _ in self._manager.led():
                 self._manager.recheck_expansion(partition)
 
-    def _configure(self) -> list[PartitionKey]:
+    def _configure(self) -> list[TopicIdPartition]:
         """Configure the replicas that are not behind. Returns those that must take a role now."""
         manager = self._manager
         configs = self._image.configs
@@ -503,7 +505,7 @@ class ReplicaChanges:
                 topics.add(name)
             elif resource_type == ResourceType.BROKER and name in ("", str(self._broker_id)):
                 topics.update(manager.by_name)
-        restored: list[PartitionKey] = []
+        restored: list[TopicIdPartition] = []
         for topic in sorted(topics & manager.by_name.keys()):
             config = manager.log_config(topic)
             for partition in manager.by_name[topic].values():

@@ -57,7 +57,8 @@ if TYPE_CHECKING:
     from barnabas.broker.partitions.remote_logs import RemoteLogs
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
-    from barnabas.metadata.topics import PartitionKey, TopicsImage
+    from barnabas.metadata.topics import TopicsImage
+    from barnabas.protocol.types import TopicIdPartition
     from barnabas.storage.config import LogConfig
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.disk.waiting import Work
@@ -115,7 +116,7 @@ class Fetchers(Protocol):
 class DirectoryAssignments(Protocol):
     """Reports the directories of replicas to the controller (`AssignmentSender`)."""
 
-    def assign(self, partition: PartitionKey, directory_id: bytes) -> None: ...
+    def assign(self, partition: TopicIdPartition, directory_id: bytes) -> None: ...
 
 
 @compiled
@@ -178,7 +179,7 @@ class ReplicaManager:
         )
         self.by_name: Final[dict[str, dict[int, Partition]]] = {}
         self.by_id: Final[dict[bytes, dict[int, Partition]]] = {}
-        self.held_back: frozenset[PartitionKey] = frozenset()
+        self.held_back: frozenset[TopicIdPartition] = frozenset()
         """Replicas that take no role at first, because the metadata may be older than their logs
         (`restored_metadata.py`).
         """
@@ -190,7 +191,7 @@ class ReplicaManager:
         self.used_buckets: Final = UsedBuckets()
         self.first_records: Final = FirstRecords(self.call_later)
         self._noted: TopicsImage | None = None
-        self._awaiting_note: dict[PartitionKey, tuple[int, Timer]] = {}
+        self._awaiting_note: dict[TopicIdPartition, tuple[int, Timer]] = {}
         self._directory_failed = directory_failed
         self._produces = TimedPurgatory(timers, clock)
         self._fetches = TimedPurgatory(timers, clock)
@@ -299,13 +300,13 @@ class ReplicaManager:
         broker = self.metadata.image.cluster.brokers.get(broker_id)
         return broker.epoch if broker is not None and broker.active else None
 
-    def full_replicas(self, key: PartitionKey) -> frozenset[int]:
+    def full_replicas(self, key: TopicIdPartition) -> frozenset[int]:
         """See `BrokerStates`."""
         image = self.metadata.image
         state = image.topics.partition(*key)
         return frozenset() if state is None else full_replicas(image.cluster, state)
 
-    def is_noted(self, key: PartitionKey, partition_epoch: int) -> bool:
+    def is_noted(self, key: TopicIdPartition, partition_epoch: int) -> bool:
         """See `BrokerStates`. If not, the leader looks again after the next note."""
         if self._note_covers(key, partition_epoch):
             return True
@@ -314,7 +315,7 @@ class ReplicaManager:
             self._awaiting_note[key] = partition_epoch, timer
         return False
 
-    def _note_covers(self, key: PartitionKey, partition_epoch: int) -> bool:
+    def _note_covers(self, key: TopicIdPartition, partition_epoch: int) -> bool:
         if self._noted is None:
             return True
         state = self._noted.partition(*key)

@@ -30,7 +30,7 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_partition import AlterPartitionRequest, AlterPartitionResponse
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
-from barnabas.protocol.types import ANY_REPLICA
+from barnabas.protocol.types import ANY_REPLICA, TopicIdPartition
 from barnabas.raft.log_view import EpochOffset
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.logging import get_logger
@@ -59,8 +59,7 @@ _WRITE_INTERVAL: Final = 1.0
 _WARNING_INTERVAL: Final = 60.0
 _NAMED: Final = 3
 
-_Key = tuple[bytes, int]
-_Answers = dict[_Key, dict[int, LogEnd | None]]
+_Answers = dict[TopicIdPartition, dict[int, LogEnd | None]]
 """The answers for each partition, by broker id, in the form that `judge` takes."""
 
 
@@ -78,7 +77,7 @@ class RestoredMetadata:
         peers: PeerChannels,
         broker_epoch: Callable[[], int],
         apply: Callable[[MetadataImage, MetadataDelta], None],
-        give_up: Callable[[Sequence[_Key]], Awaitable[None]],
+        give_up: Callable[[Sequence[TopicIdPartition]], Awaitable[None]],
         threads: Threads,
     ) -> None:
         """`committed`: the end of the committed part of this broker's own metadata log. `apply` applies a change of the
@@ -95,8 +94,8 @@ class RestoredMetadata:
         self._give_up = give_up
         self._threads = threads
         self._broker_id: Final = replicas.config.broker_id
-        self.certain_ends: dict[_Key, int] = {}
-        self._in_doubt: frozenset[_Key] | None = None
+        self.certain_ends: dict[TopicIdPartition, int] = {}
+        self._in_doubt: frozenset[TopicIdPartition] | None = None
         """None until the metadata is checked."""
         self._known = EpochOffset(0, 0)
         """The end of the last change in the metadata that this broker has acted on."""
@@ -131,7 +130,7 @@ class RestoredMetadata:
             return self._cache.image.log_epochs.then(self._metadata_log.epochs(), end.offset).has(*end)
         return self._metadata_log.has(end)
 
-    def doubtful(self) -> frozenset[_Key]:
+    def doubtful(self) -> frozenset[TopicIdPartition]:
         """The partitions whose log on this broker may be newer than the metadata."""
         before, image = self._metadata_log.note_before, self._cache.image
         hosted = frozenset(state.key for state in image.topics.hosted_by(self._broker_id))
@@ -171,7 +170,7 @@ class RestoredMetadata:
             if self._broker_id in state.isr and len(state.isr) < len(state.replicas):
                 self._urgent.set()
 
-    def _ahead(self) -> Iterator[_Key]:
+    def _ahead(self) -> Iterator[TopicIdPartition]:
         """The partitions whose log has a later leader epoch than the metadata."""
         for state in self._cache.image.topics.hosted_by(self._broker_id):
             topic = self._cache.image.topics.by_id[state.topic_id].name
@@ -265,7 +264,7 @@ class RestoredMetadata:
         silent = {each for state in states for each in state.replicas if each not in answers[state.key]}
         return sorted(silent - {self._broker_id})
 
-    def _hold_back(self, keys: Iterable[_Key]) -> bool:
+    def _hold_back(self, keys: Iterable[TopicIdPartition]) -> bool:
         """Only these replicas stay in doubt. Returns whether any do."""
         self._in_doubt = self._replicas.held_back = self._replicas.held_back.intersection(keys)
         return bool(self._in_doubt)
@@ -403,7 +402,7 @@ class RestoredMetadata:
 
     async def _ends(
         self, broker_id: int, partitions: Sequence[Partition], leader_epoch: int
-    ) -> Mapping[_Key, LogEnd | ErrorCode]:
+    ) -> Mapping[TopicIdPartition, LogEnd | ErrorCode]:
         topics: dict[str, ListOffsetsRequest.ListOffsetsTopic] = {}
         for partition in partitions:
             topic = topics.setdefault(partition.topic, ListOffsetsRequest.ListOffsetsTopic(name=partition.topic))

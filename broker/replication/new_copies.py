@@ -19,7 +19,8 @@ from barnabas.storage.disk.repair_state import Aside
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
     from barnabas.broker.partitions.partition import Partition
-    from barnabas.metadata.topics import PartitionImage, PartitionKey
+    from barnabas.metadata.topics import PartitionImage
+    from barnabas.protocol.types import TopicIdPartition
     from barnabas.storage.disk.log_directory import LogDirectory
 
 logger = get_logger("barnabas.broker.new_copies")
@@ -31,7 +32,7 @@ class NewCopies:
     def __init__(
         self,
         context: BrokerContext,
-        report_lost: Callable[[Collection[PartitionKey]], Awaitable[None]],
+        report_lost: Callable[[Collection[TopicIdPartition]], Awaitable[None]],
         keep: Callable[[LogDirectory, Aside], Awaitable[None]],
     ) -> None:
         self._context: Final = context

@@ -36,9 +36,7 @@ from barnabas.broker.fetch.fetch_session import INITIAL_EPOCH, NO_SESSION, next_
 from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
-
-Key = tuple[bytes, int]
-"""A topic's id and a partition's index."""
+from barnabas.protocol.types import TopicIdPartition
 
 _UNKNOWN: Final = -1
 
@@ -60,7 +58,7 @@ class Fetched(msgspec.Struct, frozen=True):
     Append them, then adopt the leader's offsets. Report `advanced`.
     """
 
-    key: Key
+    key: TopicIdPartition
     records: memoryview | None
     high_watermark: int
     log_start_offset: int
@@ -74,7 +72,7 @@ class Diverged(msgspec.Struct, frozen=True):
     Truncate, and report `advanced`.
     """
 
-    key: Key
+    key: TopicIdPartition
     epoch: int
     end_offset: int
 
@@ -82,20 +80,20 @@ class Diverged(msgspec.Struct, frozen=True):
 class OutOfRange(msgspec.Struct, frozen=True):
     """The leader lacks the offset at this log's end. Ask for its offsets, restart there, and report `advanced`."""
 
-    key: Key
+    key: TopicIdPartition
     leader_epoch: int
 
 
 class MovedToBucket(msgspec.Struct, frozen=True):
     """The leader has the next records only in the bucket. The partition rests until `add` or `delay`."""
 
-    key: Key
+    key: TopicIdPartition
 
 
 class Failed(msgspec.Struct, frozen=True):
     """The leader answered with an error. It was handled already, and is returned only for logging."""
 
-    key: Key
+    key: TopicIdPartition
     error: ErrorCode
 
 
@@ -120,7 +118,7 @@ class FetchedPartition:
     )
 
     def __init__(
-        self, key: Key, leader_epoch: int, offset: int, last_fetched_epoch: int, log_start_offset: int
+        self, key: TopicIdPartition, leader_epoch: int, offset: int, last_fetched_epoch: int, log_start_offset: int
     ) -> None:
         self.key: Final = key
         self.leader_epoch = leader_epoch
@@ -151,11 +149,11 @@ class ReplicaFetcher:
     def __init__(self, broker_id: int, limits: FetchLimits) -> None:
         self._broker_id = broker_id
         self._limits = limits
-        self._partitions: dict[Key, FetchedPartition] = {}
-        self._changed: dict[Key, None] = {}  # partitions to name in the next request, in this order
-        self._forgotten: dict[Key, None] = {}
+        self._partitions: dict[TopicIdPartition, FetchedPartition] = {}
+        self._changed: dict[TopicIdPartition, None] = {}  # partitions to name in the next request, in this order
+        self._forgotten: dict[TopicIdPartition, None] = {}
         self._delayed: list[
-            tuple[float, Key]
+            tuple[float, TopicIdPartition]
         ] = []  # a heap; an entry is ignored if its partition is no longer delayed until then
         self._session_id = NO_SESSION
         self._session_epoch = INITIAL_EPOCH
@@ -168,7 +166,7 @@ class ReplicaFetcher:
     def __len__(self) -> int:
         return len(self._partitions)
 
-    def __contains__(self, key: Key) -> bool:
+    def __contains__(self, key: TopicIdPartition) -> bool:
         return key in self._partitions
 
     def __str__(self) -> str:
@@ -183,7 +181,7 @@ class ReplicaFetcher:
 
     @property
     @compiled
-    def changed(self) -> Collection[Key]:
+    def changed(self) -> Collection[TopicIdPartition]:
         """The partitions whose positions the next request reports. This broker must have everything below them
         by then.
         """
@@ -199,7 +197,9 @@ class ReplicaFetcher:
 
     # Partitions come and go
 
-    def add(self, key: Key, leader_epoch: int, offset: int, last_fetched_epoch: int, log_start_offset: int) -> None:
+    def add(
+        self, key: TopicIdPartition, leader_epoch: int, offset: int, last_fetched_epoch: int, log_start_offset: int
+    ) -> None:
         """Fetch this partition from `offset`, the end of its log.
 
         If it is known already, start again from there in the new epoch.
@@ -212,14 +212,14 @@ class ReplicaFetcher:
         partition.backoff = 0.0
         self._set_position(partition, offset, last_fetched_epoch, log_start_offset)
 
-    def remove(self, key: Key) -> None:
+    def remove(self, key: TopicIdPartition) -> None:
         """Stop fetching this partition."""
         partition = self._partitions.pop(key, None)
         if partition is not None:
             self._leave_session(partition)
 
     @compiled
-    def advanced(self, key: Key, offset: int, last_fetched_epoch: int, log_start_offset: int) -> None:
+    def advanced(self, key: TopicIdPartition, offset: int, last_fetched_epoch: int, log_start_offset: int) -> None:
         """The partition's log now ends at `offset`, and the epoch of its last batch is `last_fetched_epoch`."""
         partition = self._partitions.get(key)
         if partition is None:
@@ -235,7 +235,7 @@ class ReplicaFetcher:
             # rotate the partitions, so the others would never be first.
             self._partitions[key] = self._partitions.pop(key)
 
-    def delay(self, key: Key, now: float) -> None:
+    def delay(self, key: TopicIdPartition, now: float) -> None:
         """The partition could not be fetched: leave it out for a while, longer each time."""
         partition = self._partitions.get(key)
         if partition is None:
@@ -245,7 +245,7 @@ class ReplicaFetcher:
         heappush(self._delayed, (partition.delayed_until, key))
         self._leave_session(partition)
 
-    def pause(self, key: Key, until: float) -> None:
+    def pause(self, key: TopicIdPartition, until: float) -> None:
         """Leave the partition out until then: it has had its share."""
         partition = self._partitions.get(key)
         if partition is not None:

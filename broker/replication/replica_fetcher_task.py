@@ -39,7 +39,6 @@ from barnabas.broker.replication.replica_fetcher import (
     Failed,
     Fetched,
     FetchLimits,
-    Key,
     MovedToBucket,
     OutOfRange,
     ReplicaFetcher,
@@ -48,6 +47,7 @@ from barnabas.client.network.connection import ClientConnection, ConnectionLost
 from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, RemoteProtocolError, WireError
 from barnabas.protocol.messages.fetch import FetchResponse
+from barnabas.protocol.types import TopicIdPartition
 from barnabas.runtime.logging import get_logger
 from barnabas.server.listeners.node_connections import NOT_A_NODE, connect_node
 from barnabas.storage.compaction.missed import has_missed, inherited
@@ -108,7 +108,7 @@ class ReplicaFetchers:
         """Gets a replica that has missed a tombstone or a marker. Set it before the first fetch."""
         self._by_leader: dict[tuple[int, bool], LeaderFetcher] = {}
         """By leader, and whether they are for replicas in sync."""
-        self._fetched_by: dict[Key, LeaderFetcher] = {}
+        self._fetched_by: dict[TopicIdPartition, LeaderFetcher] = {}
 
     def follow(self, partition: Partition) -> None:
         """See `Fetchers`."""
@@ -159,7 +159,7 @@ class LeaderFetcher:
         if not in_sync:
             limits = replace(limits, max_bytes=min(limits.max_bytes, _CATCH_UP_BYTES))
         self._core = ReplicaFetcher(fetchers.manager.config.broker_id, limits)
-        self._partitions: dict[Key, Partition] = {}
+        self._partitions: dict[TopicIdPartition, Partition] = {}
         self._connection: ClientConnection | None = None
         self._answers: deque[ResponseMessage | ConnectionLost] = deque()
         self._chores: deque[Callable[[], Awaitable[None]]] = deque()
@@ -170,7 +170,7 @@ class LeaderFetcher:
         self._heard_at = self._manager.clock()
         self._owes_nudge = False
         self._troubles: set[tuple[str, str]] = set()
-        self._skipping: dict[Key, trio.CancelScope] = {}
+        self._skipping: dict[TopicIdPartition, trio.CancelScope] = {}
 
     def add(self, partition: Partition) -> None:
         """Fetch this partition from the end of its log, in its current leader epoch."""
@@ -192,7 +192,7 @@ class LeaderFetcher:
         )
         self._changed.set()
 
-    def remove(self, key: Key) -> None:
+    def remove(self, key: TopicIdPartition) -> None:
         """Stop fetching this partition."""
         self._partitions.pop(key, None)
         self._stop_skipping(key)
@@ -524,7 +524,7 @@ class LeaderFetcher:
             scope = self._skipping[partition.key] = trio.CancelScope()
             self._fetchers.nursery.start_soon(self._skip, partition, scope, is_check)
 
-    def _stop_skipping(self, key: Key) -> None:
+    def _stop_skipping(self, key: TopicIdPartition) -> None:
         scope = self._skipping.pop(key, None)
         if scope is not None:
             scope.cancel()

@@ -14,17 +14,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from math import inf
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.restore.leader_claims import is_claimed
-from barnabas.protocol.types import parse_uuid, uuid_text
+from barnabas.protocol.types import TopicIdPartition, parse_uuid, uuid_text
 from barnabas.storage.disk.checkpoint import CorruptCheckpoint, format_checkpoint, parse_checkpoint
 
 if TYPE_CHECKING:
     from barnabas.metadata.topics import PartitionImage, Topic
-
-Key: TypeAlias = tuple[bytes, int]
-"""A topic's id, and a partition's index."""
 
 
 class CertainEnds:
@@ -32,10 +29,10 @@ class CertainEnds:
 
     def __init__(self, broker_id: int) -> None:
         self._broker_id: Final = broker_id
-        self._ends: dict[Key, float] = {}
+        self._ends: dict[TopicIdPartition, float] = {}
         """Infinity if the whole log is certain. A replica without an entry is new, and none of its log is certain."""
 
-    def begin(self, noted: Mapping[Key, int], in_doubt: Iterable[Key]) -> None:
+    def begin(self, noted: Mapping[TopicIdPartition, int], in_doubt: Iterable[TopicIdPartition]) -> None:
         """The broker takes its replicas. Replicas in doubt count as fully certain: claims are based on their logs."""
         self._ends = {**noted, **dict.fromkeys(in_doubt, inf)}
 
@@ -59,21 +56,21 @@ class CertainEnds:
             return inf
         return self._ends.get((state.topic_id, state.index), 0)
 
-    def was_cut(self, key: Key) -> None:
+    def was_cut(self, key: TopicIdPartition) -> None:
         """The log durably ends at that offset or before it."""
         self._ends[key] = inf
 
-    def note(self, log_ends: Mapping[Key, int]) -> bytes:
+    def note(self, log_ends: Mapping[TopicIdPartition, int]) -> bytes:
         """The note to write for a broker whose logs end at these offsets."""
         return encode({key: int(min(end, self._ends.get(key, 0))) for key, end in log_ends.items()})
 
 
-def encode(ends: Mapping[Key, int]) -> bytes:
+def encode(ends: Mapping[TopicIdPartition, int]) -> bytes:
     """A line for each replica: the topic's id, the partition, and the offset."""
     return format_checkpoint(f"{uuid_text(topic_id)} {index} {end}" for (topic_id, index), end in ends.items())
 
 
-def decode(data: bytes | None) -> dict[Key, int] | None:
+def decode(data: bytes | None) -> dict[TopicIdPartition, int] | None:
     """None if there is no note, or a damaged one."""
     try:
         lines = None if data is None else parse_checkpoint(data)

@@ -16,9 +16,10 @@ from barnabas.protocol.messages.share_fetch import ShareFetchRequest, ShareFetch
 from barnabas.storage.disk.disk import LogSlice, StorageError
 
 if TYPE_CHECKING:
-    from barnabas.broker.shares.sessions import PartitionKey, Session
+    from barnabas.broker.shares.sessions import Session
     from barnabas.broker.shares.share_partition import SharePartition
     from barnabas.broker.shares.shares import Shares
+    from barnabas.protocol.types import TopicIdPartition
 
 PartitionData = ShareFetchResponse.PartitionData
 Answers = dict[tuple[bytes, int], PartitionData]
@@ -99,8 +100,8 @@ class PendingShareFetch:
 
     def _look(self, *, is_last: bool) -> None:
         session, shares = self._session, self._shares
-        ready: dict[PartitionKey, SharePartition] = {}
-        errors: dict[PartitionKey, WireError] = {}
+        ready: dict[TopicIdPartition, SharePartition] = {}
+        errors: dict[TopicIdPartition, WireError] = {}
         waiting: dict[SharePartition, int] = {}
         for key, wanted in session.partitions.items():
             try:
@@ -128,7 +129,7 @@ class PendingShareFetch:
         for share, turn in waiting.items():
             share.waiters[self], self._queues[share] = turn, None
 
-    def _has_enough(self, ready: dict[PartitionKey, SharePartition], most: int) -> bool:
+    def _has_enough(self, ready: dict[TopicIdPartition, SharePartition], most: int) -> bool:
         needed = min(self._body.min_bytes, most)
         try:
             return needed <= 1 or sum(share.available_bytes(needed) for share in ready.values()) >= needed
@@ -136,7 +137,7 @@ class PendingShareFetch:
             return True  # `_take` reports it
 
     def _take(
-        self, ready: dict[PartitionKey, SharePartition], room: int, errors: dict[PartitionKey, WireError]
+        self, ready: dict[TopicIdPartition, SharePartition], room: int, errors: dict[TopicIdPartition, WireError]
     ) -> list[tuple[PartitionData, list[LogSlice]]]:
         """Acquire records, within the request's limits."""
         body, session = self._body, self._session
@@ -163,7 +164,7 @@ class PendingShareFetch:
                     break
         return taken
 
-    def _note(self, key: PartitionKey, share: SharePartition, claim: Claim, size: int) -> PartitionData:
+    def _note(self, key: TopicIdPartition, share: SharePartition, claim: Claim, size: int) -> PartitionData:
         data = self.answer_for(key)
         data.acquired_records = [
             ShareFetchResponse.AcquiredRecords(
@@ -177,7 +178,7 @@ class PendingShareFetch:
         share.partition.statistics.bytes_out += size
         return data
 
-    def _tell(self, ready: dict[PartitionKey, SharePartition], errors: dict[PartitionKey, WireError]) -> None:
+    def _tell(self, ready: dict[TopicIdPartition, SharePartition], errors: dict[TopicIdPartition, WireError]) -> None:
         """Name the partitions with errors, and those that are new or have recovered."""
         for key, wanted in self._session.partitions.items():
             if (error := errors.get(key)) is not None:
@@ -188,7 +189,7 @@ class PendingShareFetch:
                 self.answer_for(key)
                 wanted.told = ErrorCode.NONE
 
-    def answer_for(self, key: PartitionKey) -> PartitionData:
+    def answer_for(self, key: TopicIdPartition) -> PartitionData:
         """The partition's part of the answer."""
         data = self.answers.get(key)
         if data is None:

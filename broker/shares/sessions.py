@@ -10,9 +10,10 @@ keeps its locks.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.types import TopicIdPartition
 
 if TYPE_CHECKING:
     from barnabas.broker.shares.share_partition import SharePartition
@@ -22,8 +23,6 @@ CLOSE: Final = -1
 _LAST_EPOCH: Final = 2**31 - 1
 _MAX_UNKNOWN: Final = 1000
 """A session may name partitions that do not exist, because this broker may not have heard of them yet."""
-
-PartitionKey: TypeAlias = tuple[bytes, int]
 
 
 class Member(NamedTuple):
@@ -62,14 +61,14 @@ class Session:
         self.member: Final = member
         self.epoch = 1
         """The epoch of the next request."""
-        self.partitions: Final[dict[PartitionKey, Wanted]] = {}
+        self.partitions: Final[dict[TopicIdPartition, Wanted]] = {}
         """In the order in which they are served."""
-        self.used: Final[dict[PartitionKey, SharePartition]] = {}
+        self.used: Final[dict[TopicIdPartition, SharePartition]] = {}
         """The share partitions in which the member may hold locks."""
         self.connection: object = None
         self.fetch: OpenFetch | None = None
 
-    def update(self, added: Iterable[PartitionKey], forgotten: Iterable[PartitionKey]) -> None:
+    def update(self, added: Iterable[TopicIdPartition], forgotten: Iterable[TopicIdPartition]) -> None:
         for key in added:
             if key not in self.partitions:
                 self.partitions[key] = Wanted()
@@ -82,7 +81,7 @@ class Session:
             return False
         return sum(not exists(*key) for key in self.partitions) > _MAX_UNKNOWN
 
-    def served(self, key: PartitionKey) -> None:
+    def served(self, key: TopicIdPartition) -> None:
         """Let the other partitions go first next time."""
         self.partitions[key] = self.partitions.pop(key)
 

@@ -9,11 +9,12 @@ from barnabas.broker.partitions.partition import NO_EPOCH, Partition
 from barnabas.broker.partitions.purgatory import TimedPurgatory
 from barnabas.broker.shares.dead_letters import DeadLetters
 from barnabas.broker.shares.ledger import Rules
-from barnabas.broker.shares.sessions import Member, PartitionKey, Session, Sessions, Wanted
+from barnabas.broker.shares.sessions import Member, Session, Sessions, Wanted
 from barnabas.broker.shares.share_partition import SharePartition
 from barnabas.metadata.log_cuts import Cut
 from barnabas.metadata.share_settings import ShareGroupSettings, ShareSettings
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.types import TopicIdPartition
 from barnabas.replicated.share_state.values import ShareKey
 
 if TYPE_CHECKING:
@@ -116,7 +117,7 @@ class Shares:
 
     # Share partitions
 
-    def serving(self, session: Session, key: PartitionKey, wanted: Wanted) -> SharePartition:
+    def serving(self, session: Session, key: TopicIdPartition, wanted: Wanted) -> SharePartition:
         """The share partition from which the member fetches. It is made if necessary. Raises WireError."""
         share = wanted.share
         if share is not None and not share.is_open():
@@ -131,12 +132,12 @@ class Shares:
             raise WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER)
         return share
 
-    def find(self, member: Member, key: PartitionKey) -> SharePartition | None:
+    def find(self, member: Member, key: TopicIdPartition) -> SharePartition | None:
         """The member's share partition, if it is open."""
         share = self.partitions.get(ShareKey(member.group_id, *key))
         return share if share is not None and share.is_open() else None
 
-    def _make(self, member: Member, key: PartitionKey) -> SharePartition:
+    def _make(self, member: Member, key: TopicIdPartition) -> SharePartition:
         partition = self.replicas.find(*key)
         partition.check(NO_EPOCH, leader_only=True)
         share = SharePartition(self, ShareKey(member.group_id, *key), partition)

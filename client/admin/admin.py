@@ -39,12 +39,13 @@ from barnabas.client.arguments import nouns
 from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.errors import BrokerError, ClientError, ConfigurationError
-from barnabas.client.offsets import ListedOffset, OffsetSpec, Place, list_offsets
+from barnabas.client.offsets import ListedOffset, OffsetSpec, list_offsets
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import settings_of
 from barnabas.client.wrong_loop import TrioClient
 from barnabas.protocol.acls import Acl, AclFilter
+from barnabas.protocol.types import TopicPartition
 
 if TYPE_CHECKING:
     from barnabas.client.admin.delegation_tokens import DelegationToken
@@ -148,8 +149,8 @@ class Admin(TrioClient):
         return await configs.alter_configs(self.cluster, kind, changes, validate_only=validate_only)
 
     async def list_offsets(
-        self, points: Mapping[Place, OffsetSpec], *, patience: float = float("inf")
-    ) -> dict[Place, ListedOffset | ClientError]:
+        self, points: Mapping[TopicPartition, OffsetSpec], *, patience: float = float("inf")
+    ) -> dict[TopicPartition, ListedOffset | ClientError]:
         """Find the offset of "earliest", "latest", "max_timestamp" or a time in ms in each (topic, partition).
 
         With tiered storage, "earliest_local" is the first record on the leader's disk, "latest_tiered" the last one in
@@ -159,7 +160,7 @@ class Admin(TrioClient):
         """
         return await list_offsets(self.cluster, points, patience=patience)
 
-    async def delete_records(self, offsets: Mapping[Place, int]) -> dict[Place, int | ClientError]:
+    async def delete_records(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, int | ClientError]:
         """Permanently delete the records before these offsets. -1 deletes all records that are readable.
 
         Returns the new log start offset of each (topic, partition), or its error.
@@ -178,19 +179,23 @@ class Admin(TrioClient):
 
         return await admin.describe_groups(self.cluster, groups)
 
-    async def group_offsets(self, group: str) -> dict[Place, OffsetAndMetadata]:
+    async def group_offsets(self, group: str) -> dict[TopicPartition, OffsetAndMetadata]:
         """All committed offsets of a group, by (topic, partition)."""
         from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.group_offsets(self.cluster, group)
 
-    async def alter_group_offsets(self, group: str, offsets: Mapping[Place, int]) -> dict[Place, BrokerError | None]:
+    async def alter_group_offsets(
+        self, group: str, offsets: Mapping[TopicPartition, int]
+    ) -> dict[TopicPartition, BrokerError | None]:
         """Set the committed offsets of an empty group. Raises CommitFailed if the group has members."""
         from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.alter_group_offsets(self.cluster, group, offsets)
 
-    async def offsets_of_groups(self, groups: Iterable[str]) -> dict[str, dict[Place, OffsetAndMetadata] | ClientError]:
+    async def offsets_of_groups(
+        self, groups: Iterable[str]
+    ) -> dict[str, dict[TopicPartition, OffsetAndMetadata] | ClientError]:
         """The committed offsets of several groups, each as `group_offsets` returns them."""
         return await for_each(groups, self.group_offsets)
 
@@ -208,7 +213,9 @@ class Admin(TrioClient):
 
         return await admin.delete_groups(self.cluster, groups)
 
-    async def delete_group_offsets(self, group: str, places: Iterable[Place]) -> dict[Place, BrokerError | None]:
+    async def delete_group_offsets(
+        self, group: str, places: Iterable[TopicPartition]
+    ) -> dict[TopicPartition, BrokerError | None]:
         """Delete a group's committed offsets of topics that it is not subscribed to."""
         from barnabas.client.admin import groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
@@ -248,15 +255,15 @@ class Admin(TrioClient):
 
         return await admin.describe_share_groups(self.cluster, groups)
 
-    async def share_group_offsets(self, group: str) -> dict[Place, ShareOffset | BrokerError]:
+    async def share_group_offsets(self, group: str) -> dict[TopicPartition, ShareOffset | BrokerError]:
         """A share group's start offset and lag, by (topic, partition)."""
         from barnabas.client.admin import share_groups as admin  # noqa: PLC0415 - saves 20 ms at start
 
         return await admin.share_group_offsets(self.cluster, group)
 
     async def alter_share_group_offsets(
-        self, group: str, offsets: Mapping[Place, int]
-    ) -> dict[Place, BrokerError | None]:
+        self, group: str, offsets: Mapping[TopicPartition, int]
+    ) -> dict[TopicPartition, BrokerError | None]:
         """Set the start offsets of a share group without members, and forget its delivery counts in these partitions.
         This creates the group if it does not exist.
         """
@@ -297,17 +304,19 @@ class Admin(TrioClient):
         """
         return await transactions.describe_transactions(self.cluster, transactional_ids)
 
-    async def describe_producers(self, places: Iterable[Place]) -> dict[Place, list[ProducerState] | ClientError]:
+    async def describe_producers(
+        self, places: Iterable[TopicPartition]
+    ) -> dict[TopicPartition, list[ProducerState] | ClientError]:
         """The producers that write to each (topic, partition), as its leader knows them."""
         return await transactions.describe_producers(self.cluster, places)
 
     async def find_hanging_transactions(
-        self, places: Iterable[Place], *, older_than_ms: int, now_ms: int
+        self, places: Iterable[TopicPartition], *, older_than_ms: int, now_ms: int
     ) -> list[HangingTransaction]:
         """Find open transactions in these partitions that no coordinator will end, idle for over `older_than_ms`."""
         return await transactions.find_hanging(self.cluster, places, older_than_ms=older_than_ms, now_ms=now_ms)
 
-    async def abort_transaction(self, place: Place, producer: ProducerState) -> None:
+    async def abort_transaction(self, place: TopicPartition, producer: ProducerState) -> None:
         """End a producer's hanging transaction in a partition with an abort marker. Raises BrokerError if the leader
         refuses.
         """
@@ -318,8 +327,8 @@ class Admin(TrioClient):
         return await transactions.fence_producers(self.cluster, transactional_ids)
 
     async def elect_leaders(
-        self, places: Iterable[Place] | None = None, *, unclean: bool = False
-    ) -> dict[Place, BrokerError | None]:
+        self, places: Iterable[TopicPartition] | None = None, *, unclean: bool = False
+    ) -> dict[TopicPartition, BrokerError | None]:
         """Make the preferred replica the leader of each (topic, partition), by default of all partitions.
 
         With `unclean`, a partition without a leader gets one that may lack records, and these are lost. The error is
@@ -328,8 +337,8 @@ class Admin(TrioClient):
         return await cluster.elect_leaders(self.cluster, places, unclean=unclean, timeout_ms=self._timeout_ms)
 
     async def alter_partition_reassignments(
-        self, targets: Mapping[Place, Sequence[int] | None], *, allow_replication_factor_change: bool = True
-    ) -> dict[Place, BrokerError | None]:
+        self, targets: Mapping[TopicPartition, Sequence[int] | None], *, allow_replication_factor_change: bool = True
+    ) -> dict[TopicPartition, BrokerError | None]:
         """Move each (topic, partition) to these brokers, preferred leader first. None cancels a move.
 
         The call returns when the moves have begun. `list_partition_reassignments` shows which are still in progress.
@@ -340,8 +349,8 @@ class Admin(TrioClient):
         )
 
     async def list_partition_reassignments(
-        self, places: Iterable[Place] | None = None
-    ) -> dict[Place, OngoingReassignment]:
+        self, places: Iterable[TopicPartition] | None = None
+    ) -> dict[TopicPartition, OngoingReassignment]:
         """The partitions that are moving now, by default of all topics."""
         return await list_reassignments(self.cluster, places, timeout_ms=self._timeout_ms)
 
@@ -449,7 +458,9 @@ class Admin(TrioClient):
         """The log directories of these brokers, and the replicas in them."""
         return await log_dirs.describe_log_dirs(self.cluster, brokers)
 
-    async def move_replicas(self, broker: int, directories: Mapping[Place, str]) -> dict[Place, BrokerError | None]:
+    async def move_replicas(
+        self, broker: int, directories: Mapping[TopicPartition, str]
+    ) -> dict[TopicPartition, BrokerError | None]:
         """Begin to move a broker's replicas to other log directories. `describe_log_dirs` shows their progress."""
         return await log_dirs.move_replicas(self.cluster, broker, directories)
 

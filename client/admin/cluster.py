@@ -17,7 +17,6 @@ from barnabas.client.admin_types import (
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, check
 from barnabas.client.metadata import Node
-from barnabas.client.offsets import Place
 from barnabas.net.addresses import host_port_text, parse_host_port
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.add_raft_voter import AddRaftVoterRequest, AddRaftVoterResponse
@@ -34,7 +33,7 @@ from barnabas.protocol.messages.remove_raft_voter import RemoveRaftVoterRequest,
 from barnabas.protocol.messages.unregister_broker import UnregisterBrokerRequest, UnregisterBrokerResponse
 from barnabas.protocol.messages.unregister_controller import UnregisterControllerRequest, UnregisterControllerResponse
 from barnabas.protocol.messages.update_features import UpdateFeaturesRequest, UpdateFeaturesResponse
-from barnabas.protocol.types import parse_uuid, uuid_text
+from barnabas.protocol.types import TopicPartition, parse_uuid, uuid_text
 
 _PREFERRED, _UNCLEAN = 0, 1
 _UPGRADE, _DOWNGRADE = 1, 2
@@ -62,8 +61,8 @@ async def describe_cluster(cluster: Cluster) -> ClusterDescription:
 
 
 async def elect_leaders(
-    cluster: Cluster, places: Iterable[Place] | None, *, unclean: bool, timeout_ms: int
-) -> dict[Place, BrokerError | None]:
+    cluster: Cluster, places: Iterable[TopicPartition] | None, *, unclean: bool, timeout_ms: int
+) -> dict[TopicPartition, BrokerError | None]:
     """Each partition, with the error that prevented its election if there was one (KIP-183, KIP-460)."""
     new = ElectLeadersRequest
     topics: dict[str, list[int]] = {}

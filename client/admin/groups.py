@@ -13,7 +13,6 @@ from barnabas.client.admin_types import GroupDescription, GroupListing, GroupMem
 from barnabas.client.cluster import Cluster
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientError, check
-from barnabas.client.groups.assignors import Place
 from barnabas.client.groups.committed import OffsetAndMetadata, commit, fetch_committed, without_counts
 from barnabas.client.groups.subscriptions import decode_assignment
 from barnabas.client.metadata import Node
@@ -27,6 +26,7 @@ from barnabas.protocol.messages.describe_groups import DescribeGroupsRequest, De
 from barnabas.protocol.messages.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from barnabas.protocol.messages.list_groups import ListGroupsRequest, ListGroupsResponse
 from barnabas.protocol.messages.offset_delete import OffsetDeleteRequest, OffsetDeleteResponse
+from barnabas.protocol.types import TopicPartition
 
 _CONSUMERS: Final = ("consumer", "")
 """Protocol types of classic groups whose assignments can be read; "" has no members."""
@@ -119,7 +119,7 @@ def _modern_member(member: ConsumerGroupDescribeResponse.Member) -> GroupMember:
 
 def _classic_member(group: str, member: DescribeGroupsResponse.DescribedGroupMember, *, readable: bool) -> GroupMember:
     try:
-        assigned = frozenset(decode_assignment(member.member_assignment)) if readable else frozenset[Place]()
+        assigned = frozenset(decode_assignment(member.member_assignment)) if readable else frozenset[TopicPartition]()
     except MalformedMessage as error:
         raise BrokerError(
             ErrorCode.INCONSISTENT_GROUP_PROTOCOL, f"group {group}, member {member.member_id}", str(error)
@@ -129,15 +129,15 @@ def _classic_member(group: str, member: DescribeGroupsResponse.DescribedGroupMem
     )
 
 
-async def group_offsets(cluster: Cluster, group: str) -> dict[Place, OffsetAndMetadata]:
+async def group_offsets(cluster: Cluster, group: str) -> dict[TopicPartition, OffsetAndMetadata]:
     """All committed offsets of a group."""
     coordinator = _coordinator(cluster, group)
     return without_counts(await fetch_committed(coordinator, group, None, require_stable=False))
 
 
 async def alter_group_offsets(
-    cluster: Cluster, group: str, offsets: Mapping[Place, int]
-) -> dict[Place, BrokerError | None]:
+    cluster: Cluster, group: str, offsets: Mapping[TopicPartition, int]
+) -> dict[TopicPartition, BrokerError | None]:
     """Commit offsets for a group without members. CommitFailed (UNKNOWN_MEMBER_ID) if it has members."""
     coordinator = _coordinator(cluster, group)
     wanted = {place: OffsetAndMetadata(offset) for place, offset in offsets.items()}
@@ -179,8 +179,8 @@ async def remove_members(
 
 
 async def delete_group_offsets(
-    cluster: Cluster, group: str, places: Iterable[Place]
-) -> dict[Place, BrokerError | None]:
+    cluster: Cluster, group: str, places: Iterable[TopicPartition]
+) -> dict[TopicPartition, BrokerError | None]:
     """Delete a group's committed offsets of these partitions. Refused for topics that the group subscribes to."""
     new = OffsetDeleteRequest
     topics: dict[str, OffsetDeleteRequest.OffsetDeleteRequestTopic] = {}

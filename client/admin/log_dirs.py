@@ -18,10 +18,10 @@ from barnabas.client.admin_types import (
 )
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError, check
-from barnabas.client.offsets import Place
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_replica_log_dirs import AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse
 from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsRequest, DescribeLogDirsResponse
+from barnabas.protocol.types import TopicPartition
 
 _NO_ROOM = "The target directory has no room for the replica, or one of the two directories is offline."
 
@@ -99,8 +99,8 @@ def _if_known(number: int) -> int | None:
 
 
 async def move_replicas(
-    cluster: Cluster, broker: int, directories: Mapping[Place, str]
-) -> dict[Place, BrokerError | None]:
+    cluster: Cluster, broker: int, directories: Mapping[TopicPartition, str]
+) -> dict[TopicPartition, BrokerError | None]:
     """Move a broker's replicas to these log directories (KIP-113). Returns the error for each replica, if any."""
     new = AlterReplicaLogDirsRequest
     topics: dict[tuple[str, str], list[int]] = {}

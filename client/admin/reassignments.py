@@ -7,7 +7,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from barnabas.client.admin_types import OngoingReassignment
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, check
-from barnabas.client.offsets import Place
 from barnabas.protocol.messages.alter_partition_reassignments import (
     AlterPartitionReassignmentsRequest,
     AlterPartitionReassignmentsResponse,
@@ -16,15 +15,16 @@ from barnabas.protocol.messages.list_partition_reassignments import (
     ListPartitionReassignmentsRequest,
     ListPartitionReassignmentsResponse,
 )
+from barnabas.protocol.types import TopicPartition
 
 
 async def alter_reassignments(
     cluster: Cluster,
-    targets: Mapping[Place, Sequence[int] | None],
+    targets: Mapping[TopicPartition, Sequence[int] | None],
     *,
     allow_replication_factor_change: bool,
     timeout_ms: int,
-) -> dict[Place, BrokerError | None]:
+) -> dict[TopicPartition, BrokerError | None]:
     """Start moving these partitions. Each gets an error if it cannot move."""
     new = AlterPartitionReassignmentsRequest
     topics: dict[str, list[AlterPartitionReassignmentsRequest.ReassignablePartition]] = {}
@@ -48,8 +48,8 @@ async def alter_reassignments(
 
 
 async def list_reassignments(
-    cluster: Cluster, places: Iterable[Place] | None, *, timeout_ms: int
-) -> dict[Place, OngoingReassignment]:
+    cluster: Cluster, places: Iterable[TopicPartition] | None, *, timeout_ms: int
+) -> dict[TopicPartition, OngoingReassignment]:
     """The partitions that are moving now, among these or among all."""
     new = ListPartitionReassignmentsRequest
     topics: dict[str, list[int]] = {}

@@ -9,19 +9,19 @@ from barnabas.client.admin.one_by_one import for_each, only
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.network.connection import ConnectionLost
-from barnabas.client.offsets import Place
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.delete_records import DeleteRecordsRequest, DeleteRecordsResponse
+from barnabas.protocol.types import TopicPartition
 
 _WHY: Final = {int(ErrorCode.POLICY_VIOLATION): "The topic is only compacted (cleanup.policy), or is a mirror's copy."}
 
 
 async def delete_records(
-    cluster: Cluster, offsets: Mapping[Place, int], *, timeout_ms: int
-) -> dict[Place, int | ClientError]:
+    cluster: Cluster, offsets: Mapping[TopicPartition, int], *, timeout_ms: int
+) -> dict[TopicPartition, int | ClientError]:
     """Delete records before these offsets on all replicas (KIP-107). Returns where each partition's log starts now."""
 
-    async def delete(place: Place) -> int:
+    async def delete(place: TopicPartition) -> int:
         topic, partition = place
         new, what = DeleteRecordsRequest, f"{topic}-{partition}"
         point = new.DeleteRecordsPartition(partition_index=partition, offset=offsets[place])

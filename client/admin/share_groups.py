@@ -9,7 +9,6 @@ from barnabas.client.admin_types import GroupDescription, GroupMember, ShareOffs
 from barnabas.client.cluster import Cluster
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientError, check
-from barnabas.client.positions import Place
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_share_group_offsets import (
     AlterShareGroupOffsetsRequest,
@@ -24,6 +23,7 @@ from barnabas.protocol.messages.describe_share_group_offsets import (
     DescribeShareGroupOffsetsResponse,
 )
 from barnabas.protocol.messages.share_group_describe import ShareGroupDescribeRequest, ShareGroupDescribeResponse
+from barnabas.protocol.types import TopicPartition
 
 
 def _coordinator(cluster: Cluster, group: str) -> Coordinator:
@@ -58,7 +58,7 @@ async def describe_share_group(coordinator: Coordinator, group: str) -> GroupDes
     return GroupDescription(group, "share", found.group_state, found.assignor_name, found.group_epoch, node, members)
 
 
-async def share_group_offsets(cluster: Cluster, group: str) -> dict[Place, ShareOffset | BrokerError]:
+async def share_group_offsets(cluster: Cluster, group: str) -> dict[TopicPartition, ShareOffset | BrokerError]:
     """The start offset and lag in each partition that the group knows."""
     what, new = f"share group {group}", DescribeShareGroupOffsetsRequest
     response = await _coordinator(cluster, group).ask(
@@ -68,7 +68,7 @@ async def share_group_offsets(cluster: Cluster, group: str) -> dict[Place, Share
     )
     [found] = response.groups
     check(found.error_code, what, found.error_message)
-    offsets: dict[Place, ShareOffset | BrokerError] = {}
+    offsets: dict[TopicPartition, ShareOffset | BrokerError] = {}
     for topic in found.topics:
         for p in topic.partitions:
             offsets[topic.topic_name, p.partition_index] = _error(
@@ -78,8 +78,8 @@ async def share_group_offsets(cluster: Cluster, group: str) -> dict[Place, Share
 
 
 async def alter_share_group_offsets(
-    cluster: Cluster, group: str, offsets: Mapping[Place, int]
-) -> dict[Place, BrokerError | None]:
+    cluster: Cluster, group: str, offsets: Mapping[TopicPartition, int]
+) -> dict[TopicPartition, BrokerError | None]:
     """Set start offsets. Raises BrokerError (NON_EMPTY_GROUP) if the group has members."""
     what, new = f"share group {group}", AlterShareGroupOffsetsRequest
     topics: dict[str, AlterShareGroupOffsetsRequest.AlterShareGroupOffsetsRequestTopic] = {}
@@ -91,7 +91,7 @@ async def alter_share_group_offsets(
     )
     check(response.error_code, what, response.error_message)
     answers = {(t.topic_name, p.partition_index): p for t in response.responses for p in t.partitions}
-    results: dict[Place, BrokerError | None] = {}
+    results: dict[TopicPartition, BrokerError | None] = {}
     for place in offsets:
         where, answer = f"{place[0]}-{place[1]} of {what}", answers.get(place)
         results[place] = _left_out(where) if answer is None else _error(answer.error_code, where, answer.error_message)

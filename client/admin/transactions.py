@@ -18,13 +18,13 @@ from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientError, ConfigurationError, TimedOut, check
 from barnabas.client.metadata import Node
 from barnabas.client.network.connection import ConnectionLost
-from barnabas.client.offsets import Place
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.describe_producers import DescribeProducersRequest, DescribeProducersResponse
 from barnabas.protocol.messages.describe_transactions import DescribeTransactionsRequest, DescribeTransactionsResponse
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.list_transactions import ListTransactionsRequest, ListTransactionsResponse
 from barnabas.protocol.messages.write_txn_markers import WriteTxnMarkersRequest, WriteTxnMarkersResponse
+from barnabas.protocol.types import TopicPartition
 
 _PLACES_A_REQUEST: Final = 500
 
@@ -91,11 +91,11 @@ async def _describe(cluster: Cluster, name: str) -> TransactionDescription:
 
 
 async def describe_producers(
-    cluster: Cluster, places: Iterable[Place]
-) -> dict[Place, list[ProducerState] | ClientError]:
+    cluster: Cluster, places: Iterable[TopicPartition]
+) -> dict[TopicPartition, list[ProducerState] | ClientError]:
     """The producers that write to each partition, as its leader knows them."""
     wanted = list(dict.fromkeys(places))
-    found: dict[Place, list[ProducerState] | ClientError] = {}
+    found: dict[TopicPartition, list[ProducerState] | ClientError] = {}
     backoff = cluster.backoff("producers")
     while pending := [place for place in wanted if place not in found]:
         refused = await _ask_leaders(cluster, pending, found)
@@ -108,10 +108,10 @@ async def describe_producers(
 
 
 async def _ask_leaders(
-    cluster: Cluster, pending: Sequence[Place], found: dict[Place, list[ProducerState] | ClientError]
-) -> dict[Place, ClientError]:
+    cluster: Cluster, pending: Sequence[TopicPartition], found: dict[TopicPartition, list[ProducerState] | ClientError]
+) -> dict[TopicPartition, ClientError]:
     """Ask each leader once. Returns the partitions that may still succeed."""
-    refused: dict[Place, ClientError] = {}
+    refused: dict[TopicPartition, ClientError] = {}
     for leader, places in (await _by_leader(cluster, pending, found)).items():
         for first in range(0, len(places), _PLACES_A_REQUEST):
             part = places[first : first + _PLACES_A_REQUEST]
@@ -125,10 +125,10 @@ async def _ask_leaders(
 
 
 async def _by_leader(
-    cluster: Cluster, places: Sequence[Place], found: dict[Place, list[ProducerState] | ClientError]
-) -> dict[Node, list[Place]]:
+    cluster: Cluster, places: Sequence[TopicPartition], found: dict[TopicPartition, list[ProducerState] | ClientError]
+) -> dict[Node, list[TopicPartition]]:
     """The broker to ask about each partition. A partition without a leader gets an error."""
-    groups: dict[Node, list[Place]] = {}
+    groups: dict[Node, list[TopicPartition]] = {}
     for place in places:
         try:
             groups.setdefault(await cluster.leader(*place), []).append(place)
@@ -138,8 +138,8 @@ async def _by_leader(
 
 
 async def _ask_leader(
-    cluster: Cluster, leader: Node, places: Sequence[Place]
-) -> Mapping[Place, list[ProducerState] | ClientError]:
+    cluster: Cluster, leader: Node, places: Sequence[TopicPartition]
+) -> Mapping[TopicPartition, list[ProducerState] | ClientError]:
     topics: dict[str, DescribeProducersRequest.TopicRequest] = {}
     for topic, number in places:
         topics.setdefault(topic, DescribeProducersRequest.TopicRequest(name=topic)).partition_indexes.append(number)
@@ -172,13 +172,13 @@ def _producer(state: DescribeProducersResponse.ProducerState) -> ProducerState:
 
 
 async def find_hanging(
-    cluster: Cluster, places: Iterable[Place], *, older_than_ms: int, now_ms: int
+    cluster: Cluster, places: Iterable[TopicPartition], *, older_than_ms: int, now_ms: int
 ) -> list[HangingTransaction]:
     """Find open transactions in these partitions that no coordinator will end, with no record for longer than this.
 
     Raises the ClientError of the first partition that cannot be asked about.
     """
-    open_: list[tuple[Place, ProducerState]] = []
+    open_: list[tuple[TopicPartition, ProducerState]] = []
     for place, producers in (await describe_producers(cluster, places)).items():
         if isinstance(producers, ClientError):
             raise producers
@@ -202,7 +202,7 @@ async def find_hanging(
     return hanging
 
 
-def _will_be_ended(known: TransactionDescription | ClientError, place: Place) -> bool:
+def _will_be_ended(known: TransactionDescription | ClientError, place: TopicPartition) -> bool:
     """Whether the coordinator will write an end marker to the partition."""
     if isinstance(known, BrokerError) and known.code == ErrorCode.TRANSACTIONAL_ID_NOT_FOUND:
         return False
@@ -211,7 +211,7 @@ def _will_be_ended(known: TransactionDescription | ClientError, place: Place) ->
     return place in known.partitions
 
 
-async def write_abort(cluster: Cluster, place: Place, producer: ProducerState) -> None:
+async def write_abort(cluster: Cluster, place: TopicPartition, producer: ProducerState) -> None:
     """Let the partition's leader write an abort marker for the producer's transaction, without the coordinator.
 
     BrokerError if the leader refuses: INVALID_PRODUCER_EPOCH if it knows a newer epoch, or

@@ -32,7 +32,7 @@ from barnabas.protocol.acls import Acl, AclFilter, AclOperation, AclPattern, Acl
 
 if TYPE_CHECKING:
     from barnabas.client.admin_types import NewTopic
-    from barnabas.client.positions import Place
+    from barnabas.protocol.types import TopicPartition
 
 int16: Final = whole(-(1 << 15), (1 << 15) - 1)
 int32: Final = whole()
@@ -64,7 +64,7 @@ def bootstrap(value: Any, name: str) -> str:
     return ",".join(several(address, is_host_and_port)(value, name))
 
 
-def place(value: Any, name: str) -> Place:
+def place(value: Any, name: str) -> TopicPartition:
     """(topic, partition), also from an object with these attributes, such as a record."""
     if _is_pair(value):
         topic, partition = value

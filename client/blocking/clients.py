@@ -35,7 +35,6 @@ from barnabas.client.delays.records import due_time, waiting_topic
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.groups.member import Generation
-from barnabas.client.offsets import Place
 from barnabas.client.producer.column_receipts import ColumnsMetadata
 from barnabas.client.producer.columns import Given, HeaderColumn, TimestampColumn
 from barnabas.client.producer.offset_source import OffsetSource, to_commit
@@ -45,6 +44,7 @@ from barnabas.client.producer.receipts import RecordMetadata
 from barnabas.client.producer.record_arguments import Headers, destination, plain_record
 from barnabas.client.serializer import LookUpFirst, Serializers, serializers
 from barnabas.protocol.records.loops import plain_size
+from barnabas.protocol.types import TopicPartition
 
 if TYPE_CHECKING:
     from datetime import datetime, timedelta
@@ -387,7 +387,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         self._thread.call(abort)
 
     def send_offsets(
-        self, consumer: OffsetSource, offsets: Mapping[Place, int | OffsetAndMetadata] | None = None
+        self, consumer: OffsetSource, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None = None
     ) -> None:
         """Commit the consumer's offsets in the open transaction, by default those of all records that it has read."""
         if not isinstance(consumer, Consumer):
@@ -401,7 +401,9 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
         self.send_offsets_of(*consumer.group_metadata, chosen)
         consumer.settle()
 
-    def send_offsets_of(self, group: str, member: Generation, offsets: Mapping[Place, int | OffsetAndMetadata]) -> None:
+    def send_offsets_of(
+        self, group: str, member: Generation, offsets: Mapping[TopicPartition, int | OffsetAndMetadata]
+    ) -> None:
         """Like `send_offsets`, for a consumer that runs elsewhere and gave you its `group_metadata`."""
         self._call(lambda producer: producer.send_offsets_of(group, member, offsets))
 

@@ -20,8 +20,8 @@ from barnabas.client.consumer.consumer import Consumer as AsyncConsumer
 from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth
 from barnabas.client.errors import ClientClosed
 from barnabas.client.groups.member import Generation
-from barnabas.client.offsets import Place
 from barnabas.client.positions import ConsumerRecord
+from barnabas.protocol.types import TopicPartition
 
 if TYPE_CHECKING:
     from barnabas.client.blocking.settings import ConsumerSettings, ReadK, ReadV
@@ -78,7 +78,7 @@ class Consumer(Reading, Generic[ReadK, ReadV]):
     statistics = looks(AsyncConsumer.statistics)
 
     @property
-    def assignment(self) -> set[Place]:
+    def assignment(self) -> set[TopicPartition]:
         """The partitions that are read."""
         return self._thread.look(lambda consumer: consumer.assignment)
 

@@ -16,7 +16,7 @@ from barnabas.client.arguments.rules import check_has_ended, optional, plain_fun
 from barnabas.client.arguments.table import RETRY
 from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.dead_letters.retry import Retry
-from barnabas.client.positions import ConsumerRecord, Place
+from barnabas.client.positions import ConsumerRecord
 from barnabas.client.queues.backoff import BACKOFF, MAX_BACKOFF
 from barnabas.client.queues.leases import ACCEPT, ShareRecord
 from barnabas.client.queues.running import Running
@@ -26,6 +26,7 @@ from barnabas.client.queues.share_consumer import (
 )
 from barnabas.client.queues.share_consumer import ShareConsumer as AsyncShareConsumer
 from barnabas.client.statistics import ShareConsumerStatistics
+from barnabas.protocol.types import TopicPartition
 
 if TYPE_CHECKING:
     from barnabas.client.blocking.share_settings import ReadK, ReadV, ShareConsumerSettings
@@ -202,7 +203,7 @@ class ShareConsumer(BlockingClient[_Client], Generic[ReadK, ReadV]):
         self._thread.call(AsyncShareConsumer.commit)
 
     @property
-    def assignment(self) -> set[Place]:
+    def assignment(self) -> set[TopicPartition]:
         """The partitions that this member takes records from. Other members may have the same ones."""
         return self._thread.look(lambda client: client.assignment)
 

@@ -39,12 +39,13 @@ from barnabas.client.consumer.loops import Batches, RecordLoop
 from barnabas.client.deserializer import AnyDeserializer, Deserializer, UndecodableRecord
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError, RecordsDropped, TimedOut
 from barnabas.client.offsets import OffsetSpec, list_offsets
-from barnabas.client.positions import UNKNOWN, ConsumerRecord, K, OffsetAndMetadata, Place, Position, V
+from barnabas.client.positions import UNKNOWN, ConsumerRecord, K, OffsetAndMetadata, Position, V
 from barnabas.client.retries import next_round
 from barnabas.client.security import SecuritySettings, check_not_beside_cluster
 from barnabas.client.settings import check_at_least, settings_of
 from barnabas.client.tracing import spans_for
 from barnabas.client.wrong_loop import TrioClient
+from barnabas.protocol.types import TopicPartition
 
 if TYPE_CHECKING:
     from barnabas.client.consumer.group_membership import GroupProtocol, Membership, RebalanceCallback
@@ -237,7 +238,7 @@ class Consumer(TrioClient, Generic[K, V]):
         """Fetch seldom while no records come. A broker still answers at once when one does."""
         self._fetch_task.wait_at_rest = min(_WAIT_AT_REST, self.cluster.request_timeout / 4)
 
-    def _report_resets(self, report: Callable[[Place, int, int], None]) -> None:
+    def _report_resets(self, report: Callable[[TopicPartition, int, int], None]) -> None:
         """`report` gets an offset that is not in the log, and the one at which reading resumes."""
         self._fetch_task.on_reset = report
 
@@ -334,7 +335,9 @@ class Consumer(TrioClient, Generic[K, V]):
 
     # -- Partitions and positions -----------------------------------------------------------------------------------
 
-    async def assign(self, starts: Mapping[Place, Start] | Iterable[Place], *, stop_at_end: bool = False) -> None:
+    async def assign(
+        self, starts: Mapping[TopicPartition, Start] | Iterable[TopicPartition], *, stop_at_end: bool = False
+    ) -> None:
         """Read these partitions, each (topic, number) from its start, and no others.
 
         Partitions in a list begin at the group's committed offsets, or else where `auto_offset_reset` says.
@@ -344,7 +347,7 @@ class Consumer(TrioClient, Generic[K, V]):
         chosen: Any = starts if isinstance(starts, Mapping) else await self._default_starts(starts)
         await self._assign(chosen, stop_at_end)
 
-    async def _assign(self, starts: Mapping[Place, Start], stop_at_end: bool) -> None:
+    async def _assign(self, starts: Mapping[TopicPartition, Start], stop_at_end: bool) -> None:
         wrong = [
             start for start in starts.values() if not isinstance(start, int) and start not in ("earliest", "latest")
         ]
@@ -352,7 +355,9 @@ class Consumer(TrioClient, Generic[K, V]):
             raise ConfigurationError(f'a start of {wrong[0]!r}; it is an offset, "earliest" or "latest"')
         # `offsets` returns -1 for a time after the last record.
         starts = {place: "latest" if start == -1 else start for place, start in starts.items()}
-        asked: dict[Place, OffsetSpec] = {place: start for place, start in starts.items() if isinstance(start, str)}
+        asked: dict[TopicPartition, OffsetSpec] = {
+            place: start for place, start in starts.items() if isinstance(start, str)
+        }
         for place in starts:
             if place not in asked:
                 await self.cluster.check_partition(*place)
@@ -361,14 +366,14 @@ class Consumer(TrioClient, Generic[K, V]):
         offsets |= await self.offsets(asked)
         self._read_by_hand(Position(*place, offsets[place], ends.get(place)) for place in starts)
 
-    async def _default_starts(self, places: Iterable[Place]) -> Mapping[Place, Start]:
+    async def _default_starts(self, places: Iterable[TopicPartition]) -> Mapping[TopicPartition, Start]:
         if self._membership is not None:
             return {place: at.offset for place, at in (await self._membership.starts(places)).items()}
         if self._offset_reset == "none":
             raise ConfigurationError('with auto_offset_reset="none", give each partition a start: {("orders", 0): 42}')
         return dict.fromkeys(places, self._offset_reset)
 
-    async def assign_committed(self, places: Iterable[Place]) -> None:
+    async def assign_committed(self, places: Iterable[TopicPartition]) -> None:
         """Read these partitions from the group's committed offsets, without being a member."""
         self._check_by_hand("assign_committed")
         starts = await self._group().starts(places)
@@ -387,7 +392,7 @@ class Consumer(TrioClient, Generic[K, V]):
             raise ConfigurationError(f"{what}() cannot be used with topics: the group assigns the partitions")
 
     @property
-    def assignment(self) -> set[Place]:
+    def assignment(self) -> set[TopicPartition]:
         """The partitions that are read."""
         return self._fetching.assigned
 
@@ -415,7 +420,7 @@ class Consumer(TrioClient, Generic[K, V]):
         else:
             self._seek((topic, partition), offset)
 
-    def pause(self, *places: Place | Iterable[Place]) -> None:
+    def pause(self, *places: TopicPartition | Iterable[TopicPartition]) -> None:
         """Stop returning records of these partitions until `resume`."""
         chosen = _flat(places)
         for place in sorted(chosen - self.assignment):
@@ -426,26 +431,26 @@ class Consumer(TrioClient, Generic[K, V]):
         self._reading.changed()
         self._fetch_task.wake()
 
-    def resume(self, *places: Place | Iterable[Place]) -> None:
+    def resume(self, *places: TopicPartition | Iterable[TopicPartition]) -> None:
         """Return records of these partitions again."""
         self._fetching.pause(_flat(places) - self._reading.leaving, paused=False)
         self._something_arrived()
         self._fetch_task.wake()
 
-    async def offsets(self, points: Mapping[Place, OffsetSpec]) -> dict[Place, int]:
+    async def offsets(self, points: Mapping[TopicPartition, OffsetSpec]) -> dict[TopicPartition, int]:
         """Find the offset of "earliest", "latest", "max_timestamp" or a time in ms in each partition.
 
         The offset is -1 if no record is that late, and `assign` then starts at the end. Raises ClientError if a
         partition fails.
         """
-        offsets: dict[Place, int] = {}
+        offsets: dict[TopicPartition, int] = {}
         for place, found in (await list_offsets(self.cluster, points, read_committed=self._read_committed)).items():
             if isinstance(found, ClientError):
                 raise found
             offsets[place] = found.offset
         return offsets
 
-    async def lag(self) -> dict[Place, int]:
+    async def lag(self) -> dict[TopicPartition, int]:
         """The number of offsets between this consumer's position and the end of each assigned partition."""
         read = self._fetching.offsets
         ends = await self.offsets(dict.fromkeys(read, "latest"))
@@ -644,7 +649,7 @@ class Consumer(TrioClient, Generic[K, V]):
 
     # -- Commits ----------------------------------------------------------------------------------------------------
 
-    async def commit(self, offsets: Mapping[Place, int | OffsetAndMetadata] | None = None) -> None:
+    async def commit(self, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None = None) -> None:
         """Commit these offsets, by default those of all records that you have read, including the current one.
 
         That default stops at the first record that another task or thread has not finished. During `run`, so do
@@ -654,7 +659,7 @@ class Consumer(TrioClient, Generic[K, V]):
         """
         await self._commit(offsets, self._caller().site())
 
-    async def _commit(self, offsets: Mapping[Place, int | OffsetAndMetadata] | None, site: CallSite) -> None:
+    async def _commit(self, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None, site: CallSite) -> None:
         vouches = offsets is None and not self._is_cut_short(site)
         covered = self._reading.hands.vouched_for(self._caller())
         for hand in covered:
@@ -695,7 +700,7 @@ class Consumer(TrioClient, Generic[K, V]):
         hand = self._reading.hands.by_caller.get(caller.key)
         return hand is not None and hand.has_failed_before(site)
 
-    def with_epochs(self, offsets: Mapping[Place, int]) -> dict[Place, OffsetAndMetadata]:
+    def with_epochs(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, OffsetAndMetadata]:
         """Add leader epochs to offsets up to which this consumer has read.
 
         A consumer that resumes from them can then detect log truncation (KIP-320). In a group, the metadata records
@@ -717,11 +722,11 @@ class Consumer(TrioClient, Generic[K, V]):
                 self._seek(place, offset, epoch)
         self._reading.settle()
 
-    async def committed(self, places: Iterable[Place]) -> dict[Place, OffsetAndMetadata]:
+    async def committed(self, places: Iterable[TopicPartition]) -> dict[TopicPartition, OffsetAndMetadata]:
         """The group's committed offsets of these partitions. Partitions without one are left out."""
         return await self._group().committed(places)
 
-    def consumed_in_transaction(self) -> dict[Place, int]:
+    def consumed_in_transaction(self) -> dict[TopicPartition, int]:
         """The offsets to commit in the transaction that writes the results of the records read since the last commit.
 
         Raises CommitFailed if the consumer lost one of their partitions meanwhile, even if it has the partition again.
@@ -752,7 +757,7 @@ class Consumer(TrioClient, Generic[K, V]):
         """The group and this consumer's identity in it, which a transaction needs to commit offsets (KIP-447)."""
         return self._group().identity
 
-    def consumed(self, *, with_record_in_hand: bool = True) -> dict[Place, int]:
+    def consumed(self, *, with_record_in_hand: bool = True) -> dict[TopicPartition, int]:
         """The offset of the first unfinished record in each partition. `with_record_in_hand` counts the caller's
         current records as finished.
         """
@@ -814,7 +819,7 @@ class Consumer(TrioClient, Generic[K, V]):
         offset, start, high, stable = (None if at < 0 else at for at in (position.offset, *position.log_offsets))
         return PartitionStatistics(offset, start, high, stable, self._lag_of(position), position.paused)
 
-    def _lags_and_positions(self) -> dict[Place, tuple[int | None, int | None]]:
+    def _lags_and_positions(self) -> dict[TopicPartition, tuple[int | None, int | None]]:
         """A cheap part of `statistics`."""
         return {it.place: (self._lag_of(it), None if it.offset < 0 else it.offset) for it in self._fetching.positions}
 
@@ -830,7 +835,7 @@ class Consumer(TrioClient, Generic[K, V]):
             raise ConfigurationError("this consumer has no group to commit to: give it one")
         return self._membership
 
-    def _seek(self, place: Place, offset: int, epoch: int = -1) -> Position:
+    def _seek(self, place: TopicPartition, offset: int, epoch: int = -1) -> Position:
         """The user's choice replaces the caller's own records, and those of loops that have ended."""
         hands = self._reading.hands
         failed = [hand for hand in hands.by_caller.values() if hand.end() is End.FAILED]
@@ -886,5 +891,5 @@ class Consumer(TrioClient, Generic[K, V]):
         self._reading.something_arrived()
 
 
-def _flat(groups: Iterable[Place | Iterable[Place]]) -> set[Place]:
+def _flat(groups: Iterable[TopicPartition | Iterable[TopicPartition]]) -> set[TopicPartition]:
     return {place for group in groups for place in nouns.places(group, "places")}

@@ -32,7 +32,8 @@ from barnabas.client.consumer.hands import Hand, Hands
 from barnabas.client.deserializer import Deserializer, Interruptible, UndecodableRecord
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.groups.uncommitted_partitions import HandedOut
-from barnabas.client.positions import UNKNOWN, ConsumerRecord, Cursor, K, Place, Position, V
+from barnabas.client.positions import UNKNOWN, ConsumerRecord, Cursor, K, Position, V
+from barnabas.protocol.types import TopicPartition
 
 YIELD_AFTER: Final = 0.02
 """Seconds after which a loop whose body never awaits lets the consumer's tasks run."""
@@ -108,8 +109,8 @@ class BatchInHand(Generic[K, V]):
         self._fetch_more: Final = fetch_more
         self._current: _Rest | None = None
         self._paused: list[_Rest] = []
-        self._leaving: frozenset[Place] = frozenset()
-        self._dropped: frozenset[Place] = frozenset()
+        self._leaving: frozenset[TopicPartition] = frozenset()
+        self._dropped: frozenset[TopicPartition] = frozenset()
         """Partitions of topics that the user has dropped. They are given up later."""
         self._change: trio.Event | None = None
         self.failure: ClientError | None = None
@@ -448,7 +449,7 @@ class BatchInHand(Generic[K, V]):
         self.batch = _NO_BATCH
         self.something_arrived()
 
-    def seek(self, place: Place, offset: int, epoch: int = -1) -> Position:
+    def seek(self, place: TopicPartition, offset: int, epoch: int = -1) -> Position:
         """Read this partition from there."""
         position = self._fetching.seek(place, offset, epoch)
         if self.hands.schedule is not None:
@@ -457,19 +458,19 @@ class BatchInHand(Generic[K, V]):
         self._fetch_more()
         return position
 
-    def hold_back(self, places: Collection[Place]) -> None:
+    def hold_back(self, places: Collection[TopicPartition]) -> None:
         """Return no records of these partitions for now. This is apart from the user's `pause`."""
         for position in self._fetching.positions:
             position.is_held_back = position.place in places
         self.changed()
         self._fetch_more()
 
-    def read_again(self, place: Place, start: int) -> None:
+    def read_again(self, place: TopicPartition, start: int) -> None:
         """Go back to this offset, unless the consumer is before it."""
         if (offset := self._fetching.position(*place)) is not None and offset != UNKNOWN and start <= offset:
             self.seek(place, start)
 
-    def put_back_unseen(self, place: Place) -> None:
+    def put_back_unseen(self, place: TopicPartition) -> None:
         """Undo what `run` has read ahead, because the program is about to steer this partition."""
         if self.hands.schedule is not None and (start := self.hands.schedule.first_unseen(place)) is not None:
             self.read_again(place, start)
@@ -482,22 +483,22 @@ class BatchInHand(Generic[K, V]):
     # -- its membership (`Reader`) -------------------------------------------------------------------------------
 
     @property
-    def leaving(self) -> frozenset[Place]:
+    def leaving(self) -> frozenset[TopicPartition]:
         """The partitions that are being given up, or will be."""
         return self._leaving | self._dropped
 
-    def stop(self, places: frozenset[Place]) -> None:
+    def stop(self, places: frozenset[TopicPartition]) -> None:
         """See `Reader`."""
         self._dropped |= places
         self._halt(places)
 
-    def _halt(self, places: frozenset[Place]) -> None:
+    def _halt(self, places: frozenset[TopicPartition]) -> None:
         self._fetching.pause(places, paused=True)
         if self.hands.schedule is not None:
             self.hands.schedule.halt(places)
         self.changed()
 
-    async def rest(self, places: frozenset[Place], patience: float) -> None:
+    async def rest(self, places: frozenset[TopicPartition], patience: float) -> None:
         """See `Reader`."""
         self._leaving = places
         self._halt(places)
@@ -509,7 +510,7 @@ class BatchInHand(Generic[K, V]):
                     self.take_back()
         self.handed_out.gone(places)
 
-    def consumed(self, caller: Caller | None = None) -> dict[Place, int]:
+    def consumed(self, caller: Caller | None = None) -> dict[TopicPartition, int]:
         """See `Reader`. With a caller, the records that it vouches for count as finished."""
         offsets = self._fetching.offsets
         begun = [rest for rest in (self._current, *self._paused) if rest and self._fetching.reads(rest.position)]

@@ -39,7 +39,7 @@ SESSION_ERRORS: Final = frozenset(
 partitions.
 """
 
-PartitionKey = tuple[str, bytes, int]
+SessionPartitionKey = tuple[str, bytes, int]
 """The topic, its id (ZERO_UUID if unknown) and the partition. A recreated topic counts as a different topic."""
 
 
@@ -55,8 +55,8 @@ class FetchPlan(msgspec.Struct, frozen=True):
 
     session_id: int
     session_epoch: int
-    named: Mapping[PartitionKey, Wanted]
-    forgotten: tuple[PartitionKey, ...] = ()
+    named: Mapping[SessionPartitionKey, Wanted]
+    forgotten: tuple[SessionPartitionKey, ...] = ()
 
     @property
     def full(self) -> bool:
@@ -73,12 +73,12 @@ class FetchSession:
         self._id = _NO_SESSION
         self._epoch = _BEGIN
         self._by_id = False
-        self._known: dict[PartitionKey, Wanted] = {}
+        self._known: dict[SessionPartitionKey, Wanted] = {}
 
     def __str__(self) -> str:
         return f"session {self._id}, epoch {self._epoch}, {len(self._known)} partitions"
 
-    def plan(self, wanted: Mapping[PartitionKey, Wanted], *, by_id: bool) -> FetchPlan:
+    def plan(self, wanted: Mapping[SessionPartitionKey, Wanted], *, by_id: bool) -> FetchPlan:
         """The fetch of exactly these partitions. `by_id`: whether topics have ids on the wire. This never changes
         within a session.
         """

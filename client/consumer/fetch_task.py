@@ -12,8 +12,8 @@ import msgspec
 import trio
 
 from barnabas.client.cluster import LAST_VERSION_WITH_NAMES, Cluster
-from barnabas.client.consumer.fetch_session import SESSION_ERRORS, FetchPlan, FetchSession, PartitionKey, Wanted
-from barnabas.client.consumer.fetcher import Fetching, OffsetReset, Place, Position
+from barnabas.client.consumer.fetch_session import SESSION_ERRORS, FetchPlan, FetchSession, SessionPartitionKey, Wanted
+from barnabas.client.consumer.fetcher import Fetching, OffsetReset, Position
 from barnabas.client.consumer.leader_epochs import LastRead, ask_where_epochs_end
 from barnabas.client.errors import ClientError
 from barnabas.client.metadata import Node, nodes_of
@@ -23,7 +23,7 @@ from barnabas.client.positions import UNKNOWN, EpochEnd
 from barnabas.client.retries import next_round
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
-from barnabas.protocol.types import ZERO_UUID
+from barnabas.protocol.types import ZERO_UUID, TopicPartition
 
 _log: Final = logging.getLogger("barnabas.client")
 _OFFSETS_PATIENCE: Final = 5.0
@@ -58,7 +58,7 @@ class FetchTask:
         self._work = trio.Event()
         self.wait_at_rest = 0.0
         """If set, a broker may keep a fetch for this many seconds while no other partition is likely to join it."""
-        self.on_reset: Callable[[Place, int, int], None] | None = None
+        self.on_reset: Callable[[TopicPartition, int, int], None] | None = None
         self._empty: Final[dict[int, tuple[set[Position], int]]] = {}
         """By node: the partitions of its last fetch, and how often in a row they had no records."""
         self._resting: Final[dict[int, ClientConnection]] = {}
@@ -121,7 +121,7 @@ class FetchTask:
 
     async def _ask(
         self, node: Node, session: FetchSession, positions: list[Position], is_poll: bool
-    ) -> tuple[dict[Place, FetchResponse.PartitionData], FetchResponse]:
+    ) -> tuple[dict[TopicPartition, FetchResponse.PartitionData], FetchResponse]:
         """The broker's answer for each partition. Asks again if only the session was refused."""
         wanted = self._wanted(positions)
         by_id = all(topic_id != ZERO_UUID for _, topic_id, _ in wanted)
@@ -171,7 +171,7 @@ class FetchTask:
             self._empty[node.id] = set(positions), 0 if has_records else count + 1
         return response
 
-    def _wanted(self, positions: Iterable[Position]) -> dict[PartitionKey, Wanted]:
+    def _wanted(self, positions: Iterable[Position]) -> dict[SessionPartitionKey, Wanted]:
         view = self._cluster.view
         return {
             (p.topic, view.topic_id(p.topic), p.partition): Wanted(
@@ -225,8 +225,8 @@ class FetchTask:
             connection.retire()
 
     def _learn_leaders(
-        self, answers: Mapping[Place, FetchResponse.PartitionData], response: FetchResponse
-    ) -> set[Place]:
+        self, answers: Mapping[TopicPartition, FetchResponse.PartitionData], response: FetchResponse
+    ) -> set[TopicPartition]:
         """The partitions for which the broker names another leader, or itself in a later epoch (KIP-951)."""
         nodes = nodes_of(response.node_endpoints)
         learn = self._cluster.view.learn_leader
@@ -253,7 +253,7 @@ class FetchTask:
 
     async def _reset(self, positions: list[Position]) -> None:
         reset_to = self._config.reset_to
-        wanted: dict[Place, OffsetSpec] = {}
+        wanted: dict[TopicPartition, OffsetSpec] = {}
         for position in positions:
             point = position.reset_to or reset_to
             assert point != "none"
@@ -278,7 +278,7 @@ class FetchTask:
         self._progress()
 
     async def _which_are_in_log(
-        self, positions: Iterable[Position], found: Mapping[Place, ListedOffset | ClientError]
+        self, positions: Iterable[Position], found: Mapping[TopicPartition, ListedOffset | ClientError]
     ) -> list[Position]:
         """The positions whose offset is in the leader's log, although a broker reported it out of range.
 
@@ -324,8 +324,8 @@ class FetchTask:
 
 
 def _answers(
-    plan: FetchPlan, wanted: Mapping[PartitionKey, Wanted], response: FetchResponse
-) -> dict[Place, FetchResponse.PartitionData]:
+    plan: FetchPlan, wanted: Mapping[SessionPartitionKey, Wanted], response: FetchResponse
+) -> dict[TopicPartition, FetchResponse.PartitionData]:
     """The answers by partition. In an incremental answer, missing partitions have no news."""
     new = FetchResponse.PartitionData
     if response.error_code != ErrorCode.NONE:

@@ -37,7 +37,6 @@ from barnabas.client.errors import BrokerError, ClientError, LogTruncated, Refus
 from barnabas.client.metadata import ClusterView, Node
 from barnabas.client.positions import UNKNOWN, EpochEnd
 from barnabas.client.positions import ConsumerRecord as ConsumerRecord
-from barnabas.client.positions import Place as Place
 from barnabas.client.positions import Position as Position
 from barnabas.client.retries import retry_pause
 from barnabas.protocol.errors import ErrorCode
@@ -45,6 +44,7 @@ from barnabas.protocol.messages.fetch import FetchResponse
 from barnabas.protocol.records.aborted_transactions import without_aborted as without_aborted
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, iter_batches
 from barnabas.protocol.types import ZERO_UUID
+from barnabas.protocol.types import TopicPartition as TopicPartition
 
 GONE_TOPIC_PATIENCE: Final = 30.0
 OffsetReset = Literal["earliest", "latest", "none"]
@@ -97,8 +97,8 @@ class Fetching:
         self._config: Final = config
         self._jitter: Final = jitter
         self.topic_patience = config.topic_patience
-        self._positions: dict[Place, Position] = {}
-        self.withheld: Final[set[Place]] = set()
+        self._positions: dict[TopicPartition, Position] = {}
+        self.withheld: Final[set[TopicPartition]] = set()
         """Partitions that are not fetched yet, whatever the user seeks or resumes."""
         self._busy_nodes: Final[set[int]] = set()
         self._fetched: Final = FetchedBatches(check_crcs=config.check_crcs)
@@ -107,7 +107,7 @@ class Fetching:
         """The number of records in the last batch that was returned."""
         self._failures: deque[ClientError] = deque()
         self.counts: Final = FetchCounts()
-        self._successes: Final = Counter[Place]()
+        self._successes: Final = Counter[TopicPartition]()
         self.waits_for_user = False
         """Whether the last `drain` has put work off until more of the fetched records are read."""
 
@@ -125,7 +125,7 @@ class Fetching:
             self.remove({position.place})
             self._positions[position.place] = position
 
-    def seek(self, place: Place, offset: int, epoch: int = -1) -> Position:
+    def seek(self, place: TopicPartition, offset: int, epoch: int = -1) -> Position:
         """Read an assigned partition from there. Whether it is paused, and where it ends, stays the same. `epoch`: the
         leader epoch of the previous record, if known.
         """
@@ -136,11 +136,11 @@ class Fetching:
         self.add([position])
         return position
 
-    def refuse(self, place: Place, error: ClientError) -> None:
+    def refuse(self, place: TopicPartition, error: ClientError) -> None:
         """Stop reading this partition for this reason, until the user seeks or it is assigned again."""
         self._fail(self._positions[place], error)
 
-    def remove(self, places: Iterable[Place]) -> None:
+    def remove(self, places: Iterable[TopicPartition]) -> None:
         """Stop reading these partitions, and drop their fetched records."""
         for place in places:
             position = self._positions.pop(place, None)
@@ -152,19 +152,19 @@ class Fetching:
         found = self._positions.get((topic, partition))
         return None if found is None else found.offset
 
-    def pause(self, places: Iterable[Place], *, paused: bool) -> None:
+    def pause(self, places: Iterable[TopicPartition], *, paused: bool) -> None:
         """Stop returning and fetching records of these partitions, or start again."""
         for place in places:
             if (position := self._positions.get(place)) is not None:
                 position.paused = paused
 
     @property
-    def paused(self) -> set[Place]:
+    def paused(self) -> set[TopicPartition]:
         """The paused partitions."""
         return {place for place, position in self._positions.items() if position.paused}
 
     @property
-    def assigned(self) -> set[Place]:
+    def assigned(self) -> set[TopicPartition]:
         """The partitions that are read."""
         return set(self._positions)
 
@@ -174,18 +174,18 @@ class Fetching:
         return self._positions.values()
 
     @property
-    def offsets(self) -> dict[Place, int]:
+    def offsets(self) -> dict[TopicPartition, int]:
         """The offset of the next record of each assigned partition, if it is known."""
         return {place: position.offset for place, position in self._positions.items() if position.offset != UNKNOWN}
 
     @property
-    def starts(self) -> dict[Place, tuple[int, int]]:
+    def starts(self) -> dict[TopicPartition, tuple[int, int]]:
         """The place where reading began in each assigned partition, if it is known: the offset, and the leader epoch of
         the previous record.
         """
         return {place: position.start for place, position in self._positions.items() if position.start[0] != UNKNOWN}
 
-    def epoch(self, place: Place) -> int:
+    def epoch(self, place: TopicPartition) -> int:
         """The leader epoch of the records before the position, or -1 if it is unknown."""
         position = self._positions.get(place)
         return -1 if position is None else position.cursor.epoch
@@ -206,7 +206,7 @@ class Fetching:
         return self._fetched.size
 
     @property
-    def progress(self) -> dict[Place, int]:
+    def progress(self) -> dict[TopicPartition, int]:
         """The successful fetches of each partition for which one is due, or that has failed. Any thread may ask."""
         return {
             place: self._successes[place]
@@ -356,10 +356,10 @@ class Fetching:
         self,
         node: Node,
         wanted: Iterable[Position],
-        answers: Mapping[Place, FetchResponse.PartitionData],
+        answers: Mapping[TopicPartition, FetchResponse.PartitionData],
         now: float,
         *,
-        redirected: Collection[Place] = (),
+        redirected: Collection[TopicPartition] = (),
     ) -> list[Position]:
         """A fetch was answered. Returns the partitions whose leader must be forgotten.
 

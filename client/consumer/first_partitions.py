@@ -16,8 +16,9 @@ from typing import Final
 
 from barnabas.client.groups.committed import count_in, metadata_for
 from barnabas.client.metadata import ClusterView
-from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.positions import OffsetAndMetadata
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 
 class FirstPartitions:
@@ -38,19 +39,21 @@ class FirstPartitions:
         }
         self._counts, self._wants = counts, wants
 
-    def learn(self, committed: Mapping[Place, OffsetAndMetadata]) -> None:
+    def learn(self, committed: Mapping[TopicPartition, OffsetAndMetadata]) -> None:
         """Take over the counts in the group's commits."""
         for (topic, _), at in committed.items():
             if (count := count_in(at.metadata)) is not None:
                 known = self._known(topic)
                 self._counts[topic] = count if known is None else min(known, count)
 
-    def is_added(self, place: Place) -> bool:
+    def is_added(self, place: TopicPartition) -> bool:
         """Whether this partition is younger than the group's start in its topic."""
         count = self._settle(place[0])
         return count is not None and place[1] >= count
 
-    def recorded_in(self, offsets: Mapping[Place, OffsetAndMetadata]) -> dict[Place, OffsetAndMetadata]:
+    def recorded_in(
+        self, offsets: Mapping[TopicPartition, OffsetAndMetadata]
+    ) -> dict[TopicPartition, OffsetAndMetadata]:
         """These offsets, with the count in each that has no metadata."""
         recorded = dict(offsets)
         for place, at in offsets.items():

@@ -11,14 +11,14 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.fetcher import OffsetReset
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.groups.assignor import Assignor
-from barnabas.client.groups.assignors import ASSIGNORS, COOPERATIVE, Place
+from barnabas.client.groups.assignors import ASSIGNORS, COOPERATIVE
 from barnabas.client.groups.classic_member import ClassicConfig, ClassicMember
 from barnabas.client.groups.consumer_member import ConsumerGroupConfig, ConsumerMember
 from barnabas.client.groups.member import Member
-from barnabas.protocol.types import uuid_text
+from barnabas.protocol.types import TopicPartition, uuid_text
 
 GroupProtocol = Literal["classic", "consumer"]
-RebalanceCallback = Callable[[frozenset[Place]], object]
+RebalanceCallback = Callable[[frozenset[TopicPartition]], object]
 """A plain or an async function."""
 
 

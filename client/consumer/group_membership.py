@@ -46,7 +46,6 @@ from barnabas.client.errors import (
     may_pass,
 )
 from barnabas.client.groups.assignor_runner import AssignorRunner
-from barnabas.client.groups.assignors import Place
 from barnabas.client.groups.classic_member import ClassicMember
 from barnabas.client.groups.committed import (
     NOBODY,
@@ -63,6 +62,7 @@ from barnabas.client.positions import UNKNOWN
 from barnabas.client.retries import next_round, retry_pause
 from barnabas.client.service_topics import is_open_to_patterns
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 _log: Final = logging.getLogger("barnabas.client")
 _CLOSE_SECONDS: Final = 5.0
@@ -84,7 +84,7 @@ _EPOCH_MOVED: Final = frozenset({ErrorCode.STALE_MEMBER_EPOCH})
 """The member is in the group, but has a newer epoch by now, which a heartbeat brings."""
 
 
-def _no_start(place: Place) -> BrokerError:
+def _no_start(place: TopicPartition) -> BrokerError:
     text = "The group has no committed offset there; auto_offset_reset says where to begin then."
     return BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, f"{place[0]}-{place[1]}", text)
 
@@ -96,18 +96,18 @@ def _filter(pattern: re.Pattern[str]) -> TopicFilter:
 class Reader(Protocol):
     """The part of the consumer that its membership uses."""
 
-    async def rest(self, places: frozenset[Place], patience: float) -> None:
+    async def rest(self, places: frozenset[TopicPartition], patience: float) -> None:
         """Return no more records of these partitions.
 
         The call returns when the user has no record of them in hand, or after `patience` seconds.
         """
         ...
 
-    def stop(self, places: frozenset[Place]) -> None:
+    def stop(self, places: frozenset[TopicPartition]) -> None:
         """Return no more records of these partitions, from this moment until they are given up."""
         ...
 
-    def consumed(self) -> dict[Place, int]:
+    def consumed(self) -> dict[TopicPartition, int]:
         """The offset of the next record of each partition. Everything from there on will be read again."""
         ...
 
@@ -148,7 +148,7 @@ class Membership:
         self._for_outputs = cluster.request_timeout
         self._committing: Final = trio.Lock()
         self._losses_at_commit = 0
-        self.held_back: dict[Place, int] = {}
+        self.held_back: dict[TopicPartition, int] = {}
         """What the user's last commit would have covered, but for the records of other tasks."""
         self._losses = 0
         """How often partitions were lost. Others may have committed since, so earlier offsets must not be committed any
@@ -239,7 +239,7 @@ class Membership:
                 self._uncounted = None
                 self.first_partitions.subscribed(topics if callable(topics) else topics.__contains__)
 
-    def _unwanted(self, places: Iterable[Place]) -> frozenset[Place]:
+    def _unwanted(self, places: Iterable[TopicPartition]) -> frozenset[TopicPartition]:
         return frozenset(place for place in places if self._session is None or not self._session.wants(place[0]))
 
     def enforce_rebalance(self, reason: str) -> None:
@@ -321,7 +321,7 @@ class Membership:
 
     # Requests of the session
 
-    async def take(self, places: frozenset[Place]) -> frozenset[Place]:
+    async def take(self, places: frozenset[TopicPartition]) -> frozenset[TopicPartition]:
         """See `GroupHost`."""
         if self._committing.locked() and self._losses_at_commit != self._losses:
             # A commit from before the loss can still succeed, if the group has kept its generation.
@@ -352,11 +352,13 @@ class Membership:
         self._reader.fetch_more()
         return places
 
-    async def _committed_while_member(self, places: frozenset[Place]) -> dict[Place, OffsetAndMetadata] | None:
+    async def _committed_while_member(
+        self, places: frozenset[TopicPartition]
+    ) -> dict[TopicPartition, OffsetAndMetadata] | None:
         """Like `_look_up`, but waits as long as brokers need. None if this consumer has left the group by then."""
         attempts = 0
         while True:
-            committed: dict[Place, OffsetAndMetadata] | None = None
+            committed: dict[TopicPartition, OffsetAndMetadata] | None = None
             try:
                 committed = await self._look_up(places)
             except TimedOut as error:
@@ -372,7 +374,7 @@ class Membership:
             await trio.sleep(retry_pause(attempts, self._cluster.rng.random()))
             attempts += 1
 
-    async def _look_up(self, places: frozenset[Place]) -> dict[Place, OffsetAndMetadata]:
+    async def _look_up(self, places: frozenset[TopicPartition]) -> dict[TopicPartition, OffsetAndMetadata]:
         """The committed offsets of these partitions. Afterwards `_first_point` knows where the others begin."""
         group = self._config.group
         await self._count_partitions()
@@ -385,17 +387,17 @@ class Membership:
             self.first_partitions.learn(await fetch_committed(self._coordinator, group, None, require_stable=False))
         return committed
 
-    def _first_point(self, place: Place) -> Literal["earliest", "latest"]:
+    def _first_point(self, place: TopicPartition) -> Literal["earliest", "latest"]:
         is_skipped = self._config.offset_reset == "latest" and not self.first_partitions.is_added(place)
         return "latest" if is_skipped else "earliest"
 
-    async def _begin_of(self, fresh: frozenset[Place]) -> dict[Place, OffsetAndMetadata]:
+    async def _begin_of(self, fresh: frozenset[TopicPartition]) -> dict[TopicPartition, OffsetAndMetadata]:
         """The place to begin without a committed offset. UNKNOWN if there is no leader to ask. Then it is looked up
         while the other partitions are read.
         """
         offsets = dict.fromkeys(sorted(fresh), OffsetAndMetadata(UNKNOWN))
         if self._config.offset_reset != "none" and fresh:
-            points: dict[Place, OffsetSpec] = {place: self._first_point(place) for place in offsets}
+            points: dict[TopicPartition, OffsetSpec] = {place: self._first_point(place) for place in offsets}
             found = await ask_for_offsets(
                 self._cluster, points, read_committed=self._config.read_committed, patience=_START_PATIENCE
             )
@@ -406,7 +408,7 @@ class Membership:
             }
         return offsets
 
-    async def starts(self, places: Iterable[Place]) -> dict[Place, OffsetAndMetadata]:
+    async def starts(self, places: Iterable[TopicPartition]) -> dict[TopicPartition, OffsetAndMetadata]:
         """The group's positions in these partitions. Partitions without one begin as configured."""
         wanted = frozenset(places)
         starts = await self._look_up(wanted)
@@ -414,7 +416,7 @@ class Membership:
         if fresh and self._config.offset_reset == "none":
             raise _no_start(min(fresh))
         if fresh:
-            points: dict[Place, OffsetSpec] = {place: self._first_point(place) for place in sorted(fresh)}
+            points: dict[TopicPartition, OffsetSpec] = {place: self._first_point(place) for place in sorted(fresh)}
             found = await list_offsets(self._cluster, points, read_committed=self._config.read_committed)
             for place, offset in found.items():
                 if not isinstance(offset, ListedOffset):
@@ -422,7 +424,7 @@ class Membership:
                 starts[place] = OffsetAndMetadata(offset.offset, leader_epoch=offset.leader_epoch)
         return starts
 
-    async def give_up(self, places: frozenset[Place], *, lost: bool) -> None:
+    async def give_up(self, places: frozenset[TopicPartition], *, lost: bool) -> None:
         """See `GroupHost`. Partitions are also lost if the membership ends while the user has a record of them."""
         config = self._config
         if not lost:
@@ -441,7 +443,7 @@ class Membership:
         self._fetching.remove(places)
         self._reader.fetch_more()
 
-    async def _call(self, callback: RebalanceCallback | None, places: frozenset[Place]) -> None:
+    async def _call(self, callback: RebalanceCallback | None, places: frozenset[TopicPartition]) -> None:
         if callback is not None and places:
             self.running_callback = object()
             try:
@@ -461,7 +463,7 @@ class Membership:
 
     # Committing
 
-    async def commit(self, offsets: Mapping[Place, OffsetAndMetadata]) -> None:
+    async def commit(self, offsets: Mapping[TopicPartition, OffsetAndMetadata]) -> None:
         """Commit these offsets. Raises the BrokerError of the first refused partition, CommitFailed, or TimedOut."""
         if not offsets:
             return
@@ -473,7 +475,7 @@ class Membership:
             raise
         self.counts.commits += 1
 
-    async def _commit(self, offsets: Mapping[Place, OffsetAndMetadata]) -> None:
+    async def _commit(self, offsets: Mapping[TopicPartition, OffsetAndMetadata]) -> None:
         losses = self._losses
         async with self._committing:
             await self.outputs.delivered(self._for_outputs)
@@ -502,7 +504,7 @@ class Membership:
             self._session.member.fenced(error, trio.current_time())
             self._session.changed()
 
-    async def committed(self, places: Iterable[Place]) -> dict[Place, OffsetAndMetadata]:
+    async def committed(self, places: Iterable[TopicPartition]) -> dict[TopicPartition, OffsetAndMetadata]:
         """The group's committed offsets of these partitions."""
         group, generation = self._config.group, self._generation()
         return without_counts(await fetch_committed(self._coordinator, group, frozenset(places), generation=generation))
@@ -512,7 +514,7 @@ class Membership:
             await trio.sleep(self._config.auto_commit_interval)
             await self._commit_quietly(self._reader.consumed())
 
-    async def _commit_quietly(self, offsets: Mapping[Place, int]) -> None:
+    async def _commit_quietly(self, offsets: Mapping[TopicPartition, int]) -> None:
         """An automatic commit. If it fails, records may be read again, and the next commit may succeed.
 
         Every position is committed, even without new records. Otherwise it could be lost at the next start, or when the

@@ -20,7 +20,7 @@ from typing import Any, Final
 from barnabas.client.callers.caller import Caller
 from barnabas.client.callers.frames import CallSite, End, Loop
 from barnabas.client.consumer.schedule import Job, Schedule
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 
 NOWHERE: Final = CallSite()
 current_job: Final[ContextVar[Job | None]] = ContextVar("current_job", default=None)
@@ -34,9 +34,9 @@ class Hand:
         self.caller: Final = caller
         self.loop = loop
         self.site = site
-        self.firsts: Final[dict[Place, int]] = {}
+        self.firsts: Final[dict[TopicPartition, int]] = {}
         """Where a list or columns begin."""
-        self.place: Place | None = None
+        self.place: TopicPartition | None = None
         self.offset = 0
         """Of a single record. This is all that changes from one record to the next."""
         self.batch: Iterator[Any] | None = None
@@ -50,7 +50,7 @@ class Hand:
         self.is_committed = False
         self._timeouts: Final = caller.timeouts()
 
-    def starts(self) -> dict[Place, int]:
+    def starts(self) -> dict[TopicPartition, int]:
         return self.firsts if self.place is None else {self.place: self.offset}
 
     def moves_to(self, frame: FrameType) -> bool:
@@ -111,7 +111,7 @@ class Hands:
         """It has the records of `run`."""
         self.has_doubted = False
         """Whether a read has brought records back that may have been finished."""
-        self._failed: list[tuple[Place, int]] = []
+        self._failed: list[tuple[TopicPartition, int]] = []
 
     def ask(self, caller: Caller, loop: Loop | None, site: CallSite) -> Hand:
         """This caller asks for more. Returns its new hand, which counts from `hold` on."""
@@ -140,7 +140,7 @@ class Hands:
             self._failed += hand.starts().items()
         self.release(hand)
 
-    def sweep(self) -> list[tuple[Place, int]]:
+    def sweep(self) -> list[tuple[TopicPartition, int]]:
         """Let go of the hands whose loop or caller has ended. Returns the offsets from which to read again."""
         if self.by_caller:
             for hand in list(self.by_caller.values()):
@@ -172,7 +172,7 @@ class Hands:
                 has_doubts = True
         return has_doubts
 
-    def starts(self, but: Collection[Hand] = ()) -> Iterator[tuple[Place, int]]:
+    def starts(self, but: Collection[Hand] = ()) -> Iterator[tuple[TopicPartition, int]]:
         """The offsets that a commit must not pass."""
         yield from self._failed
         if self.schedule is not None:
@@ -181,20 +181,20 @@ class Hands:
             if hand not in but:
                 yield from hand.starts().items()
 
-    def is_working_on(self, places: Collection[Place]) -> bool:
+    def is_working_on(self, places: Collection[TopicPartition]) -> bool:
         busy = [place for hand in self.by_caller.values() if hand.end() is not End.FAILED for place in hand.starts()]
         if self.schedule is not None:
             busy += [job.place for job in self.schedule.running]
         return any(place in places for place in busy)
 
-    def forget(self, place: Place, hands: Collection[Hand]) -> None:
+    def forget(self, place: TopicPartition, hands: Collection[Hand]) -> None:
         """These hands' records of this partition hold nothing back any more."""
         for hand in hands:
             hand.firsts.pop(place, None)
             if hand.place == place or not hand.starts():
                 self.release(hand)
 
-    def keep_only(self, places: Collection[Place]) -> None:
+    def keep_only(self, places: Collection[TopicPartition]) -> None:
         """The consumer has lost all other partitions."""
         self._failed = [each for each in self._failed if each[0] in places]
         for place in {place for place, _ in self.starts() if place not in places}:

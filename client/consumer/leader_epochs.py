@@ -13,13 +13,14 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError, TimedOut, may_pass
 from barnabas.client.metadata import Node
 from barnabas.client.network.connection import ConnectionLost
-from barnabas.client.positions import EpochEnd, Place
+from barnabas.client.positions import EpochEnd
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.offset_for_leader_epoch import (
     OffsetForLeaderEpochRequest,
     OffsetForLeaderEpochResponse,
 )
+from barnabas.protocol.types import TopicPartition
 
 _FOR_CLIENTS: Final = 3
 """The first version that clients may use. Earlier ones were for brokers only."""
@@ -34,8 +35,8 @@ class LastRead(NamedTuple):
 
 
 async def ask_where_epochs_end(
-    cluster: Cluster, leader: Node, wanted: Mapping[Place, LastRead]
-) -> dict[Place, EpochEnd | ClientError]:
+    cluster: Cluster, leader: Node, wanted: Mapping[TopicPartition, LastRead]
+) -> dict[TopicPartition, EpochEnd | ClientError]:
     """For each partition, the end of the epoch that was read. -1 if the leader cannot tell, as before Kafka 2.3."""
     new = OffsetForLeaderEpochRequest
     topics: dict[str, OffsetForLeaderEpochRequest.OffsetForLeaderTopic] = {}
@@ -56,7 +57,7 @@ async def ask_where_epochs_end(
     except ClientError as error:
         return dict.fromkeys(wanted, error)
     missing = BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, str(leader), "It did not answer for the partition.")
-    found: dict[Place, EpochEnd | ClientError] = dict.fromkeys(wanted, missing)
+    found: dict[TopicPartition, EpochEnd | ClientError] = dict.fromkeys(wanted, missing)
     for each in response.topics:
         for p in each.partitions:
             code = ErrorCode.of(p.error_code)

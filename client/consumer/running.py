@@ -19,7 +19,8 @@ from barnabas.client.consumer.schedule import Job, Schedule
 from barnabas.client.dead_letters.policy import Attempts
 from barnabas.client.deserializer import UndecodableRecord
 from barnabas.client.errors import ClientError
-from barnabas.client.positions import ConsumerRecord, Place
+from barnabas.client.positions import ConsumerRecord
+from barnabas.protocol.types import TopicPartition
 
 Record = ConsumerRecord[Any, Any]
 Failed = tuple[Job, Exception]
@@ -45,9 +46,9 @@ class Running:
         self._traced: Final = traced
         self._failures: Final = failures
         self._schedule: Final = Schedule(concurrency, pauses_hold_handlers=not failures.has_retry)
-        self._attempts: Final[dict[tuple[Place, int], Attempts]] = {}
+        self._attempts: Final[dict[tuple[TopicPartition, int], Attempts]] = {}
         """Of the records that have failed. Their counts outlive a rebalance."""
-        self._held_back: set[Place] = set()
+        self._held_back: set[TopicPartition] = set()
         self._scope: Final = trio.CancelScope()
         self._error: BaseException | None = None
         self._read_error: ClientError | None = None
@@ -118,7 +119,7 @@ class Running:
             if not self._read(reading.next_record, reading.ask(self._caller, None, NOWHERE)):
                 return
 
-    def _hold_back(self, places: set[Place]) -> None:
+    def _hold_back(self, places: set[TopicPartition]) -> None:
         if places != self._held_back:
             self._held_back = places
             self._reading.hold_back(places)

@@ -24,7 +24,7 @@ from typing import Any, Final
 
 import msgspec
 
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 
 AHEAD: Final = 10
 """Records for each handler. They let other keys pass a busy one."""
@@ -36,7 +36,7 @@ MAX_BYTES: Final = 8 * 1024 * 1024
 class Job(msgspec.Struct, eq=False):
     """An unfinished record. `work` is the driver's."""
 
-    place: Place
+    place: TopicPartition
     offset: int
     key: bytes | None
     size: int
@@ -55,19 +55,19 @@ class Schedule:
         self._concurrency: Final = concurrency
         self._pauses_hold_handlers: Final = pauses_hold_handlers
         self._unfinished: Final[dict[int, Job]] = {}
-        self._counts: Final = Counter[Place]()
+        self._counts: Final = Counter[TopicPartition]()
         """Of the unfinished records."""
         self._running: Final[dict[int, Job]] = {}
         self._ready: Final[list[tuple[int, Job]]] = []
         self._waiting: list[tuple[float, int, Job]] = []
         """A heap, by the time of the next attempt."""
-        self._failed: Final[dict[Place, set[int]]] = {}
+        self._failed: Final[dict[TopicPartition, set[int]]] = {}
         """The unfinished jobs that have had a pause without their handler."""
         self._lanes: Final[dict[object, deque[Job]]] = {}
         """The jobs behind each that is ready, running or waiting."""
-        self._furthest: Final[dict[Place, int]] = {}
+        self._furthest: Final[dict[TopicPartition, int]] = {}
         """The highest number of a job that has begun."""
-        self._asked: Final[dict[Place, int]] = {}
+        self._asked: Final[dict[TopicPartition, int]] = {}
         """The offsets that the program wanted to commit, and that an unfinished record has held back."""
         self._count = self._size = 0
         self.is_draining = False
@@ -81,7 +81,7 @@ class Schedule:
         return count < self._concurrency or (count < AHEAD * self._concurrency and self._size < MAX_BYTES)
 
     @property
-    def held_back(self) -> set[Place]:
+    def held_back(self) -> set[TopicPartition]:
         """The partitions of which no more records may be read for now."""
         most = 1 if self._size >= MAX_BYTES or self._concurrency == 1 else max(BEHIND_FAILURE, self._concurrency)
         return {place for place in self._failed if self._counts[place] >= most}
@@ -176,13 +176,13 @@ class Schedule:
         """Whether a later record of its partition has begun."""
         return job.number < self._furthest.get(job.place, 0)
 
-    def halt(self, places: Collection[Place]) -> None:
+    def halt(self, places: Collection[TopicPartition]) -> None:
         """These partitions are about to go: start no more of their records."""
         for job in self._unfinished.values():
             job.is_wanted &= job.place not in places
         self._end_unwanted_pauses()
 
-    def forget(self, place: Place, start: int = 0) -> None:
+    def forget(self, place: TopicPartition, start: int = 0) -> None:
         """The records from this offset on will be read again, here or by another member."""
         if self._asked.get(place, start) > start:
             del self._asked[place]
@@ -191,27 +191,27 @@ class Schedule:
             self._remove(job)
         self._end_unwanted_pauses()
 
-    def starts(self) -> dict[Place, int]:
+    def starts(self) -> dict[TopicPartition, int]:
         """The first unfinished offset of each partition that has one."""
-        found: dict[Place, int] = {}
+        found: dict[TopicPartition, int] = {}
         for job in self._unfinished.values():
             if not job.is_committed:
                 found[job.place] = min(job.offset, found.get(job.place, job.offset))
         return found
 
-    def first_unseen(self, place: Place) -> int | None:
+    def first_unseen(self, place: TopicPartition) -> int | None:
         """The first offset that was read ahead of all records that have begun."""
         furthest = self._furthest.get(place, 0)
         return next((it.offset for it in self._unfinished.values() if it.place == place and it.number > furthest), None)
 
-    def vouch(self, job: Job | None, asked: Mapping[Place, int] | None) -> None:
+    def vouch(self, job: Job | None, asked: Mapping[TopicPartition, int] | None) -> None:
         """The handler of this job commits these offsets, or without any all that it has read."""
         if job is not None and self._running.get(job.number) is job:
             job.is_committed |= asked is None or asked.get(job.place, 0) > job.offset
 
-    def allowed(self, asked: Mapping[Place, int]) -> dict[Place, int]:
+    def allowed(self, asked: Mapping[TopicPartition, int]) -> dict[TopicPartition, int]:
         """What to commit for these offsets. One that must wait for an unfinished record joins a later commit."""
-        starts, found = self.starts(), dict[Place, int]()
+        starts, found = self.starts(), dict[TopicPartition, int]()
         for place, offset in asked.items():
             wanted = max(offset, self._asked.pop(place, offset))
             found[place] = min(wanted, starts.get(place, wanted))

@@ -10,7 +10,7 @@ from typing import Any, Final
 from barnabas.client.arguments import rules
 from barnabas.client.dead_letters.retry import ErrorTypes, Retry, next_pause
 from barnabas.client.errors import ConfigurationError
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 
 
 @dataclass(frozen=True)
@@ -72,11 +72,11 @@ class Attempts:
 
     def __init__(self, retry: Retry) -> None:
         self._retry: Final = retry
-        self._failures: Final[dict[Place, tuple[int, int]]] = {}
+        self._failures: Final[dict[TopicPartition, tuple[int, int]]] = {}
         """An offset, and how often it has failed."""
-        self._since: Final[dict[Place, float]] = {}
+        self._since: Final[dict[TopicPartition, float]] = {}
 
-    def failed(self, place: Place, offset: int, error: BaseException, now: float) -> float | None:
+    def failed(self, place: TopicPartition, offset: int, error: BaseException, now: float) -> float | None:
         """Count a failure. Returns the seconds until the next attempt, or None if there is no next attempt."""
         count = self.count(place, offset) + 1
         self._failures[place] = (offset, count)
@@ -84,15 +84,15 @@ class Attempts:
             self._since[place] = now
         return next_pause(self._retry, error, failures=count, elapsed=self.elapsed(place, now))
 
-    def count(self, place: Place, offset: int) -> int:
+    def count(self, place: TopicPartition, offset: int) -> int:
         """How often this record has failed."""
         failed_at, count = self._failures.get(place, (offset, 0))
         return count if failed_at == offset else 0
 
-    def elapsed(self, place: Place, now: float) -> float:
+    def elapsed(self, place: TopicPartition, now: float) -> float:
         """The seconds since the first failure of the partition's record."""
         return now - self._since[place]
 
-    def forget(self, place: Place) -> None:
+    def forget(self, place: TopicPartition) -> None:
         """The partition's record is in the dead-letter topic."""
         self._failures.pop(place, None)

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from barnabas.client.groups.assignors import Place
+from barnabas.protocol.types import TopicPartition
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,7 +21,7 @@ class MemberSubscription:
     member_id: str
     topics: frozenset[str]
     user_data: bytes | None = None
-    owned: frozenset[Place] = frozenset()
+    owned: frozenset[TopicPartition] = frozenset()
     generation: int = -1
     instance_id: str | None = None
     rack: str | None = None
@@ -31,11 +31,11 @@ class MemberSubscription:
 class MemberAssignment:
     """The partitions of one consumer, and the bytes that the leader's assignor sends with them."""
 
-    partitions: Collection[Place]
+    partitions: Collection[TopicPartition]
     user_data: bytes | None = None
 
 
-Assignments: TypeAlias = Mapping[str, MemberAssignment | Collection[Place]]
+Assignments: TypeAlias = Mapping[str, MemberAssignment | Collection[TopicPartition]]
 
 
 class Assignor(ABC):

@@ -10,12 +10,13 @@ from barnabas.client.arguments import nouns
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import AssignorFailed, BrokerError, ClientError, ConfigurationError
 from barnabas.client.groups.assignor import Assignor, MemberAssignment, MemberSubscription
-from barnabas.client.groups.assignors import Place, Subscriber, hold_back
+from barnabas.client.groups.assignors import Subscriber, hold_back
 from barnabas.client.groups.classic_member import ClassicMember
 from barnabas.client.groups.member import AskUserData, AssignorCall, RunAssignor, TellAssignor
 from barnabas.client.groups.subscriptions import encode_assignment
 from barnabas.client.groups.user_code import as_bytes, by_member, nonsense, run_user_code
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 
 class AssignorRunner:
@@ -65,7 +66,7 @@ class AssignorRunner:
         places = hold_back({member_id: list(each.partitions) for member_id, each in assigned.items()}, members)
         return {member_id: encode_assignment(places[member_id], each.user_data) for member_id, each in assigned.items()}
 
-    async def _check_exist(self, owners: Mapping[Place, str], known: Mapping[str, int]) -> None:
+    async def _check_exist(self, owners: Mapping[TopicPartition, str], known: Mapping[str, int]) -> None:
         """The assignor may have created topics or partitions itself, so the brokers are asked about unknown ones."""
         for topic, number in sorted(owners):
             if not 0 <= number < known.get(topic, 0) and await self._is_missing(topic, number):
@@ -104,9 +105,9 @@ def _plain(given: Any, member_id: str) -> MemberAssignment:
     )
 
 
-def _owners(members: Sequence[Subscriber], assigned: Mapping[str, MemberAssignment]) -> dict[Place, str]:
+def _owners(members: Sequence[Subscriber], assigned: Mapping[str, MemberAssignment]) -> dict[TopicPartition, str]:
     """ConfigurationError unless each partition has one member, which subscribes to its topic."""
-    owners: dict[Place, str] = {}
+    owners: dict[TopicPartition, str] = {}
     for member in members:
         for topic, number in assigned[member.member_id].partitions:
             if (topic, number) in owners:

@@ -16,9 +16,9 @@ from typing import Final
 
 import msgspec
 
-Place = tuple[str, int]
-"""A topic and a partition of it."""
-Assignment = dict[str, list[Place]]
+from barnabas.protocol.types import TopicPartition
+
+Assignment = dict[str, list[TopicPartition]]
 """The partitions of each member, by member id."""
 
 
@@ -29,7 +29,7 @@ class Subscriber(msgspec.Struct, frozen=True):
 
     member_id: str
     topics: frozenset[str]
-    owned: tuple[Place, ...] = ()
+    owned: tuple[TopicPartition, ...] = ()
     generation: int = -1
     instance_id: str | None = None
     rack: str | None = None
@@ -96,10 +96,10 @@ def hold_back(assignment: Assignment, members: Iterable[Subscriber]) -> Assignme
     }
 
 
-def _holders(members: Iterable[Subscriber]) -> dict[Place, set[str]]:
+def _holders(members: Iterable[Subscriber]) -> dict[TopicPartition, set[str]]:
     """The owners of each partition in the latest generation. There is only one, unless the group lost members."""
-    latest: dict[Place, int] = {}
-    holders: dict[Place, set[str]] = {}
+    latest: dict[TopicPartition, int] = {}
+    holders: dict[TopicPartition, set[str]] = {}
     for member in members:
         for place in member.owned:
             known = latest.get(place, member.generation)
@@ -116,7 +116,7 @@ def _subscribed(members: Iterable[Subscriber], partitions: Mapping[str, int]) ->
 
 class _Load(msgspec.Struct):
     member: Subscriber
-    places: set[Place] = msgspec.field(default_factory=set)
+    places: set[TopicPartition] = msgspec.field(default_factory=set)
 
 
 class _Sticky:
@@ -128,7 +128,7 @@ class _Sticky:
         topics = _subscribed(ranked, partitions)
         self._takers: Final = {topic: [x for x in self._loads if topic in x.member.topics] for topic in sorted(topics)}
         self._places: Final = [(topic, number) for topic in self._takers for number in range(partitions[topic])]
-        self._holder: dict[Place, _Load] = {}
+        self._holder: dict[TopicPartition, _Load] = {}
 
     def assign(self) -> Assignment:
         self._keep()
@@ -169,21 +169,21 @@ class _Sticky:
             for place, taker in chain:
                 self._move(place, taker)
 
-    def _find_chain(self) -> list[tuple[Place, _Load]] | None:
+    def _find_chain(self) -> list[tuple[TopicPartition, _Load]] | None:
         for start in sorted(self._loads, key=lambda load: -len(load.places)):
             reached = self._reach(start)
             if reached is not None:
                 return reached
         return None
 
-    def _reach(self, start: _Load) -> list[tuple[Place, _Load]] | None:
+    def _reach(self, start: _Load) -> list[tuple[TopicPartition, _Load]] | None:
         """The moves that take one partition from `start` to a member with at least two fewer, if needed through other
         members.
         """
-        way: dict[int, tuple[Place, _Load, _Load]] = {}
+        way: dict[int, tuple[TopicPartition, _Load, _Load]] = {}
         seen, queue = {id(start)}, [start]
         for load in queue:
-            by_topic: dict[str, Place] = {}
+            by_topic: dict[str, TopicPartition] = {}
             for place in sorted(load.places):
                 by_topic[place[0]] = place
             for topic, place in by_topic.items():
@@ -197,7 +197,7 @@ class _Sticky:
                     queue.append(taker)
         return None
 
-    def _move(self, place: Place, taker: _Load) -> None:
+    def _move(self, place: TopicPartition, taker: _Load) -> None:
         holder = self._holder.get(place)
         if holder is not None:
             holder.places.discard(place)
@@ -205,8 +205,8 @@ class _Sticky:
         self._holder[place] = taker
 
 
-def _moves(way: Mapping[int, tuple[Place, _Load, _Load]], end: _Load) -> list[tuple[Place, _Load]]:
-    moves: list[tuple[Place, _Load]] = []
+def _moves(way: Mapping[int, tuple[TopicPartition, _Load, _Load]], end: _Load) -> list[tuple[TopicPartition, _Load]]:
+    moves: list[tuple[TopicPartition, _Load]] = []
     at: _Load | None = end
     while at is not None and id(at) in way:
         place, before, taker = way[id(at)]

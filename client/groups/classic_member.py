@@ -23,7 +23,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, TypeVar
 
 from barnabas.client.errors import ClientError, UnreadableRecords
-from barnabas.client.groups.assignors import ASSIGNORS, COOPERATIVE, Place, Subscriber
+from barnabas.client.groups.assignors import ASSIGNORS, COOPERATIVE, Subscriber
 from barnabas.client.groups.classic_core import NO_GENERATION, ClassicCore, SessionConfig, Stage
 from barnabas.client.groups.member import (
     Action,
@@ -50,6 +50,7 @@ from barnabas.protocol.message import RequestMessage, ResponseMessage
 from barnabas.protocol.messages.describe_groups import DescribeGroupsRequest, DescribeGroupsResponse
 from barnabas.protocol.messages.join_group import JoinGroupResponse
 from barnabas.protocol.messages.leave_group import LeaveGroupRequest
+from barnabas.protocol.types import TopicPartition
 
 _AWAY: Final = "the user did not come back for the next record within max_poll_interval"
 _FOREVER: Final = Wait(float("inf"))
@@ -82,9 +83,9 @@ class ClassicMember(ClassicCore):
         """Empty unless this member leads."""
         self._counts: dict[str, int] = {}
         """The partitions of each topic when this member last assigned them."""
-        self._owned: frozenset[Place] = frozenset()
-        self._dropped: frozenset[Place] = frozenset()
-        self._target: frozenset[Place] | None = None
+        self._owned: frozenset[TopicPartition] = frozenset()
+        self._dropped: frozenset[TopicPartition] = frozenset()
+        self._target: frozenset[TopicPartition] | None = None
         self._user_data: Mapping[str, bytes | None] | None = None
         self._to_run: RunAssignor | None = None
         self._to_tell: TellAssignor | None = None
@@ -93,7 +94,7 @@ class ClassicMember(ClassicCore):
         self._left = False
 
     @property
-    def owned(self) -> frozenset[Place]:
+    def owned(self) -> frozenset[TopicPartition]:
         """See `Member`."""
         return self._owned
 
@@ -118,7 +119,7 @@ class ClassicMember(ClassicCore):
         self._topics, self._subscribed = frozenset(), False
         self._join_again = True
 
-    def drop(self, places: frozenset[Place]) -> None:
+    def drop(self, places: frozenset[TopicPartition]) -> None:
         """See `Member`."""
         self._dropped |= places
         self._join_again = True
@@ -166,7 +167,7 @@ class ClassicMember(ClassicCore):
             return Send(DescribeGroupsRequest(groups=[self._config.group]), self._config.request_timeout)
         return self._beat_or_wait(now)
 
-    def _change_owned(self, target: frozenset[Place], now: float) -> Action:
+    def _change_owned(self, target: frozenset[TopicPartition], now: float) -> Action:
         """First give up partitions, then take new ones. A member that gave some up reports this by joining again
         (KIP-429).
         """
@@ -183,7 +184,7 @@ class ClassicMember(ClassicCore):
         self._target = None
         return self.next(now)
 
-    def _subscribed_of(self, places: frozenset[Place]) -> frozenset[Place]:
+    def _subscribed_of(self, places: frozenset[TopicPartition]) -> frozenset[TopicPartition]:
         return frozenset(place for place in places if place[0] in self._topics)
 
     def _beside(self, action: _Slow) -> _Slow:
@@ -191,12 +192,12 @@ class ClassicMember(ClassicCore):
         self._busy = True
         return action
 
-    def _revoke(self, places: frozenset[Place], *, lost: bool = False) -> Revoke:
+    def _revoke(self, places: frozenset[TopicPartition], *, lost: bool = False) -> Revoke:
         self._owned -= places
         return self._beside(Revoke(places, lost))
 
     def _join(self) -> Action:
-        kept = self._subscribed_of(self._owned) - self._dropped if self._cooperative else frozenset[Place]()
+        kept = self._subscribed_of(self._owned) - self._dropped if self._cooperative else frozenset[TopicPartition]()
         if gone := self._owned - kept:
             return self._revoke(gone)
         if not self._subscribed:
@@ -297,12 +298,12 @@ class ClassicMember(ClassicCore):
         self._counts = dict(Counter(topic for places in assigned for topic, _ in places))
         return False
 
-    def revoked(self, places: frozenset[Place], now: float) -> None:
+    def revoked(self, places: frozenset[TopicPartition], now: float) -> None:
         """See `Member`."""
         self._busy = False
         self._dropped -= places
 
-    def assigned(self, places: frozenset[Place], now: float) -> None:
+    def assigned(self, places: frozenset[TopicPartition], now: float) -> None:
         """See `Member`."""
         self._busy = False
         self._owned |= places

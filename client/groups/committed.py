@@ -10,12 +10,12 @@ from typing import Final
 
 from barnabas.client.coordinator import Coordinator
 from barnabas.client.errors import BrokerError, check
-from barnabas.client.groups.assignors import Place
 from barnabas.client.groups.member import Generation
 from barnabas.client.positions import OffsetAndMetadata as OffsetAndMetadata
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
+from barnabas.protocol.types import TopicPartition
 
 NOBODY: Final = Generation(-1, "", None)
 """The identity of a client that commits without being a member. Then the group must have no members."""
@@ -56,12 +56,12 @@ def count_in(metadata: str) -> int | None:
     return int(found[1]) if (found := _WITH_COUNT.fullmatch(metadata)) else None
 
 
-def without_counts(offsets: Mapping[Place, OffsetAndMetadata]) -> dict[Place, OffsetAndMetadata]:
+def without_counts(offsets: Mapping[TopicPartition, OffsetAndMetadata]) -> dict[TopicPartition, OffsetAndMetadata]:
     """The offsets as the program has committed them."""
     return {place: at if count_in(at.metadata) is None else replace(at, metadata="") for place, at in offsets.items()}
 
 
-def must_drop_counts(code: int, offsets: Mapping[Place, OffsetAndMetadata]) -> bool:
+def must_drop_counts(code: int, offsets: Mapping[TopicPartition, OffsetAndMetadata]) -> bool:
     """Whether to repeat a refused commit without its counts. A broker may allow less metadata than they need."""
     return code == ErrorCode.OFFSET_METADATA_TOO_LARGE and without_counts(offsets) != offsets
 
@@ -69,11 +69,11 @@ def must_drop_counts(code: int, offsets: Mapping[Place, OffsetAndMetadata]) -> b
 async def fetch_committed(
     coordinator: Coordinator,
     group: str,
-    places: Iterable[Place] | None,
+    places: Iterable[TopicPartition] | None,
     *,
     generation: Generation = NOBODY,
     require_stable: bool = True,
-) -> dict[Place, OffsetAndMetadata]:
+) -> dict[TopicPartition, OffsetAndMetadata]:
     """The group's committed offsets of these partitions, or of all (None). Partitions without one are left out.
 
     `require_stable`: wait for open transactions that contain offsets. Raises BrokerError and TimedOut.
@@ -92,7 +92,7 @@ async def fetch_committed(
     response = await coordinator.ask(message, OffsetFetchResponse, _fetch_error, version=_VERSION_WITH_NAMES)
     found = response.groups[0]
     check(found.error_code, f"group {group}")
-    offsets: dict[Place, OffsetAndMetadata] = {}
+    offsets: dict[TopicPartition, OffsetAndMetadata] = {}
     for topic in found.topics:
         for p in topic.partitions:
             check(p.error_code, f"committed offset of {topic.name}-{p.partition_index} in group {group}")
@@ -113,8 +113,11 @@ def _fetch_error(response: OffsetFetchResponse) -> int:
 
 
 async def commit(
-    coordinator: Coordinator, group: str, offsets: Mapping[Place, OffsetAndMetadata], generation: Generation = NOBODY
-) -> dict[Place, BrokerError]:
+    coordinator: Coordinator,
+    group: str,
+    offsets: Mapping[TopicPartition, OffsetAndMetadata],
+    generation: Generation = NOBODY,
+) -> dict[TopicPartition, BrokerError]:
     """Commit offsets, and return the partitions that were refused.
 
     Raises CommitFailed if the group refuses this member. Raises TimedOut if the coordinator does not answer in time:
@@ -137,7 +140,7 @@ async def commit(
     response = await coordinator.ask(
         message, OffsetCommitResponse, _commit_error, version=_VERSION_WITH_NAMES, in_order=True
     )
-    refused: dict[Place, BrokerError] = {}
+    refused: dict[TopicPartition, BrokerError] = {}
     for topic in response.topics:
         for p in topic.partitions:
             if p.error_code in _FENCED:
@@ -165,7 +168,7 @@ def _commit_error(response: OffsetCommitResponse) -> int:
     return next(codes, ErrorCode.NONE)
 
 
-def _by_topic(places: Iterable[Place]) -> dict[str, list[int]]:
+def _by_topic(places: Iterable[TopicPartition]) -> dict[str, list[int]]:
     numbers: dict[str, list[int]] = defaultdict(list)
     for topic, number in sorted(places):
         numbers[topic].append(number)

@@ -25,7 +25,6 @@ from typing import Final
 import msgspec
 
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.groups.assignors import Place
 from barnabas.client.groups.member import Action, Assign, Describe, Fail, Generation, Revoke, Send, Topic, Wait
 from barnabas.client.retries import retry_pause
 from barnabas.protocol.errors import ErrorCode
@@ -34,6 +33,7 @@ from barnabas.protocol.messages.consumer_group_heartbeat import (
     ConsumerGroupHeartbeatRequest,
     ConsumerGroupHeartbeatResponse,
 )
+from barnabas.protocol.types import TopicPartition
 
 _JOIN, _LEAVE, _LEAVE_FOR_A_WHILE = 0, -1, -2
 _MOVED: Final = frozenset({ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.REQUEST_TIMED_OUT})
@@ -74,15 +74,15 @@ class ConsumerMember:
         self._epoch = _JOIN
         self._ids: dict[str, bytes] = {}
         self._names: dict[bytes, str] = {}
-        self._owned: frozenset[Place] = frozenset()
+        self._owned: frozenset[TopicPartition] = frozenset()
         self._target: dict[bytes, frozenset[int]] = {}
         self._target_is_old = False
         self._asks_for_target = False
         """Whether the open heartbeat is a full one, and was made after the last change of the topics."""
-        self._dropped: frozenset[Place] = frozenset()
+        self._dropped: frozenset[TopicPartition] = frozenset()
         self._owes_report = False
         """The coordinator took partitions away. It waits for a report even if the member no longer had them."""
-        self._told_owned: frozenset[Place] | None = None
+        self._told_owned: frozenset[TopicPartition] | None = None
         self._told_topics: frozenset[str] | None = None
         self._changing = False
         self._lost_all = False
@@ -99,7 +99,7 @@ class ConsumerMember:
         return f"{self._member_id} of {self._config.group}, epoch {self._epoch}, {len(self._owned)} owned"
 
     @property
-    def owned(self) -> frozenset[Place]:
+    def owned(self) -> frozenset[TopicPartition]:
         """See `Member`."""
         return self._owned
 
@@ -137,7 +137,7 @@ class ConsumerMember:
         self._topics, self._subscribed = frozenset(), False
         self._distrust_target()
 
-    def drop(self, places: frozenset[Place]) -> None:
+    def drop(self, places: frozenset[TopicPartition]) -> None:
         """See `Member`."""
         self._dropped |= places
 
@@ -200,12 +200,12 @@ class ConsumerMember:
             return Assign(missing)
         return None
 
-    def _give_up(self, places: frozenset[Place], *, lost: bool) -> Revoke:
+    def _give_up(self, places: frozenset[TopicPartition], *, lost: bool) -> Revoke:
         self._changing = True
         self._owned -= places
         return Revoke(places, lost)
 
-    def _wanted(self) -> frozenset[Place]:
+    def _wanted(self) -> frozenset[TopicPartition]:
         """The coordinator's assignment, without topics whose names are unknown or that the member has dropped."""
         return frozenset(
             (self._names[topic_id], number)
@@ -250,7 +250,7 @@ class ConsumerMember:
             topic_partitions=None if owned is None else self._by_id(owned),
         )
 
-    def _by_id(self, places: Iterable[Place]) -> list[ConsumerGroupHeartbeatRequest.TopicPartitions]:
+    def _by_id(self, places: Iterable[TopicPartition]) -> list[ConsumerGroupHeartbeatRequest.TopicPartitions]:
         held: dict[bytes, list[int]] = defaultdict(list)
         for topic, number in sorted(places):
             held[self._ids[topic]].append(number)
@@ -309,12 +309,12 @@ class ConsumerMember:
         self._not_before = self._next_heartbeat = now + retry_pause(self._attempts, self._jitter())
         self._attempts += 1
 
-    def revoked(self, places: frozenset[Place], now: float) -> None:
+    def revoked(self, places: frozenset[TopicPartition], now: float) -> None:
         """See `Member`."""
         self._changing = False
         self._dropped -= places
 
-    def assigned(self, places: frozenset[Place], now: float) -> None:
+    def assigned(self, places: frozenset[TopicPartition], now: float) -> None:
         """See `Member`."""
         self._changing = False
         self._owned |= places

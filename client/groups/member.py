@@ -12,8 +12,9 @@ from typing import Protocol, TypeAlias
 import msgspec
 
 from barnabas.client.errors import ClientError
-from barnabas.client.groups.assignors import Place, Subscriber
+from barnabas.client.groups.assignors import Subscriber
 from barnabas.protocol.message import RequestMessage, ResponseMessage
+from barnabas.protocol.types import TopicPartition
 
 
 class Send(msgspec.Struct, frozen=True):
@@ -32,14 +33,14 @@ class Revoke(msgspec.Struct, frozen=True):
     `lost`: another member may already read them, so nothing can be committed.
     """
 
-    places: frozenset[Place]
+    places: frozenset[TopicPartition]
     lost: bool = False
 
 
 class Assign(msgspec.Struct, frozen=True):
     """Also read these partitions from their committed offsets, and tell the user. Then call `assigned`."""
 
-    places: frozenset[Place]
+    places: frozenset[TopicPartition]
 
 
 class Describe(msgspec.Struct, frozen=True):
@@ -67,7 +68,7 @@ class TellAssignor(msgspec.Struct, frozen=True):
 
     name: str
     generation: int
-    places: frozenset[Place]
+    places: frozenset[TopicPartition]
     user_data: bytes | None
 
 
@@ -109,7 +110,7 @@ class Member(Protocol):
     """A core. `now` is in seconds."""
 
     @property
-    def owned(self) -> frozenset[Place]:
+    def owned(self) -> frozenset[TopicPartition]:
         """The partitions that this member may read."""
         ...
 
@@ -143,7 +144,7 @@ class Member(Protocol):
         """Give up all partitions, and then stay out of the group until `subscribe`."""
         ...
 
-    def drop(self, places: frozenset[Place]) -> None:
+    def drop(self, places: frozenset[TopicPartition]) -> None:
         """The consumer has stopped reading these: give them up, even if it subscribes to their topics again."""
         ...
 
@@ -169,11 +170,11 @@ class Member(Protocol):
         """`Assign` or `Describe` has failed for good."""
         ...
 
-    def revoked(self, places: frozenset[Place], now: float) -> None:
+    def revoked(self, places: frozenset[TopicPartition], now: float) -> None:
         """`Revoke` has ended."""
         ...
 
-    def assigned(self, places: frozenset[Place], now: float) -> None:
+    def assigned(self, places: frozenset[TopicPartition], now: float) -> None:
         """`Assign` has ended. `places` are the partitions that are read now."""
         ...
 

@@ -15,7 +15,6 @@ import trio
 from barnabas.client.cluster import UNKNOWN_TOPIC, Cluster
 from barnabas.client.coordinator import Coordinator
 from barnabas.client.errors import ClientError
-from barnabas.client.groups.assignors import Place
 from barnabas.client.groups.member import (
     Assign,
     AssignorCall,
@@ -30,6 +29,7 @@ from barnabas.client.groups.member import (
 from barnabas.client.groups.requests import Requests
 from barnabas.client.metadata import ClusterView
 from barnabas.client.retries import next_round
+from barnabas.protocol.types import TopicPartition
 
 TopicFilter = Callable[[str], bool]
 """Chooses a consumer's topics by their names."""
@@ -45,11 +45,11 @@ _LOOK_FOR_MISSING: Final = 1.0
 class GroupHost(Protocol):
     """The part of the membership that its session uses."""
 
-    async def give_up(self, places: frozenset[Place], *, lost: bool) -> None:
+    async def give_up(self, places: frozenset[TopicPartition], *, lost: bool) -> None:
         """Stop reading these partitions. Commit what was read, unless they are lost."""
         ...
 
-    async def take(self, places: frozenset[Place]) -> frozenset[Place]:
+    async def take(self, places: frozenset[TopicPartition]) -> frozenset[TopicPartition]:
         """Also read these partitions, from the group's positions.
 
         Returns the partitions that are now being read. The result is empty if the member has left the group by then.

@@ -12,11 +12,12 @@ from collections import defaultdict
 from collections.abc import Iterable
 from typing import Final
 
-from barnabas.client.groups.assignors import Place, Subscriber
+from barnabas.client.groups.assignors import Subscriber
 from barnabas.protocol.codec import decode, encode
 from barnabas.protocol.errors import MalformedMessage
 from barnabas.protocol.messages.consumer_protocol_assignment import ConsumerProtocolAssignment
 from barnabas.protocol.messages.consumer_protocol_subscription import ConsumerProtocolSubscription
+from barnabas.protocol.types import TopicPartition
 
 _VERSION: Final = struct.Struct(">h")
 _INT32: Final = struct.Struct(">i")
@@ -27,7 +28,7 @@ _WRITTEN_ASSIGNMENT: Final = 3
 def encode_subscription(
     assignor: str,
     topics: Iterable[str],
-    owned: Iterable[Place],
+    owned: Iterable[TopicPartition],
     generation: int,
     rack: str | None,
     user_data: bytes | None = None,
@@ -61,7 +62,7 @@ def decode_subscription(member_id: str, instance_id: str | None, data: bytes, as
     return Subscriber(member_id, frozenset(message.topics), owned, generation, instance_id, message.rack_id, user_data)
 
 
-def encode_assignment(places: Iterable[Place], user_data: bytes | None = None) -> bytes:
+def encode_assignment(places: Iterable[TopicPartition], user_data: bytes | None = None) -> bytes:
     """The assignment of one member."""
     message = ConsumerProtocolAssignment(
         assigned_partitions=[
@@ -73,12 +74,12 @@ def encode_assignment(places: Iterable[Place], user_data: bytes | None = None) -
     return _VERSION.pack(_WRITTEN_ASSIGNMENT) + encode(message, _WRITTEN_ASSIGNMENT)
 
 
-def decode_assignment(data: bytes) -> set[Place]:
+def decode_assignment(data: bytes) -> set[TopicPartition]:
     """Read this member's assignment. Empty if the leader sent nothing."""
     return decode_assignment_with_data(data)[0]
 
 
-def decode_assignment_with_data(data: bytes) -> tuple[set[Place], bytes | None]:
+def decode_assignment_with_data(data: bytes) -> tuple[set[TopicPartition], bytes | None]:
     """The same, and its user data."""
     if not data:
         return set(), None
@@ -96,7 +97,7 @@ def _version(data: bytes, highest: int) -> int:
     return min(version, highest)
 
 
-def _by_topic(places: Iterable[Place]) -> dict[str, list[int]]:
+def _by_topic(places: Iterable[TopicPartition]) -> dict[str, list[int]]:
     held: dict[str, list[int]] = defaultdict(list)
     for topic, number in sorted(places):
         held[topic].append(number)
@@ -120,9 +121,9 @@ def _user_data(assignor: str, held: dict[str, list[int]], generation: int) -> by
     return bytes(data + _INT32.pack(generation))
 
 
-def _sticky_data(data: bytes) -> tuple[tuple[Place, ...], int]:
+def _sticky_data(data: bytes) -> tuple[tuple[TopicPartition, ...], int]:
     """Read the partitions that the sticky assignor has stored. Unreadable data counts as no partitions."""
-    places: list[Place] = []
+    places: list[TopicPartition] = []
     try:
         (topics,), at = _INT32.unpack_from(data), _INT32.size
         for _ in range(topics):

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from barnabas.client.groups.assignors import Place
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 
 class HandedOut:
@@ -18,14 +18,14 @@ class HandedOut:
     __slots__ = ("_gone", "_places")
 
     def __init__(self) -> None:
-        self._places: set[Place] = set()
-        self._gone: set[Place] = set()
+        self._places: set[TopicPartition] = set()
+        self._gone: set[TopicPartition] = set()
 
-    def add(self, place: Place) -> None:
+    def add(self, place: TopicPartition) -> None:
         """Records of this partition were returned."""
         self._places.add(place)
 
-    def gone(self, places: Iterable[Place]) -> None:
+    def gone(self, places: Iterable[TopicPartition]) -> None:
         """The consumer is losing these partitions."""
         self._gone |= self._places.intersection(places)
 

@@ -7,7 +7,8 @@ from dataclasses import replace
 from typing import Protocol
 
 from barnabas.client.groups.member import Generation
-from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.positions import OffsetAndMetadata
+from barnabas.protocol.types import TopicPartition
 
 
 class OffsetSource(Protocol):
@@ -18,11 +19,11 @@ class OffsetSource(Protocol):
         """The group, and the consumer's identity in it."""
         ...
 
-    def consumed_in_transaction(self) -> dict[Place, int]:
+    def consumed_in_transaction(self) -> dict[TopicPartition, int]:
         """The offsets to commit."""
         ...
 
-    def with_epochs(self, offsets: Mapping[Place, int]) -> dict[Place, OffsetAndMetadata]:
+    def with_epochs(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, OffsetAndMetadata]:
         """The offsets with their leader epochs."""
         ...
 
@@ -32,8 +33,8 @@ class OffsetSource(Protocol):
 
 
 def to_commit(
-    consumer: OffsetSource, given: Mapping[Place, int | OffsetAndMetadata] | None
-) -> dict[Place, OffsetAndMetadata]:
+    consumer: OffsetSource, given: Mapping[TopicPartition, int | OffsetAndMetadata] | None
+) -> dict[TopicPartition, OffsetAndMetadata]:
     """The offsets for `send_offsets`. Those without metadata get the consumer's record of which partitions existed."""
     if given is None:
         return consumer.with_epochs(consumer.consumed_in_transaction())

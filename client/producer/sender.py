@@ -11,7 +11,6 @@ from barnabas.client.cluster import LAST_VERSION_WITH_NAMES, UNKNOWN_TOPIC, Clus
 from barnabas.client.errors import BrokerError, ClientClosed, ClientError
 from barnabas.client.metadata import ClusterView, Node, TopicView, nodes_of
 from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost
-from barnabas.client.offsets import Place
 from barnabas.client.producer.accumulator import Answer, Batch, Batcher, Verdict
 from barnabas.client.producer.receipts import Event, UnnoticedLosses
 from barnabas.client.service_topics import WAITING_PREFIX
@@ -19,7 +18,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.message import ResponseMessage
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.produce import ProduceRequest, ProduceResponse
-from barnabas.protocol.types import ZERO_UUID
+from barnabas.protocol.types import ZERO_UUID, TopicPartition
 
 if TYPE_CHECKING:
     from barnabas.client.producer.transactions import Transactions
@@ -128,7 +127,7 @@ class Sender:
             self._asking_for_id = False
             self.wake()
 
-    async def _enrol(self, places: set[Place]) -> None:
+    async def _enrol(self, places: set[TopicPartition]) -> None:
         """Add partitions to the transaction, so that their batches can leave."""
         assert self._transactions is not None
         self._enrolment = enrolment = trio.CancelScope()
@@ -246,7 +245,7 @@ class Sender:
 
     # -- outcomes ------------------------------------------------------------------------------------------------
 
-    def _answered(self, answers: dict[Place, Answer], batches: Iterable[Batch]) -> None:
+    def _answered(self, answers: dict[TopicPartition, Answer], batches: Iterable[Batch]) -> None:
         now = trio.current_time()
         for batch in batches:
             if batch.outcome is not None:
@@ -277,7 +276,7 @@ class Sender:
         self.wake()
 
 
-def _name(batch: Batch) -> Place:
+def _name(batch: Batch) -> TopicPartition:
     return batch.topic, batch.partition
 
 
@@ -285,11 +284,11 @@ def _version(request: ProduceRequest) -> int | None:
     return None if all(topic.topic_id != ZERO_UUID for topic in request.topic_data) else LAST_VERSION_WITH_NAMES
 
 
-def _answers(request: ProduceRequest, response: ProduceResponse, view: ClusterView) -> dict[Place, Answer]:
+def _answers(request: ProduceRequest, response: ProduceResponse, view: ClusterView) -> dict[TopicPartition, Answer]:
     """The result of each batch. The cluster's view learns the leaders that the answer names (KIP-951)."""
     names = {topic.topic_id: topic.name for topic in request.topic_data}
     nodes = nodes_of(response.node_endpoints)
-    answers: dict[Place, Answer] = {}
+    answers: dict[TopicPartition, Answer] = {}
     for topic in response.responses:
         name = topic.name or names.get(topic.topic_id, "")
         for p in topic.partition_responses:

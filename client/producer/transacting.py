@@ -18,11 +18,12 @@ from barnabas.client.arguments.checked import checked_arguments
 from barnabas.client.callers.caller import Caller, this_caller
 from barnabas.client.callers.frames import End
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
-from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.producer.accumulator import Batcher
 from barnabas.client.producer.offset_source import OffsetSource, to_commit
 from barnabas.client.producer.producer_batch import InPieces
 from barnabas.client.producer.sender import Sender
+from barnabas.protocol.types import TopicPartition
 
 if TYPE_CHECKING:
     from barnabas.client.groups.member import Generation
@@ -193,7 +194,7 @@ class Transacting:
         await transactions.end_in_time(commit=False)
 
     async def send_offsets(
-        self, consumer: OffsetSource, offsets: Mapping[Place, int | OffsetAndMetadata] | None = None
+        self, consumer: OffsetSource, offsets: Mapping[TopicPartition, int | OffsetAndMetadata] | None = None
     ) -> None:
         """Commit the consumer's offsets in the open transaction, by default those of all records that it has read.
 
@@ -210,7 +211,7 @@ class Transacting:
         consumer.settle()
 
     async def send_offsets_of(
-        self, group: str, member: Generation, offsets: Mapping[Place, int | OffsetAndMetadata]
+        self, group: str, member: Generation, offsets: Mapping[TopicPartition, int | OffsetAndMetadata]
     ) -> None:
         """Like `send_offsets`, for a consumer that runs elsewhere and gave you its `group_metadata`."""
 

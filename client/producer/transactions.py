@@ -30,7 +30,6 @@ from barnabas.client.errors import BrokerError, ClientClosed, ClientError, Confi
 from barnabas.client.groups.committed import CommitFailed, OffsetAndMetadata, must_drop_counts, without_counts
 from barnabas.client.groups.member import Generation
 from barnabas.client.network.connection import ConnectionLost
-from barnabas.client.offsets import Place
 from barnabas.client.producer.accumulator import Batcher
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
@@ -39,6 +38,7 @@ from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnR
 from barnabas.protocol.messages.end_txn import EndTxnRequest, EndTxnResponse
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.protocol.messages.txn_offset_commit import TxnOffsetCommitRequest, TxnOffsetCommitResponse
+from barnabas.protocol.types import TopicPartition
 
 _log: Final = logging.getLogger("barnabas.client")
 _FEATURE: Final = "transaction.version"
@@ -184,7 +184,7 @@ class Transactions:
         self._producer = (producer_id, epoch)
         self._batcher.set_producer_id(producer_id, epoch)
 
-    async def enrol(self, places: Iterable[Place]) -> None:
+    async def enrol(self, places: Iterable[TopicPartition]) -> None:
         """Add these partitions to the transaction, unless the first write does so."""
         self._has_joined = True
         new = AddPartitionsToTxnRequest
@@ -202,7 +202,9 @@ class Transactions:
         )
         self._check(_add_partitions_error(response))
 
-    async def commit_offsets(self, group: str, offsets: Mapping[Place, OffsetAndMetadata], member: Generation) -> None:
+    async def commit_offsets(
+        self, group: str, offsets: Mapping[TopicPartition, OffsetAndMetadata], member: Generation
+    ) -> None:
         """Commit offsets of a group together with the transaction.
 
         Raises CommitFailed if the group has moved on without this member. Then the transaction can only be aborted.
@@ -230,7 +232,9 @@ class Transactions:
         response = await self._coordinator.ask(message, AddOffsetsToTxnResponse, lambda answer: answer.error_code)
         self._check(response.error_code)
 
-    async def _send_offsets(self, group: str, offsets: Mapping[Place, OffsetAndMetadata], member: Generation) -> None:
+    async def _send_offsets(
+        self, group: str, offsets: Mapping[TopicPartition, OffsetAndMetadata], member: Generation
+    ) -> None:
         if member.member_id and not self._checks_members:
             self._checks_members = True
             _log.warning(_UNCHECKED, group)

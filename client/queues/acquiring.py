@@ -22,9 +22,8 @@ import msgspec
 
 from barnabas.client.errors import BrokerError, ClientError, RefusedBatch, UnreadableRecords, may_pass
 from barnabas.client.metadata import ClusterView, Node, nodes_of
-from barnabas.client.positions import Place
 from barnabas.client.queues.holdings import Holdings
-from barnabas.client.queues.leases import GAP, RELEASE, Key, Lease, ShareRecord, read_leased, without_records
+from barnabas.client.queues.leases import GAP, RELEASE, Lease, ShareRecord, read_leased, without_records
 from barnabas.client.queues.pace import Pace
 from barnabas.client.queues.session import Exchange, ShareSession
 from barnabas.client.retries import retry_pause
@@ -32,6 +31,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.share_acknowledge import ShareAcknowledgeResponse
 from barnabas.protocol.messages.share_fetch import ShareFetchRequest, ShareFetchResponse
 from barnabas.protocol.records.batch import CorruptRecords, iter_batches
+from barnabas.protocol.types import TopicIdPartition, TopicPartition
 
 _LINGER: Final = 0.02
 _SHORTEST_WAIT: Final = 0.01
@@ -84,7 +84,7 @@ class Acquiring:
         self._view: Final = view
         self._jitter: Final = jitter
         self.held: Final = Holdings()
-        self.assigned: Mapping[Key, Place] = {}
+        self.assigned: Mapping[TopicIdPartition, TopicPartition] = {}
         self.demand = 0
         """The number of records that the user waits for."""
         self.ration: float = inf
@@ -97,14 +97,14 @@ class Acquiring:
         self.warnings: Final[list[str]] = []
         self.lacks_leaders = False
         """Whether the driver should ask for metadata."""
-        self._places: Final[dict[Key, Place]] = {}
-        self._troubles: Final[dict[Key, _Trouble]] = {}
+        self._places: Final[dict[TopicIdPartition, TopicPartition]] = {}
+        self._troubles: Final[dict[TopicIdPartition, _Trouble]] = {}
         self._pace = Pace()
         self._observed = 0
         self._lock_duration = inf
         self._warned_of_renewal = False
 
-    def assign(self, partitions: Mapping[Key, Place]) -> None:
+    def assign(self, partitions: Mapping[TopicIdPartition, TopicPartition]) -> None:
         """Fetch from these partitions. Records of others can still be finished."""
         self.assigned = partitions
         self._places.update(partitions)
@@ -160,9 +160,9 @@ class Acquiring:
         if moved := [lease for lease, leader in leaders if leader is not None and leader.id != lease.broker]:
             self.held.lose(moved, ClientError("the partition has a new leader"))
 
-    def _by_leader(self, now: float) -> dict[int, set[Key]]:
+    def _by_leader(self, now: float) -> dict[int, set[TopicIdPartition]]:
         """The partitions that can be fetched now."""
-        led: dict[int, set[Key]] = {}
+        led: dict[int, set[TopicIdPartition]] = {}
         # A broker that has fallen silent may have lost its partitions.
         self.lacks_leaders = any(now >= _overdue_at(session) for session in self.held.sessions.values())
         for key, place in self.assigned.items():
@@ -197,7 +197,7 @@ class Acquiring:
         return session.renew(due, now) if due else None
 
     def _maybe_fetch(
-        self, session: ShareSession, led: Mapping[int, set[Key]], now: float, hurry: bool
+        self, session: ShareSession, led: Mapping[int, set[TopicIdPartition]], now: float, hurry: bool
     ) -> Exchange | None:
         wanted = led.get(session.node.id)
         if wanted is None or self.is_stopped:
@@ -228,7 +228,7 @@ class Acquiring:
         session.answered()
         if response.acquisition_lock_timeout_ms > 0:
             self._lock_duration = response.acquisition_lock_timeout_ms / 1000
-        answers: dict[Key, Answer] = {
+        answers: dict[TopicIdPartition, Answer] = {
             (topic.topic_id, each.partition_index): each for topic in response.responses for each in topic.partitions
         }
         for key, outcomes in exchange.outcomes.items():
@@ -282,7 +282,12 @@ class Acquiring:
             self.warnings.append(f"locks are not renewed, so slow records will be delivered again: {why}")
 
     def _acquired(
-        self, session: ShareSession, key: Key, answer: ShareFetchResponse.PartitionData, asked_at: float, now: float
+        self,
+        session: ShareSession,
+        key: TopicIdPartition,
+        answer: ShareFetchResponse.PartitionData,
+        asked_at: float,
+        now: float,
     ) -> None:
         place, held = self._places[key], self.held
         leases = [
@@ -319,7 +324,9 @@ class Acquiring:
         if earlier:
             self.held.lose(earlier, ClientError("the group has delivered the record again"))
 
-    def _moved(self, session: ShareSession, key: Key, answer: Answer, nodes: Mapping[int, Node], now: float) -> None:
+    def _moved(
+        self, session: ShareSession, key: TopicIdPartition, answer: Answer, nodes: Mapping[int, Node], now: float
+    ) -> None:
         place, leader = self._places[key], answer.current_leader
         error = BrokerError(answer.error_code, _name(place), answer.error_message)
         self.held.lose([lease for lease in session.leases if lease.key == key], error)
@@ -327,7 +334,7 @@ class Acquiring:
             self._view.forget_leader(*place)
             self._refused(key, error, now)
 
-    def _refused(self, key: Key, error: ClientError, now: float) -> None:
+    def _refused(self, key: TopicIdPartition, error: ClientError, now: float) -> None:
         if key not in self.assigned:
             return
         trouble = self._troubles.setdefault(key, _Trouble(now))
@@ -339,7 +346,7 @@ class Acquiring:
             trouble.since = inf
             self.warnings.append(f"{_name(self._places[key])} cannot be read now; trying again: {error}")
 
-    def _forget_troubles(self, exchange: Exchange, answers: Mapping[Key, Answer]) -> None:
+    def _forget_troubles(self, exchange: Exchange, answers: Mapping[TopicIdPartition, Answer]) -> None:
         for key, trouble in list(self._troubles.items()):
             was_asked = trouble.retry_at <= exchange.asked_at and self._view.leader(*self._places[key]) == exchange.node
             if was_asked and (key not in answers or not answers[key].error_code):
@@ -368,7 +375,7 @@ def _asked_for(session: ShareSession, now: float) -> int:
     return sent.request.max_records
 
 
-def _refusal(answer: Answer | None, place: Place) -> ClientError | None:
+def _refusal(answer: Answer | None, place: TopicPartition) -> ClientError | None:
     """The error for a partition's acknowledgements."""
     if answer is None:
         return ClientError("the broker's answer leaves out the partition")
@@ -379,5 +386,5 @@ def _refusal(answer: Answer | None, place: Place) -> ClientError | None:
     return BrokerError(code, _name(place), message) if code else None
 
 
-def _name(place: Place) -> str:
+def _name(place: TopicPartition) -> str:
     return f"{place[0]}-{place[1]}"

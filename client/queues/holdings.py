@@ -18,10 +18,10 @@ from math import inf
 from typing import Any, Final
 
 from barnabas.client.errors import ClientError, TimedOut
-from barnabas.client.positions import Place
 from barnabas.client.queues.leases import RELEASE, Lease, ShareRecord
 from barnabas.client.queues.outcomes import Failures
 from barnabas.client.queues.session import ShareSession
+from barnabas.protocol.types import TopicPartition
 
 LONGEST_IN_BUFFER: Final = 5.0
 
@@ -95,7 +95,7 @@ class Holdings:
         session.outcomes_of(lease).of_records[offset] = kind
         return True
 
-    def fail(self, place: Place, offsets: Collection[int], reason: ClientError) -> None:
+    def fail(self, place: TopicPartition, offsets: Collection[int], reason: ClientError) -> None:
         """These acknowledgements will not be confirmed."""
         if offsets:
             self.failed += len(offsets)

@@ -25,8 +25,9 @@ import msgspec
 
 from barnabas.client.positions import ConsumerRecord
 from barnabas.client.queues.holdings import Holdings
-from barnabas.client.queues.leases import RELEASE, Key, ShareRecord
+from barnabas.client.queues.leases import RELEASE, ShareRecord
 from barnabas.client.queues.resending import LONGEST_HOLD
+from barnabas.protocol.types import TopicIdPartition
 
 DEFAULT_DELIVERY_LIMIT: Final = 5
 _MAX_HISTORIES: Final = 10_000
@@ -94,7 +95,7 @@ class Jobs:
         self._alone: Job | None = None
         self._on_last_delivery: list[Job] = []
         """Those that have had to wait."""
-        self._histories: Final[dict[tuple[Key, int], History]] = {}
+        self._histories: Final[dict[tuple[TopicIdPartition, int], History]] = {}
         self._releases, self._released_at = 0, -inf
         self.delivery_limit: int | None = None
         """The group's, if it is known."""

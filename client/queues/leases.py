@@ -8,17 +8,15 @@ from math import inf
 from typing import Any, Final
 
 from barnabas.client.errors import ClientError
-from barnabas.client.positions import ConsumerRecord, K, Place, V
+from barnabas.client.positions import ConsumerRecord, K, V
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch
+from barnabas.protocol.types import TopicIdPartition, TopicPartition
 
 GAP: Final = 0
 ACCEPT: Final = 1
 RELEASE: Final = 2
 REJECT: Final = 3
 RENEW: Final = 4
-
-Key = tuple[bytes, int]
-"""A topic's id and a partition of it."""
 
 
 class Lease:
@@ -41,7 +39,14 @@ class Lease:
     )
 
     def __init__(
-        self, owner: object, broker: int, key: Key, place: Place, offsets: range, delivery_count: int, now: float
+        self,
+        owner: object,
+        broker: int,
+        key: TopicIdPartition,
+        place: TopicPartition,
+        offsets: range,
+        delivery_count: int,
+        now: float,
     ) -> None:
         self.owner: Final = owner
         self.broker: Final = broker

@@ -11,11 +11,10 @@ from typing import Final
 
 from barnabas.client.errors import BrokerError, ClientError, may_pass
 from barnabas.client.metadata import ClusterView
-from barnabas.client.positions import Place
-from barnabas.client.queues.leases import Key
 from barnabas.client.retries import retry_pause
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse
+from barnabas.protocol.types import TopicIdPartition, TopicPartition
 
 _LEAVING: Final = -1
 _FENCED: Final = frozenset({ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH})
@@ -31,7 +30,7 @@ class ShareMember:
         self.topics: Final = sorted(set(topics))
         self._rack: Final = rack or None
         self.epoch = 0
-        self.assigned: list[Key] = []
+        self.assigned: list[TopicIdPartition] = []
         self.may_be_known = False
         """Whether the coordinator may have heard of this member."""
         self._attempts = 0
@@ -77,7 +76,7 @@ class ShareMember:
         self._attempts += 1
         return retry_pause(self._attempts - 1, jitter)
 
-    def places(self, view: ClusterView) -> dict[Key, Place]:
+    def places(self, view: ClusterView) -> dict[TopicIdPartition, TopicPartition]:
         """The assigned partitions whose topics the metadata knows by their ids."""
         names = {view.topic_id(name): name for name in self.topics}
         return {key: (names[key[0]], key[1]) for key in self.assigned if key[0] in names}

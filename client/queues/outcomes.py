@@ -7,7 +7,7 @@ from itertools import islice
 from typing import Final
 
 from barnabas.client.errors import ClientError
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 
 _MAX_LISTED: Final = 10_000
 
@@ -18,7 +18,7 @@ class AcknowledgementFailed(ClientError):
     `offsets` lists the first 10,000 by partition. `reason` is the last error.
     """
 
-    def __init__(self, offsets: Mapping[Place, list[int]], count: int, reason: ClientError) -> None:
+    def __init__(self, offsets: Mapping[TopicPartition, list[int]], count: int, reason: ClientError) -> None:
         self.offsets, self.count, self.reason = dict(offsets), count, reason
         (topic, partition), first = next(iter(offsets.items()))
         more = f" and {count - 1} more" if count > 1 else ""
@@ -32,11 +32,11 @@ class Failures:
     """Collects failed acknowledgements for one reader, in bounded memory."""
 
     def __init__(self) -> None:
-        self._offsets: dict[Place, list[int]] = {}
+        self._offsets: dict[TopicPartition, list[int]] = {}
         self._count = 0
         self._reason: ClientError | None = None
 
-    def add(self, place: Place, offsets: Collection[int], reason: ClientError) -> None:
+    def add(self, place: TopicPartition, offsets: Collection[int], reason: ClientError) -> None:
         """These acknowledgements have failed."""
         if self._count < _MAX_LISTED:
             self._offsets.setdefault(place, []).extend(islice(offsets, _MAX_LISTED - self._count))
@@ -71,7 +71,7 @@ class Outcomes:
 
     __slots__ = ("of_records", "place", "unseen")
 
-    def __init__(self, place: Place) -> None:
+    def __init__(self, place: TopicPartition) -> None:
         self.place: Final = place
         self.of_records: Final[dict[int, int]] = {}
         """The type for each offset that the user has seen."""

@@ -13,10 +13,11 @@ from typing import Final
 import msgspec
 
 from barnabas.client.metadata import Node
-from barnabas.client.queues.leases import RENEW, Key, Lease
+from barnabas.client.queues.leases import RENEW, Lease
 from barnabas.client.queues.outcomes import Outcomes
 from barnabas.protocol.messages.share_acknowledge import ShareAcknowledgeRequest
 from barnabas.protocol.messages.share_fetch import ShareFetchRequest
+from barnabas.protocol.types import TopicIdPartition
 
 FINAL_EPOCH: Final = -1
 _LAST_EPOCH: Final = (1 << 31) - 1
@@ -28,7 +29,7 @@ class Exchange(msgspec.Struct):
     node: Node
     request: ShareFetchRequest | ShareAcknowledgeRequest
     asked_at: float
-    outcomes: dict[Key, Outcomes] = {}
+    outcomes: dict[TopicIdPartition, Outcomes] = {}
     renewed: list[Lease] = []
 
 
@@ -40,9 +41,9 @@ class ShareSession:
         self._member_id: Final = member_id
         self.node = node
         self.epoch = 0
-        self._partitions: set[Key] = set()
+        self._partitions: set[TopicIdPartition] = set()
         self.leases: list[Lease] = []
-        self.unsent: dict[Key, Outcomes] = {}
+        self.unsent: dict[TopicIdPartition, Outcomes] = {}
         self.unsent_since = inf
         self.sent: Exchange | None = None
         self.rounds = 0
@@ -64,7 +65,7 @@ class ShareSession:
             found = self.unsent[lease.key] = Outcomes(lease.place)
         return found
 
-    def fetch(self, wanted: set[Key], most: int, wait: float, max_bytes: int, now: float) -> Exchange:
+    def fetch(self, wanted: set[TopicIdPartition], most: int, wait: float, max_bytes: int, now: float) -> Exchange:
         """Acquire at most this many records of these partitions, and send the acknowledgements along."""
         outcomes = self.take_unsent()
         batch, topics = ShareFetchRequest.AcknowledgementBatch, []
@@ -106,7 +107,7 @@ class ShareSession:
         """Renew locks (KIP-1222). A group may forbid that, and the refusal would undo other acknowledgements of the
         same partition. So none go along.
         """
-        renewals: dict[Key, Outcomes] = {}
+        renewals: dict[TopicIdPartition, Outcomes] = {}
         for lease in leases:
             lease.renew_at = inf
             renewals.setdefault(lease.key, Outcomes(lease.place)).of_records.update(dict.fromkeys(lease.open, RENEW))
@@ -131,7 +132,7 @@ class ShareSession:
         self.epoch, self._partitions, self.sent = 0, set(), None
         return failed
 
-    def take_unsent(self) -> dict[Key, Outcomes]:
+    def take_unsent(self) -> dict[TopicIdPartition, Outcomes]:
         """Remove the unsent acknowledgements."""
         outcomes, self.unsent, self.unsent_since = self.unsent, {}, inf
         return outcomes
@@ -140,7 +141,7 @@ class ShareSession:
         self.sent = exchange
         return exchange
 
-    def _acknowledgement(self, outcomes: dict[Key, Outcomes], epoch: int) -> ShareAcknowledgeRequest:
+    def _acknowledgement(self, outcomes: dict[TopicIdPartition, Outcomes], epoch: int) -> ShareAcknowledgeRequest:
         request = ShareAcknowledgeRequest(group_id=self._group, member_id=self._member_id, share_session_epoch=epoch)
         batch = ShareAcknowledgeRequest.AcknowledgementBatch
         for topic_id, numbers in _by_topic(outcomes).items():
@@ -157,7 +158,7 @@ class ShareSession:
         return request
 
 
-def _by_topic(keys: Iterable[Key]) -> dict[bytes, list[int]]:
+def _by_topic(keys: Iterable[TopicIdPartition]) -> dict[bytes, list[int]]:
     topics: dict[bytes, list[int]] = {}
     for topic_id, number in sorted(keys):
         topics.setdefault(topic_id, []).append(number)

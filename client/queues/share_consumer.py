@@ -22,7 +22,7 @@ from barnabas.client.cluster import Bootstrap, Cluster
 from barnabas.client.dead_letters.retry import Retry
 from barnabas.client.deserializer import AnyDeserializer, Deserializer
 from barnabas.client.errors import ConfigurationError
-from barnabas.client.positions import ConsumerRecord, K, Place, V
+from barnabas.client.positions import ConsumerRecord, K, V
 from barnabas.client.queues.acquiring import Acquiring, AcquiringConfig
 from barnabas.client.queues.backoff import BACKOFF, MAX_BACKOFF
 from barnabas.client.queues.handover import Handover
@@ -37,7 +37,7 @@ from barnabas.client.settings import Init, settings_of
 from barnabas.client.statistics import ShareConsumerStatistics
 from barnabas.client.tracing import spans_for
 from barnabas.client.wrong_loop import TrioClient
-from barnabas.protocol.types import uuid_text
+from barnabas.protocol.types import TopicPartition, uuid_text
 
 if TYPE_CHECKING:
     from barnabas.client.spans import Spans
@@ -321,7 +321,7 @@ class ShareConsumer(TrioClient, Generic[K, V]):
     # Looking
 
     @property
-    def assignment(self) -> set[Place]:
+    def assignment(self) -> set[TopicPartition]:
         """The partitions that this member takes records from. Other members may have the same ones."""
         return set(self._acquiring.assigned.values())
 

@@ -35,12 +35,13 @@ from barnabas.metadata.records import (
     MetadataRecord,
     PartitionChangeRecord,
 )
-from barnabas.metadata.topics import PartitionImage, PartitionKey
+from barnabas.metadata.topics import PartitionImage
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.assign_replicas_to_dirs import (
     AssignReplicasToDirsRequest,
     AssignReplicasToDirsResponse,
 )
+from barnabas.protocol.types import TopicIdPartition
 from barnabas.replicated.runtime import Result
 
 
@@ -75,7 +76,7 @@ class _Assigned:
         self.records: list[MetadataRecord] = []
         self._state = state
         self._broker = broker
-        self._changed: dict[PartitionKey, PartitionImage] = {}
+        self._changed: dict[TopicIdPartition, PartitionImage] = {}
 
     def assign(self, topic_id: bytes, index: int, directory_id: bytes) -> ErrorCode:
         topic = self._state.image.topics.by_id.get(topic_id)
@@ -117,7 +118,7 @@ class _Assigned:
 
 
 def first_records_written(
-    state: ControllerState, broker_id: int, written: Iterable[PartitionKey]
+    state: ControllerState, broker_id: int, written: Iterable[TopicIdPartition]
 ) -> Iterator[PartitionChangeRecord]:
     """The broker's replicas of these partitions have records."""
     for key in dict.fromkeys(written):

@@ -24,9 +24,8 @@ from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.cluster import BrokerRegistration
 from barnabas.metadata.records import BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord
-from barnabas.metadata.topics import PartitionKey
 from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
-from barnabas.protocol.types import NOTHING_WANTED
+from barnabas.protocol.types import NOTHING_WANTED, TopicIdPartition
 from barnabas.replicated.runtime import Result
 
 _Change = Callable[[ControllerState, int], Iterator[MetadataRecord]]
@@ -92,7 +91,7 @@ def _wanted(
     return fence if not broker.in_controlled_shutdown or state.heartbeats.may_stop(broker.id) else None
 
 
-def _written(state: ControllerState, request: BrokerHeartbeatRequest) -> list[PartitionKey]:
+def _written(state: ControllerState, request: BrokerHeartbeatRequest) -> list[TopicIdPartition]:
     """The partitions that may have records. A broker of an older release does not say, so all of its partitions may."""
     broker_id = request.broker_id
     if request.written is not None:

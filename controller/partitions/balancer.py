@@ -37,7 +37,8 @@ from barnabas.protocol.errors import WireError
 if TYPE_CHECKING:
     from barnabas.controller.config import BalancerConfig
     from barnabas.controller.state.state import ControllerState
-    from barnabas.metadata.topics import PartitionImage, PartitionKey, TopicsImage
+    from barnabas.metadata.topics import PartitionImage, TopicsImage
+    from barnabas.protocol.types import TopicIdPartition
 
 BALANCED: Final = "no partition needs to move"
 MAX_RATE: Final = (1 << 63) - 1
@@ -73,7 +74,7 @@ class _Brokers(msgspec.Struct, frozen=True):
     def leaving(self) -> frozenset[int]:
         return self.drained | self.gone
 
-    def reason(self, move: Move[PartitionKey]) -> str:
+    def reason(self, move: Move[TopicIdPartition]) -> str:
         """Why the partition moves."""
         left = set(move.before).difference(move.after)
         for brokers, state in ((self.gone, "gone"), (self.drained, "drained")):
@@ -81,7 +82,7 @@ class _Brokers(msgspec.Struct, frozen=True):
                 return f"broker {min(found)} is {state}"
         return "to rebalance the brokers"
 
-    def order(self, move: Move[PartitionKey]) -> tuple[bool, bool, int]:
+    def order(self, move: Move[TopicIdPartition]) -> tuple[bool, bool, int]:
         """Replicas that are missing come first, then those on drained brokers, and small ones before large ones."""
         left = set(move.before).difference(move.after)
         return left.isdisjoint(self.gone), left.isdisjoint(self.drained), move.bytes
@@ -94,10 +95,10 @@ class Balancer:
         """A configuration of None turns the balancer off."""
         self._config = config
         self._look_at = math.inf
-        self._moves: list[Move[PartitionKey]] = []
+        self._moves: list[Move[TopicIdPartition]] = []
         """Planned, and not begun."""
         self._planned_for: _Brokers | None = None
-        self._cancelled: dict[PartitionKey, float] = {}
+        self._cancelled: dict[TopicIdPartition, float] = {}
         """Partitions whose move an operator cancelled, with the time when this controller learned of it."""
         self.waits_for = ""
         """Why no move begins. Empty if it is off, or while its own moves are under way."""
@@ -132,7 +133,7 @@ class Balancer:
         if self._config is not None:
             self._look_at = min(self._look_at, now)
 
-    def move_cancelled(self, key: PartitionKey, now: float) -> None:
+    def move_cancelled(self, key: TopicIdPartition, now: float) -> None:
         """An operator has cancelled a move of this partition, perhaps not for the first time."""
         self._cancelled[key] = now
 
@@ -191,7 +192,7 @@ class Balancer:
         since = self._cancelled.get(partition.key, -math.inf)
         return partition.leader != NO_LEADER and since + self._config.cancelled_pause <= now
 
-    def _plan(self, state: ControllerState, brokers: _Brokers, now: float) -> list[Move[PartitionKey]]:
+    def _plan(self, state: ControllerState, brokers: _Brokers, now: float) -> list[Move[TopicIdPartition]]:
         """The next moves. Brokers that leave are emptied first, beginning with their smallest partitions.
 
         It plans one portion at a time, because a single full plan could keep the controller busy for seconds.
@@ -246,7 +247,7 @@ class Balancer:
 
     def _next_moves(
         self, topics: TopicsImage, brokers: _Brokers, now: float
-    ) -> Iterator[tuple[Move[PartitionKey], PartitionImage]]:
+    ) -> Iterator[tuple[Move[TopicIdPartition], PartitionImage]]:
         """As many moves as may run together. Moves that only reorder replicas finish at once, and do not count."""
         assert self._config is not None
         copies = 0
@@ -314,7 +315,7 @@ def _names(broker_ids: list[int]) -> str:
     return f"broker{'s' if len(broker_ids) > 1 else ''} {', '.join(map(str, broker_ids))}"
 
 
-def _text(topics: TopicsImage, key: PartitionKey, after: Iterable[int] | None) -> str:
+def _text(topics: TopicsImage, key: TopicIdPartition, after: Iterable[int] | None) -> str:
     """For example `orders-3: 1,2 -> 1,4`."""
     topic, partition = topics.by_id[key[0]], topics.partition(*key)
     before = () if partition is None else partition.replicas

@@ -18,7 +18,7 @@ from barnabas.controller.state.context import Policy, RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.records import MetadataRecord, PartitionChangeRecord
 from barnabas.metadata.restored_topics import is_being_restored
-from barnabas.metadata.topics import PartitionImage, PartitionKey
+from barnabas.metadata.topics import PartitionImage
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.alter_partition_reassignments import (
     AlterPartitionReassignmentsRequest,
@@ -28,6 +28,7 @@ from barnabas.protocol.messages.list_partition_reassignments import (
     ListPartitionReassignmentsRequest,
     ListPartitionReassignmentsResponse,
 )
+from barnabas.protocol.types import TopicIdPartition
 from barnabas.replicated.runtime import Result
 
 _Altered = AlterPartitionReassignmentsResponse.ReassignableTopicResponse
@@ -68,7 +69,7 @@ class _Changes:
         self._state = state
         self._policy = policy
         self._may_change_factor = may_change_factor
-        self._changed: dict[PartitionKey, PartitionImage] = {}
+        self._changed: dict[TopicIdPartition, PartitionImage] = {}
 
     def make(self, name: str, index: int, replicas: list[int] | None) -> None:
         topic = self._state.image.topics.by_name(name)

@@ -30,7 +30,8 @@ from barnabas.metadata.records import (
 from barnabas.metadata.setting_values import Value
 from barnabas.metadata.topic_configs import BrokerConfigs, effective_value, topic_configs
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
-from barnabas.metadata.topics import PartitionImage, PartitionKey, Topic
+from barnabas.metadata.topics import PartitionImage, Topic
+from barnabas.protocol.types import TopicIdPartition
 
 Layer = tuple[tuple[str, str], ...]
 _EMPTY: Final[Mapping[str, str]] = {}
@@ -61,7 +62,7 @@ def questions(state: ControllerState, records: Sequence[MetadataRecord]) -> Iter
     delta = ConfigsDelta(state.image.configs)
     new: dict[bytes, str] = {}
     added: dict[bytes, list[int]] = {}
-    moved: dict[PartitionKey, PartitionImage] = {}
+    moved: dict[TopicIdPartition, PartitionImage] = {}
     for record in records:
         match record:
             case TopicRecord():
@@ -104,7 +105,7 @@ def _altered(
 
 
 def _resized(
-    state: ControllerState, moved: Mapping[PartitionKey, PartitionImage]
+    state: ControllerState, moved: Mapping[TopicIdPartition, PartitionImage]
 ) -> Iterator[tuple[TopicState, TopicState]]:
     """The replication factors are those of the partitions that move. Cancelling only returns to what was there."""
     topics = state.image.topics.by_id

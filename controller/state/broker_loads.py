@@ -21,8 +21,9 @@ from barnabas.protocol.types import NOTHING_WANTED
 
 if TYPE_CHECKING:
     from barnabas.metadata.cluster import BrokerRegistration
-    from barnabas.metadata.topics import PartitionImage, PartitionKey
+    from barnabas.metadata.topics import PartitionImage
     from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest
+    from barnabas.protocol.types import TopicIdPartition
 
 Load = tuple[int, int]
 """The size of a partition in bytes, and the bytes written to it per second."""
@@ -36,7 +37,7 @@ _HANDOVER_INTERVALS: Final = 10
 
 
 class _Report(msgspec.Struct):
-    partitions: dict[PartitionKey, _Known] = msgspec.field(default_factory=dict)
+    partitions: dict[TopicIdPartition, _Known] = msgspec.field(default_factory=dict)
     received: int = 0
     """The number of partitions in all parts so far."""
     capacity: int = 0
@@ -51,7 +52,7 @@ class BrokerLoads:
         self._reports: dict[int, _Report] = {}
         """The last complete report of each broker."""
         self._arriving: dict[int, _Report] = {}
-        self._handed_over: dict[PartitionKey, tuple[_Known, float]] = {}
+        self._handed_over: dict[TopicIdPartition, tuple[_Known, float]] = {}
         """What a broker's last report no longer had, and until when that counts."""
         self._next: dict[int, float] = {}
         self._rooms: dict[int, dict[bytes, int]] = {}
@@ -137,7 +138,7 @@ class BrokerLoads:
         known = self._known(partition.key, partition.leader, *partition.replicas)
         return (known[0], round(known[2])) if known else (0, 0)
 
-    def _known(self, key: PartitionKey, *preferred: int) -> _Known | None:
+    def _known(self, key: TopicIdPartition, *preferred: int) -> _Known | None:
         for broker_id in (*preferred, *self._reports):
             report = self._reports.get(broker_id)
             load = None if report is None else report.partitions.get(key)

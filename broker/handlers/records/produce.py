@@ -47,7 +47,7 @@ from barnabas.storage.log.validator import RejectedRecords, only_batch
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from barnabas.broker.fetch.fetch_session import PartitionKey, TopicKey
+    from barnabas.broker.fetch.fetch_session import SessionPartitionKey, TopicKey
     from barnabas.broker.partitions.leader import LeaderRole
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.produce.refusals import Refusals
@@ -229,7 +229,7 @@ class ProduceHandler:
             self._refuse(produce, answer, error, started)
             self._expect_again((topic, answer.index), records, error.code)
 
-    def _is_behind_refused(self, place: PartitionKey, partition: Partition, batch: RecordBatch) -> bool:
+    def _is_behind_refused(self, place: SessionPartitionKey, partition: Partition, batch: RecordBatch) -> bool:
         is_behind = self._refused.precede(place, batch) and partition.log.producers.leaves_gap(batch)
         if is_behind:
             self._refused.add_behind(place, batch)
@@ -316,7 +316,7 @@ class ProduceHandler:
 
     # Batches that wait for a check
 
-    def _expect_again(self, place: PartitionKey, records: memoryview | None, error: ErrorCode) -> None:
+    def _expect_again(self, place: SessionPartitionKey, records: memoryview | None, error: ErrorCode) -> None:
         """If the error is retriable, the producer will send the refused batch again."""
         if error.retriable and records is not None:
             with suppress(WireError):

@@ -7,9 +7,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.broker.shares.acknowledgements import Acknowledgement, AcknowledgementBatch, read_acknowledgements
-from barnabas.broker.shares.sessions import Member, PartitionKey
+from barnabas.broker.shares.sessions import Member
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.errors import ErrorCode, WireError, without_frames
+from barnabas.protocol.types import TopicIdPartition
 from barnabas.server.authorization.needs import asks
 
 if TYPE_CHECKING:
@@ -20,8 +21,8 @@ WITH_NEW_LEADER: Final = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEA
 _LONGEST_MEMBER_ID: Final = 36
 _NO_LOCKS: Final = "This broker has no locks of the group for this partition. Its leader may have changed."
 
-Batches = Mapping[PartitionKey, Sequence[AcknowledgementBatch]]
-Outcomes = dict[PartitionKey, WireError | None]
+Batches = Mapping[TopicIdPartition, Sequence[AcknowledgementBatch]]
+Outcomes = dict[TopicIdPartition, WireError | None]
 
 
 def member_of(shares: Shares, request: Request[Any]) -> Member:
@@ -85,7 +86,7 @@ def acknowledge(
             has_any = any(batches.values())  # if not, Apache Kafka names only partitions with errors
             then(outcomes if has_any else {key: error for key, error in outcomes.items() if error})
 
-    def settle(key: PartitionKey, acknowledgements: Sequence[Acknowledgement], error: WireError | None) -> None:
+    def settle(key: TopicIdPartition, acknowledgements: Sequence[Acknowledgement], error: WireError | None) -> None:
         outcomes[key] = error
         if error is None:
             for first, end, kind in acknowledgements:

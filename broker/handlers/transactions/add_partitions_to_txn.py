@@ -24,7 +24,7 @@ from barnabas.server.requests.dispatch import Handler, Request
 if TYPE_CHECKING:
     from barnabas.broker.handlers.transactions.transaction_requests import TransactionCoordinators
     from barnabas.broker.metadata.cache import MetadataCache
-    from barnabas.replicated.transactions.metadata import TopicPartition
+    from barnabas.protocol.types import TopicPartition
 
 _FIRST_VERSION_FENCED: Final = 2
 _FIRST_VERSION_OF_MANY: Final = 4

@@ -19,7 +19,7 @@ from barnabas.broker.mirroring.copying.identity import compare_last_batch, is_ov
 from barnabas.broker.mirroring.copying.limits import LARGEST_FETCH, Appetite, FetchMemory, Throttle
 from barnabas.broker.mirroring.copying.partition_copy import PartitionCopy
 from barnabas.client.cluster import LAST_VERSION_WITH_NAMES, Cluster
-from barnabas.client.consumer.fetch_session import SESSION_ERRORS, FetchPlan, FetchSession, PartitionKey, Wanted
+from barnabas.client.consumer.fetch_session import SESSION_ERRORS, FetchPlan, FetchSession, SessionPartitionKey, Wanted
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import Node
 from barnabas.client.network.connection import ClientConnection, ConnectionLost
@@ -43,10 +43,10 @@ _BREAK_SECONDS: Final = 1.0
 """Between two answers that are further apart, a topic may have been made again and filled, without any error."""
 
 
-class Placed(msgspec.Struct, frozen=True):
+class SourcePartition(msgspec.Struct, frozen=True):
     """A partition as the source knows it."""
 
-    key: PartitionKey
+    key: SessionPartitionKey
     leader_epoch: int
 
 
@@ -60,7 +60,7 @@ class Shared(msgspec.Struct):
     count: Callable[[int], None]
 
 
-_Asked = dict[PartitionKey, tuple[PartitionCopy, Wanted]]
+_Asked = dict[SessionPartitionKey, tuple[PartitionCopy, Wanted]]
 _Answers = dict[PartitionCopy, FetchResponse.PartitionData]
 
 
@@ -69,7 +69,7 @@ class Lane:
 
     def __init__(self, shared: Shared, node: Node, number: int) -> None:
         self.node: Final = node
-        self.copies: Final[dict[PartitionCopy, Placed]] = {}
+        self.copies: Final[dict[PartitionCopy, SourcePartition]] = {}
         self._shared: Final = shared
         self._purpose: Final = f"lane {number}"
         self._session: Final = FetchSession()
@@ -85,7 +85,7 @@ class Lane:
         self._is_behind = False
         self._buffer: memoryview | None = None
 
-    def add(self, copy: PartitionCopy, placed: Placed) -> None:
+    def add(self, copy: PartitionCopy, placed: SourcePartition) -> None:
         """Fetch this partition too."""
         self.copies[copy] = placed
         self._unproven.add(copy)
@@ -217,7 +217,7 @@ class Lane:
             self._answered_at.update(dict.fromkeys(self._asking, trio.current_time()))
 
     async def _fetch_one(
-        self, copy: PartitionCopy, placed: Placed, by_id: bool, offset: int, *, is_committed: bool = False
+        self, copy: PartitionCopy, placed: SourcePartition, by_id: bool, offset: int, *, is_committed: bool = False
     ) -> FetchResponse:
         """The batch with this offset, outside the session."""
         cluster, wanted = self._shared.cluster, Wanted(offset, placed.leader_epoch)

@@ -12,7 +12,7 @@ from typing import Final, Literal
 
 import trio
 
-from barnabas.broker.mirroring.copying.lane import Lane, Placed, Shared
+from barnabas.broker.mirroring.copying.lane import Lane, Shared, SourcePartition
 from barnabas.broker.mirroring.copying.limits import FetchMemory, Throttle
 from barnabas.broker.mirroring.copying.partition_copy import PartitionCopy
 from barnabas.client.cluster import Cluster
@@ -133,7 +133,7 @@ class LinkFetcher:
 
     # Leaders
 
-    def _find(self, cluster: Cluster, copy: PartitionCopy) -> tuple[Node, Placed] | None:
+    def _find(self, cluster: Cluster, copy: PartitionCopy) -> tuple[Node, SourcePartition] | None:
         """The source's leader of this partition. Without one, the copy is told why."""
         name, index, view = copy.partition.topic, copy.partition.index, cluster.view
         topic = view.topics.get(name)
@@ -153,11 +153,13 @@ class LinkFetcher:
             copy.problem = f"the source has no leader for {name}-{index}"
         else:
             copy.acquit(StopReason.TOPIC_REPLACED)
-            return leader, Placed((name, topic.topic_id, index), view.leader_epoch(name, index))
+            return leader, SourcePartition((name, topic.topic_id, index), view.leader_epoch(name, index))
         copy.acquit(StopReason.TOPIC_REPLACED)
         return None
 
-    def _place(self, copy: PartitionCopy, leader: Node, placed: Placed, shared: Shared, nursery: trio.Nursery) -> None:
+    def _place(
+        self, copy: PartitionCopy, leader: Node, placed: SourcePartition, shared: Shared, nursery: trio.Nursery
+    ) -> None:
         lane = self._copies[copy]
         if lane is not None and (lane.node, lane.copies[copy]) == (leader, placed):
             return

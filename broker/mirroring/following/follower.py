@@ -20,10 +20,11 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError, ConfigurationError
 from barnabas.client.metadata import TopicView
 from barnabas.client.network.connection import ConnectionLost
-from barnabas.client.offsets import Place, list_offsets
+from barnabas.client.offsets import list_offsets
 from barnabas.metadata.mirror_records import MirrorLinkRecord, MirrorState, StopReason
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.sync_mirror_link import SyncMirrorLinkResponse
+from barnabas.protocol.types import TopicPartition
 from barnabas.runtime.logging import get_logger
 from barnabas.server.mirror_selection import Selection
 
@@ -57,7 +58,7 @@ class Follower:
         self.left_behind: list[Reader] | None = None
         """The source's readers that the link does not copy. None before the first look."""
         self._hidden: list[str] = []
-        self._surveyed: set[Place] | None = None
+        self._surveyed: set[TopicPartition] | None = None
         self._next_survey = 0.0
         self._context: Final = context
         self._controller: Final = controller
@@ -179,7 +180,7 @@ class Follower:
             self._hidden = await hidden_waiting_topics(session.source, {topic for topic, _ in places})
             self._surveyed, self._next_survey = places, trio.current_time() + _SURVEY_SECONDS
 
-    def _followed(self) -> dict[Place, int]:
+    def _followed(self) -> dict[TopicPartition, int]:
         """After a divergence, the source's offsets stand for other records than the same offsets here."""
         if self._scope.cancel_called:
             return {}
@@ -241,8 +242,8 @@ def _noting(problems: list[str], consequence: str) -> Iterator[None]:
 
 
 async def _ends(
-    source: Cluster, places: Iterable[Place], problems: list[str], *, read_committed: bool
-) -> dict[Place, int]:
+    source: Cluster, places: Iterable[TopicPartition], problems: list[str], *, read_committed: bool
+) -> dict[TopicPartition, int]:
     wanted = await list_offsets(
         source, dict.fromkeys(places, "latest"), read_committed=read_committed, patience=_LEADER_PATIENCE
     )

@@ -17,8 +17,9 @@ from barnabas.client.admin_types import GroupListing
 from barnabas.client.cluster import Cluster
 from barnabas.client.config_kinds import GROUP
 from barnabas.client.errors import ClientError
-from barnabas.client.offsets import Place, list_offsets
+from barnabas.client.offsets import list_offsets
 from barnabas.client.positions import OffsetAndMetadata
+from barnabas.protocol.types import TopicPartition
 from barnabas.server.mirror_selection import Selection
 
 T = TypeVar("T")
@@ -33,9 +34,9 @@ _RENEW_SECONDS: Final = 3600.0
 class Memory(msgspec.Struct):
     """Which offsets of each group are the link's own, and when they were last all committed."""
 
-    seen: dict[str, dict[Place, Seen]] = {}
+    seen: dict[str, dict[TopicPartition, Seen]] = {}
     renewed_at: float | None = None
-    cut_epochs: Mapping[Place, int] = {}
+    cut_epochs: Mapping[TopicPartition, int] = {}
 
 
 class GroupState(msgspec.Struct):
@@ -57,7 +58,7 @@ class GroupCopier:
         source: Cluster,
         here: Cluster,
         selection: Selection,
-        followed: Callable[[], Mapping[Place, int]],
+        followed: Callable[[], Mapping[TopicPartition, int]],
         memory: Memory,
     ) -> None:
         self._source: Final = source
@@ -124,13 +125,18 @@ class GroupCopier:
         outcomes = await alter_configs(self._here, GROUP, changes) if changes else {}
         problems += (f"{_NO_SETTINGS}: {error}" for error in outcomes.values() if error is not None)
 
-    async def _ends(self, places: set[Place], problems: list[str]) -> dict[Place, int]:
+    async def _ends(self, places: set[TopicPartition], problems: list[str]) -> dict[TopicPartition, int]:
         found = await list_offsets(self._here, dict.fromkeys(sorted(places), "latest"), patience=_LEADER_PATIENCE)
         _succeeded(found.values(), problems)
         return {place: each.offset for place, each in found.items() if not isinstance(each, ClientError)}
 
     async def _commit(
-        self, group: GroupState, target: Positions, ends: dict[Place, int], seen: dict[Place, Seen], renews: bool
+        self,
+        group: GroupState,
+        target: Positions,
+        ends: dict[TopicPartition, int],
+        seen: dict[TopicPartition, Seen],
+        renews: bool,
     ) -> None:
         """The commit names no member, so the coordinator refuses it if the group has got one meanwhile."""
         followed = self._followed()

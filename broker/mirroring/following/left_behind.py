@@ -12,20 +12,20 @@ from barnabas.client.admin.one_by_one import for_each
 from barnabas.client.cluster import Cluster
 from barnabas.client.delays.records import PREFIX, target_of
 from barnabas.client.errors import BrokerError, ClientError, check
-from barnabas.client.offsets import Place
 from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 from barnabas.protocol.messages.describe_mirror_links import DescribeMirrorLinksResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
+from barnabas.protocol.types import TopicPartition
 from barnabas.server.mirror_selection import Selection, is_of_forwarders
 
 Reader = DescribeMirrorLinksResponse.Reader
 _METADATA_WITH_RIGHTS: Final = 8
 
 
-async def left_behind(source: Cluster, selection: Selection, places: Collection[Place]) -> list[Reader]:
+async def left_behind(source: Cluster, selection: Selection, places: Collection[TopicPartition]) -> list[Reader]:
     """An entry with a `problem` stands for groups that cannot be seen."""
     try:
         readers = [each for each in await list_groups(source) if not is_of_forwarders(each.group)]

@@ -11,12 +11,12 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.groups.committed import CommitFailed, commit, fetch_committed
-from barnabas.client.offsets import Place
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 from barnabas.replicated.share_state.values import NO_START_OFFSET
 
-Offsets = dict[Place, OffsetAndMetadata]
+Offsets = dict[TopicPartition, OffsetAndMetadata]
 
 
 class Positions:
@@ -28,7 +28,7 @@ class Positions:
         self._name: Final = group.group
         self._coordinator: Final = Coordinator(cluster, CoordinatorKind.GROUP, group.group, shares_connection=True)
 
-    async def read(self, places: Collection[Place], *, require_stable: bool = False) -> Offsets:
+    async def read(self, places: Collection[TopicPartition], *, require_stable: bool = False) -> Offsets:
         """Its positions in these partitions. A share group has NO_START_OFFSET where it is yet to begin."""
         if not self.is_share:
             found = await fetch_committed(self._coordinator, self._name, None, require_stable=require_stable)
@@ -41,7 +41,7 @@ class Positions:
                 starts[place] = OffsetAndMetadata(NO_START_OFFSET if each.start_offset is None else each.start_offset)
         return starts
 
-    async def set(self, offsets: Offsets) -> Mapping[Place, ClientError] | None:
+    async def set(self, offsets: Offsets) -> Mapping[TopicPartition, ClientError] | None:
         """Returns the refused partitions, or None if the group has members."""
         try:
             if not self.is_share:

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Final, Generic, Self, TypeVar
 
-from barnabas.connect.api import Connector, Offsets, Place, Sink, Source
+from barnabas.connect.api import Connector, Offsets, Sink, Source, TopicPartition
 from barnabas.connect.api.settings import as_text
 from barnabas.connect.data import SinkRecord, SourceRecord
 from barnabas.connect.runtime.contexts import SinkTaskContext, SourceTaskContext, Surroundings, TaskContext
@@ -183,12 +183,12 @@ class SinkDriver(_Driver[SinkT, SinkTaskContext]):
         max_tasks: int = 1,
     ) -> None:
         super().__init__(connector, config, tolerant, name, task, max_tasks)
-        self.committed: Final[dict[Place, int]] = {}
+        self.committed: Final[dict[TopicPartition, int]] = {}
         """The offsets that `flush` has allowed."""
-        self._positions: dict[Place, int] = {}
+        self._positions: dict[TopicPartition, int] = {}
 
     @property
-    def positions(self) -> dict[Place, int]:
+    def positions(self) -> dict[TopicPartition, int]:
         """The offset that a worker would read next in each partition, which `context.rewind` changes."""
         while self._context.rewinds:
             place, offset = self._context.rewinds.popleft()
@@ -205,7 +205,7 @@ class SinkDriver(_Driver[SinkT, SinkTaskContext]):
         """Whether the task has called `context.request_commit` since the last `flush`."""
         return self._context.wants_commit
 
-    def open(self, *partitions: Place) -> None:
+    def open(self, *partitions: TopicPartition) -> None:
         """Assign these partitions. `put` and `send` do that for you."""
         if new := [place for place in partitions if place not in self._context.assignment]:
             self._context.assignment |= set(new)
@@ -223,7 +223,7 @@ class SinkDriver(_Driver[SinkT, SinkTaskContext]):
 
     def put(self, records: Iterable[SinkRecord]) -> None:
         """Put these records, in one call for each partition."""
-        batches: dict[Place, list[SinkRecord]] = {}
+        batches: dict[TopicPartition, list[SinkRecord]] = {}
         for record in records:
             batches.setdefault((record.original_topic, record.original_partition), []).append(record)
         self.open(*batches)
@@ -236,7 +236,7 @@ class SinkDriver(_Driver[SinkT, SinkTaskContext]):
         """Call `tick`, as a worker does once a second."""
         self._call(self.task.tick)
 
-    def flush(self) -> dict[Place, int]:
+    def flush(self) -> dict[TopicPartition, int]:
         """Flush and commit. Returns all committed offsets."""
         self._context.wants_commit = False
         reached = dict(self.positions)
@@ -245,7 +245,7 @@ class SinkDriver(_Driver[SinkT, SinkTaskContext]):
         self._context.committed.update(reached if safe is None else safe)
         return dict(self.committed)
 
-    def close(self, *partitions: Place) -> None:
+    def close(self, *partitions: TopicPartition) -> None:
         """Take these partitions away without a flush."""
         self._call(self.task.close, list(partitions))
         self._context.assignment -= set(partitions)

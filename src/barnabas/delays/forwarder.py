@@ -23,16 +23,16 @@ from barnabas.client.delays.records import PREFIX
 from barnabas.client.errors import ClientError
 from barnabas.client.groups.membership import GroupMembership
 from barnabas.client.groups.membership_types import GroupAssignment, JoinedMember
-from barnabas.client.offsets import Place
 from barnabas.delays.forwarding import Forwarding, log
 from barnabas.delays.progress import COMMIT_INTERVAL, Progress, commit_progress
 from barnabas.delays.waiting_log import WaitingLog
+from barnabas.protocol.types import TopicPartition
 
 GROUP: Final = PREFIX + "forwarders"
 _RENEW_AFTER: Final = 3600.0
 """Seconds after which unchanged progress is committed again. Brokers expire old commits."""
 
-_Partition = tuple[Place, bytes]
+_Partition = tuple[TopicPartition, bytes]
 """With its topic's id."""
 
 
@@ -69,7 +69,7 @@ class Forwarder:
         """The number of records that this instance has forwarded."""
         return self._forwarded_before + sum(each.forwarded for each in self._owned.values())
 
-    def progress(self) -> dict[Place, Progress]:
+    def progress(self) -> dict[TopicPartition, Progress]:
         """The state of each waiting partition that this instance owns and has read. No broker is asked."""
         return {place: found for (place, _), each in self._owned.items() if (found := each.progress()) is not None}
 
@@ -195,7 +195,7 @@ def _name_members(_: str, members: Sequence[JoinedMember]) -> dict[str, bytes]:
     return dict.fromkeys(ids, "\n".join(ids).encode())
 
 
-def _is_own(place: Place, assignment: GroupAssignment) -> bool:
+def _is_own(place: TopicPartition, assignment: GroupAssignment) -> bool:
     """Rendezvous hashing: a member that joins or leaves moves no partition between the others."""
     members = assignment.data.split(b"\n")
     owner = max(members, key=lambda member: blake2b(member + repr(place).encode(), digest_size=8).digest())

@@ -23,10 +23,11 @@ from barnabas.client.delays.records import PREFIX
 from barnabas.client.either_loop import on_trio
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.groups.committed import commit
-from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.positions import OffsetAndMetadata
 from barnabas.delays.schedule import Schedule, due_of
 from barnabas.delays.waiting import enabled_targets, only_compacts
 from barnabas.delays.waiting_log import WaitingLog
+from barnabas.protocol.types import TopicPartition
 
 PROGRESS_GROUP: Final = PREFIX + "progress"
 COMMIT_INTERVAL: Final = 10.0
@@ -69,8 +70,8 @@ class Overdue:
     error: ClientError | None = None
 
 
-async def commit_progress(cluster: Cluster, news: Mapping[Place, Progress], now: float) -> None:
-    offsets: dict[Place, OffsetAndMetadata] = {}
+async def commit_progress(cluster: Cluster, news: Mapping[TopicPartition, Progress], now: float) -> None:
+    offsets: dict[TopicPartition, OffsetAndMetadata] = {}
     for place, progress in news.items():
         short = msgspec.structs.replace(progress, trouble=progress.trouble[:_LONGEST_TROUBLE])
         offsets[place] = OffsetAndMetadata(progress.offset, msgspec.json.encode(_Commit(short, now)).decode())

@@ -11,12 +11,12 @@ from barnabas.client.cluster import LAST_VERSION_WITH_NAMES, Cluster
 from barnabas.client.delays.records import Header
 from barnabas.client.errors import BrokerError, ClientError, UnreadableRecords
 from barnabas.client.network.connection import ConnectionLost
-from barnabas.client.offsets import OffsetSpec, Place, list_offsets
+from barnabas.client.offsets import OffsetSpec, list_offsets
 from barnabas.delays.schedule import Schedule, is_entry_of, offset_of, rows_of
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, iter_batches
-from barnabas.protocol.types import ZERO_UUID
+from barnabas.protocol.types import ZERO_UUID, TopicPartition
 
 _FETCH_BYTES: Final = 256 * 1024
 _NEAR: Final = 1000
@@ -43,7 +43,7 @@ class Stored(NamedTuple):
 class WaitingLog:
     """It keeps the topic's id, so it never reads a later topic with the same name."""
 
-    def __init__(self, cluster: Cluster, place: Place, topic_id: bytes) -> None:
+    def __init__(self, cluster: Cluster, place: TopicPartition, topic_id: bytes) -> None:
         self.place: Final = place
         self._cluster: Final = cluster
         self._topic_id: Final = topic_id

@@ -31,11 +31,9 @@ from barnabas.metadata.records import (
     TopicRecord,
 )
 from barnabas.metadata.uploads import NO_UPLOADS
+from barnabas.protocol.types import TopicIdPartition
 
 _T = TypeVar("_T")
-
-PartitionKey = tuple[bytes, int]
-"""A topic's id and a partition's index."""
 
 
 class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -167,7 +165,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         )
 
     @property
-    def key(self) -> PartitionKey:
+    def key(self) -> TopicIdPartition:
         """The topic's id and the partition's index."""
         return self.topic_id, self.index
 
@@ -256,7 +254,7 @@ class TopicsImage:
     by_id: Map[bytes, Topic] = field(default=Map())
     ids: Map[str, bytes] = field(default=Map(), compare=False)
     squashed_names: Map[str, tuple[str, ...]] = field(default=Map(), compare=False)
-    keys: Map[int, PartitionKey] = field(default=Map(), compare=False)
+    keys: Map[int, TopicIdPartition] = field(default=Map(), compare=False)
     next_number: int = field(default=0, compare=False)
     hosted: Map[int, BitMap] = field(default=Map(), compare=False)
     led: Map[int, BitMap] = field(default=Map(), compare=False)

@@ -16,7 +16,8 @@ from barnabas.metadata.records import (
     RemoveTopicRecord,
     TopicRecord,
 )
-from barnabas.metadata.topics import PartitionImage, PartitionKey, Topic, TopicsImage, may_collide, squash
+from barnabas.metadata.topics import PartitionImage, Topic, TopicsImage, may_collide, squash
+from barnabas.protocol.types import TopicIdPartition
 
 
 class LocalChanges(msgspec.Struct, frozen=True):
@@ -199,7 +200,7 @@ class _PartitionSets:
         self._unpreferred = image.unpreferred.copy()
         self._eligible = image.eligible.copy()
         self._moving = image.moving.copy()
-        self._new_keys: dict[int, PartitionKey] = {}
+        self._new_keys: dict[int, TopicIdPartition] = {}
         self._gone_keys: list[int] = []
 
     def change(self, before: PartitionImage | None, after: PartitionImage) -> None:

@@ -13,7 +13,6 @@ import trio
 
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
-from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move, Tolerance, balance, stranded
 from barnabas.operations.arguments import checked_rate
 from barnabas.operations.balance.load import ClusterLoad, look
@@ -25,6 +24,7 @@ from barnabas.operations.events import Notice, Report, ignore
 from barnabas.operations.reassignment import execution, throttles
 from barnabas.operations.wording import listed_partitions, named_brokers
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 _HEARTBEAT_SECONDS: Final = 3.0
 """After this time the controllers know that a broker is cordoned. Brokers report it every two seconds."""
@@ -37,11 +37,11 @@ _ONLY_LEADERS: Final = Tolerance(replicas=_ANY, bytes=_ANY, rate=_ANY)
 class Drained:
     """The progress of a drain."""
 
-    moves: list[Move[Place]] = field(default_factory=list)
-    outcomes: dict[Place, BrokerError | None] = field(default_factory=dict)
-    left: list[Place] = field(default_factory=list)
+    moves: list[Move[TopicPartition]] = field(default_factory=list)
+    outcomes: dict[TopicPartition, BrokerError | None] = field(default_factory=dict)
+    left: list[TopicPartition] = field(default_factory=list)
     """The partitions that still have a replica on the broker."""
-    stuck: list[Place] = field(default_factory=list)
+    stuck: list[TopicPartition] = field(default_factory=list)
     """The partitions in `left` that cannot be copied, because they have no leader."""
     is_down: bool = False
     is_unregistered: bool = False
@@ -49,12 +49,12 @@ class Drained:
     """Whether the same process is a controller, too."""
 
 
-async def plan_drain(admin: Admin, broker: int) -> tuple[ClusterLoad, list[Move[Place]]]:
+async def plan_drain(admin: Admin, broker: int) -> tuple[ClusterLoad, list[Move[TopicPartition]]]:
     """The load, and the moves with which `drain` would begin. Nothing is changed."""
     return await plan_drain_together(admin, [broker])
 
 
-async def plan_drain_together(admin: Admin, brokers: Sequence[int]) -> tuple[ClusterLoad, list[Move[Place]]]:
+async def plan_drain_together(admin: Admin, brokers: Sequence[int]) -> tuple[ClusterLoad, list[Move[TopicPartition]]]:
     load = await _look_before(admin, brokers)
     return load, await trio.to_thread.run_sync(_moves_away, load, set(brokers))
 
@@ -75,7 +75,7 @@ async def drain(
     rate: int | None = None,
     wait: bool = False,
     report: Report = ignore,
-    planned: Sequence[Move[Place]] | None = None,
+    planned: Sequence[Move[TopicPartition]] | None = None,
 ) -> Drained:
     """Start to drain the broker. With `wait`, return when it has nothing left that can move.
 
@@ -92,7 +92,7 @@ async def drain_together(
     rate: int | None,
     wait: bool,
     report: Report,
-    planned: Sequence[Move[Place]] | None = None,
+    planned: Sequence[Move[TopicPartition]] | None = None,
 ) -> dict[int, Drained]:
     """Like `drain`. None of the brokers gets the replicas of another."""
     rate = checked_rate(rate)  # before a broker is cordoned
@@ -152,7 +152,7 @@ async def _is_controller(admin: Admin, node: int) -> bool:
         raise
 
 
-async def undo_drain(admin: Admin, broker: int, *, report: Report = ignore) -> list[Place]:
+async def undo_drain(admin: Admin, broker: int, *, report: Report = ignore) -> list[TopicPartition]:
     """Let the broker have replicas again. Cancels the moves away from it, and returns those partitions."""
     load = await look(admin, 0)
     check_up(load, broker)
@@ -166,7 +166,7 @@ async def undo_drain(admin: Admin, broker: int, *, report: Report = ignore) -> l
     return leaving
 
 
-def held(load: ClusterLoad, broker: int) -> list[Place]:
+def held(load: ClusterLoad, broker: int) -> list[TopicPartition]:
     """The partitions that have a replica on the broker, even one that is about to leave."""
     return [
         each.key
@@ -181,7 +181,7 @@ def _emptying(load: ClusterLoad, brokers: Sequence[int]) -> ClusterLoad:
     return load
 
 
-def _moves_away(load: ClusterLoad, brokers: set[int]) -> list[Move[Place]]:
+def _moves_away(load: ClusterLoad, brokers: set[int]) -> list[Move[TopicPartition]]:
     others = {each.key for each in load.partitions if brokers.isdisjoint(each.replicas)}
     plan = balance(load.brokers.values(), load.partitions, tolerance=_ONLY_LEADERS, fixed=others | load.without_leader)
     return load.possible(move for move in plan if brokers.isdisjoint(move.after))

@@ -15,11 +15,12 @@ from barnabas.client.admin import Admin, GroupDescription, ShareOffset
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import Node
 from barnabas.client.network.connection import ConnectionLost
-from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.client.offsets import ListedOffset, OffsetSpec
 from barnabas.operations.offset_resets import is_wanted
 from barnabas.operations.wording import counted
 from barnabas.protocol.lag import FETCH_VERSION, Counts, Span, Unread, count_records, is_short, span_of, unread_in
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
+from barnabas.protocol.types import TopicPartition
 
 ELECTION_SECONDS: Final = 2.0
 """How long a command that only looks at a partition waits for it to become available."""
@@ -59,7 +60,7 @@ class Lag:
     """One partition with its committed offset (None: nothing), its log end offset (None: unknown), and its consumer."""
 
     group: str
-    place: Place
+    place: TopicPartition
     committed: int | None
     end: int | None
     member: str | None
@@ -124,7 +125,7 @@ async def lags_of(admin: Admin, described: GroupDescription, wanted: Mapping[str
     return await _counted(admin, lags, is_queue=described.type == "share")
 
 
-async def lags_of_queue(admin: Admin, group: str, offsets: Mapping[Place, ShareOffset | BrokerError]) -> Lags:
+async def lags_of_queue(admin: Admin, group: str, offsets: Mapping[TopicPartition, ShareOffset | BrokerError]) -> Lags:
     """The same for a share group whose offsets were just read."""
     return await _counted(admin, await _with_ends(admin, group, offsets), is_queue=True)
 
@@ -132,7 +133,7 @@ async def lags_of_queue(admin: Admin, group: str, offsets: Mapping[Place, ShareO
 async def _counted(admin: Admin, lags: Lags, *, is_queue: bool) -> Lags:
     """A share group has no lag in a partition that it has not begun, because by default it begins at the end."""
     begun = (each for each in lags.partitions if each.end is not None and not (is_queue and each.committed is None))
-    points: dict[Place, OffsetSpec] = {each.place: "earliest" for each in begun}
+    points: dict[TopicPartition, OffsetSpec] = {each.place: "earliest" for each in begun}
     starts = await admin.list_offsets(points, patience=ELECTION_SECONDS)
     lags.errors += [each for each in starts.values() if isinstance(each, ClientError)]
     spans = {
@@ -163,7 +164,7 @@ async def offsets_of_group(
         for name, topic in (await admin.describe_topics(sorted({name for name, _ in places}))).items():
             if not isinstance(topic, ClientError):  # otherwise its ends fail too
                 places.update((name, number) for number in topic.partitions)
-    points: dict[Place, OffsetSpec] = {place: "latest" for place in sorted(places) if is_wanted(place, wanted)}
+    points: dict[TopicPartition, OffsetSpec] = {place: "latest" for place in sorted(places) if is_wanted(place, wanted)}
     ends = await admin.list_offsets(points, patience=ELECTION_SECONDS)
     for place in points:
         if not isinstance(end := ends[place], ListedOffset):
@@ -198,10 +199,10 @@ async def _fetch(admin: Admin, leader: Node | None, request: FetchRequest) -> Fe
     return None
 
 
-async def _with_ends(admin: Admin, group: str, offsets: Mapping[Place, ShareOffset | BrokerError]) -> Lags:
+async def _with_ends(admin: Admin, group: str, offsets: Mapping[TopicPartition, ShareOffset | BrokerError]) -> Lags:
     """A share group's start offsets stand for committed ones. Its partitions have no single reader."""
     lags = Lags()
-    points: dict[Place, OffsetSpec] = dict.fromkeys(offsets, "latest")
+    points: dict[TopicPartition, OffsetSpec] = dict.fromkeys(offsets, "latest")
     ends = await admin.list_offsets(points, patience=ELECTION_SECONDS)
     for place, at in offsets.items():
         end = ends[place]

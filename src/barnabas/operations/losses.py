@@ -12,9 +12,9 @@ import trio
 from barnabas.client.admin import Admin, BrokerDisks, ListedOffset, TopicDescription
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, PartitionView
-from barnabas.client.offsets import Place
 from barnabas.metadata.features import BARNABAS_VERSION
 from barnabas.operations.wording import counted, listed_partitions, places_text
+from barnabas.protocol.types import TopicPartition
 
 _GROUPS_SECONDS: Final = 10.0
 """The partitions of the coordinators may be among those that wait for an election."""
@@ -48,7 +48,7 @@ def _has_other_copy(partition: PartitionView, broker: int) -> bool:
     return any(each != broker for each in partition.isr)
 
 
-async def running_readers(admin: Admin, places: Collection[Place]) -> list[str]:
+async def running_readers(admin: Admin, places: Collection[TopicPartition]) -> list[str]:
     """A line for each group whose members may be beyond the new end of these partitions.
 
     Brokers move only committed offsets back. A fetch names no group, and need not name the epoch of its last record.
@@ -90,7 +90,7 @@ async def election_skips(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> l
     return lines
 
 
-async def leaderless(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> dict[Place, Sequence[int]]:
+async def leaderless(admin: Admin, wanted: Mapping[str, Sequence[int]]) -> dict[TopicPartition, Sequence[int]]:
     """The replicas of those partitions that have no leader."""
     return {
         (name, index): each.replicas
@@ -136,7 +136,7 @@ async def topic_losses(admin: Admin, names: Iterable[str]) -> list[str]:
     return lines
 
 
-async def _sizes(admin: Admin, places: Collection[Place]) -> dict[Place, int]:
+async def _sizes(admin: Admin, places: Collection[TopicPartition]) -> dict[TopicPartition, int]:
     starts = await admin.list_offsets(dict.fromkeys(places, "earliest"))
     ends = await admin.list_offsets(dict.fromkeys(places, "latest"))
     return {

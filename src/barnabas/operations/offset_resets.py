@@ -12,10 +12,11 @@ from barnabas.client.admin import Admin, GroupDescription, ShareOffset
 from barnabas.client.arguments.nouns import by_place, offset_spec
 from barnabas.client.arguments.rules import instance_of, optional, wrong
 from barnabas.client.errors import BrokerError, ConfigurationError
-from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.client.offsets import ListedOffset, OffsetSpec
 from barnabas.operations.arguments import Selection, selected
 from barnabas.operations.errors import InvalidInput, NothingCommitted, OperationError
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 _EMPTY_STATES: Final = frozenset({"Empty", "Dead"})
 
@@ -30,7 +31,7 @@ class Target:
     """The same offset in every partition."""
     shift: int | None = None
     """The distance from the committed offset."""
-    places: Mapping[Place, int] = field(default_factory=dict)
+    places: Mapping[TopicPartition, int] = field(default_factory=dict)
     """An offset for each partition."""
 
     def __post_init__(self) -> None:
@@ -63,7 +64,7 @@ def _whole(value: Any, name: str) -> int:
 class OffsetChange:
     """The change of one partition: from the committed offset (None: there is none) to the new one, or an error."""
 
-    place: Place
+    place: TopicPartition
     before: int | None
     after: int
     error: BrokerError | None = None
@@ -94,7 +95,7 @@ async def reset_share_offsets(
     """
     target, wanted = instance_of(Target)(target, "target"), selected(wanted)
     await _check_unused(admin, group, is_share=True)
-    starts: dict[Place, int] = {}
+    starts: dict[TopicPartition, int] = {}
     known = await admin.share_group_offsets(group)
     for place, found in known.items():
         if isinstance(found, ShareOffset) and found.start_offset is not None:
@@ -107,7 +108,7 @@ async def reset_share_offsets(
     return [OffsetChange(place, starts.get(place), after[place], refused.get(place)) for place in sorted(places)]
 
 
-def skipping(changes: Iterable[OffsetChange]) -> list[Place]:
+def skipping(changes: Iterable[OffsetChange]) -> list[TopicPartition]:
     """The partitions in which the group moves forward."""
     return [each.place for each in changes if each.before is not None and each.after > each.before]
 
@@ -122,7 +123,7 @@ async def apply_changes(
     return [replace(each, error=refused.get(each.place)) for each in changes]
 
 
-async def delete_offsets(admin: Admin, group: str, wanted: Selection) -> dict[Place, BrokerError | None]:
+async def delete_offsets(admin: Admin, group: str, wanted: Selection) -> dict[TopicPartition, BrokerError | None]:
     """Delete the group's committed offsets of these topics or partitions. Returns each one's refusal, or None."""
     wanted = selected(wanted)
     committed = await admin.group_offsets(group)
@@ -149,8 +150,8 @@ async def _check_unused(admin: Admin, group: str, *, is_share: bool) -> None:
 
 
 async def places_of(
-    admin: Admin, target: Target, wanted: Mapping[str, Collection[int]], committed: Collection[Place]
-) -> list[Place]:
+    admin: Admin, target: Target, wanted: Mapping[str, Collection[int]], committed: Collection[TopicPartition]
+) -> list[TopicPartition]:
     """The partitions to reset: those in the target, the requested ones, or those with committed offsets."""
     if target.places:
         return [place for place in target.places if is_wanted(place, wanted)]
@@ -158,7 +159,7 @@ async def places_of(
         if not committed:
             raise NothingCommitted
         return list(committed)
-    places: list[Place] = []
+    places: list[TopicPartition] = []
     for name, topic in (await admin.describe_topics(wanted)).items():
         if isinstance(topic, BrokerError):
             raise topic
@@ -167,8 +168,8 @@ async def places_of(
 
 
 async def offsets_of(
-    admin: Admin, target: Target, places: Sequence[Place], committed: Mapping[Place, int]
-) -> dict[Place, int]:
+    admin: Admin, target: Target, places: Sequence[TopicPartition], committed: Mapping[TopicPartition, int]
+) -> dict[TopicPartition, int]:
     """New offsets, within the logs."""
     begins = await _points(admin, places, "earliest")
     if target.point == "earliest":  # a new leader with too few replicas in sync does not tell its end
@@ -179,7 +180,7 @@ async def offsets_of(
         return {place: found[place] if found[place] >= 0 else ends[place] for place in places}
     if target.point == "latest":
         return ends
-    offsets: dict[Place, int] = {}
+    offsets: dict[TopicPartition, int] = {}
     for place in places:
         if target.places:
             offset = target.places[place]
@@ -193,8 +194,8 @@ async def offsets_of(
     return offsets
 
 
-async def _points(admin: Admin, places: Sequence[Place], point: OffsetSpec) -> dict[Place, int]:
-    offsets: dict[Place, int] = {}
+async def _points(admin: Admin, places: Sequence[TopicPartition], point: OffsetSpec) -> dict[TopicPartition, int]:
+    offsets: dict[TopicPartition, int] = {}
     for place, found in (await admin.list_offsets(dict.fromkeys(places, point))).items():
         if not isinstance(found, ListedOffset):
             raise found
@@ -202,6 +203,6 @@ async def _points(admin: Admin, places: Sequence[Place], point: OffsetSpec) -> d
     return offsets
 
 
-def is_wanted(place: Place, wanted: Mapping[str, Collection[int]]) -> bool:
+def is_wanted(place: TopicPartition, wanted: Mapping[str, Collection[int]]) -> bool:
     """Whether a partition was asked for. An empty selection of topics or of partitions means all of them."""
     return not wanted or (place[0] in wanted and (not wanted[place[0]] or place[1] in wanted[place[0]]))

@@ -17,7 +17,7 @@ from barnabas.client.admin import TOPIC, Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError, UnreadableRecords, check
 from barnabas.client.metadata import NO_LEADER
-from barnabas.client.offsets import Place, replica_offset
+from barnabas.client.offsets import replica_offset
 from barnabas.operations.comparison import Comparison, read_both
 from barnabas.operations.errors import OperationError
 from barnabas.operations.offset_resets import Target, places_of
@@ -25,6 +25,7 @@ from barnabas.operations.records.slices import Entry, read_slice
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.records.batch import CorruptRecords
+from barnabas.protocol.types import TopicPartition
 
 _READINGS: Final = 4
 _PAUSE: Final = 1.0
@@ -96,7 +97,7 @@ async def compare_replicas(
     return compared
 
 
-async def _compare_partition(cluster: Cluster, place: Place, policy: _Policy) -> list[ComparedReplica]:
+async def _compare_partition(cluster: Cluster, place: TopicPartition, policy: _Policy) -> list[ComparedReplica]:
     state = cluster.view.partition(*place)
     if state is None or state.leader == NO_LEADER:
         return [ComparedReplica(*place, None, None, problem="not compared: the partition has no leader")]
@@ -165,7 +166,7 @@ class _Difference(Exception):
 class _Replica:
     """Reads one broker's copy, which a `Consumer` cannot choose."""
 
-    def __init__(self, cluster: Cluster, place: Place, broker: int) -> None:
+    def __init__(self, cluster: Cluster, place: TopicPartition, broker: int) -> None:
         self.cluster: Final = cluster
         self.place: Final = place
         self.id: Final = broker

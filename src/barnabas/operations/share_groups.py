@@ -13,12 +13,12 @@ import trio
 
 from barnabas.client.admin import Admin, GroupListing, ShareOffset, TopicDescription
 from barnabas.client.errors import ClientError
-from barnabas.client.offsets import Place
 from barnabas.operations.wording import counted
 from barnabas.protocol.messages.describe_share_group_offsets import (
     DescribeShareGroupOffsetsRequest,
     DescribeShareGroupOffsetsResponse,
 )
+from barnabas.protocol.types import TopicPartition
 
 _GROUPS_AT_ONCE: Final = 8
 _LEADER_SECONDS: Final = 2.0
@@ -31,13 +31,13 @@ class ShareGroupProgress:
     `in_flight` is None if a leader did not tell. Apache Kafka never does.
     """
 
-    start_offsets: Mapping[Place, int | None]
+    start_offsets: Mapping[TopicPartition, int | None]
     lag: int
     in_flight: int | None
     has_members: bool
     letter_obstacle: str | None = None
     """Why a leader cannot write the group's dead letters."""
-    unfinished: Mapping[Place, int | None] = field(default_factory=dict)
+    unfinished: Mapping[TopicPartition, int | None] = field(default_factory=dict)
     """The brokers' figures, which may include markers and deleted records."""
 
 
@@ -66,9 +66,11 @@ async def share_group_progress(
     }
 
 
-async def _offsets(admin: Admin, groups: Iterable[str], failures: list[str]) -> dict[str, dict[Place, ShareOffset]]:
+async def _offsets(
+    admin: Admin, groups: Iterable[str], failures: list[str]
+) -> dict[str, dict[TopicPartition, ShareOffset]]:
     """A group is left out if one of its partitions fails, because its lag would seem to shrink and grow."""
-    found: dict[str, dict[Place, ShareOffset]] = {}
+    found: dict[str, dict[TopicPartition, ShareOffset]] = {}
     limit = trio.CapacityLimiter(_GROUPS_AT_ONCE)
 
     async def ask(group: str) -> None:
@@ -92,10 +94,13 @@ def _unless_failed(offset: ShareOffset | ClientError) -> ShareOffset:
 
 
 async def _ask_leaders(
-    admin: Admin, places: Mapping[str, Collection[Place]], leaders: Mapping[Place, int], without: Collection[int]
+    admin: Admin,
+    places: Mapping[str, Collection[TopicPartition]],
+    leaders: Mapping[TopicPartition, int],
+    without: Collection[int],
 ) -> tuple[dict[str, int | None], dict[str, str]]:
     """By group: the records in flight, and why dead letters wait."""
-    by_leader: defaultdict[int, dict[str, list[Place]]] = defaultdict(dict)
+    by_leader: defaultdict[int, dict[str, list[TopicPartition]]] = defaultdict(dict)
     for group, of_group in places.items():
         for place in of_group:
             by_leader[leaders.get(place, -1)].setdefault(group, []).append(place)
@@ -119,7 +124,7 @@ async def _ask_leaders(
 
 
 async def _ask_leader(
-    admin: Admin, leader: int, places: Mapping[str, Iterable[Place]]
+    admin: Admin, leader: int, places: Mapping[str, Iterable[TopicPartition]]
 ) -> DescribeShareGroupOffsetsResponse:
     """The answer is empty if this leader does not tell."""
     with trio.move_on_after(_LEADER_SECONDS), suppress(ClientError):
@@ -127,7 +132,7 @@ async def _ask_leader(
     return DescribeShareGroupOffsetsResponse()
 
 
-async def letter_losses(admin: Admin, group: str, places: Iterable[Place]) -> list[str]:
+async def letter_losses(admin: Admin, group: str, places: Iterable[TopicPartition]) -> list[str]:
     """A line for each topic in which the group may lose dead letters if it forgets or skips these partitions."""
     lines: list[str] = []
     for topic, of_topic in groupby(sorted(places), key=lambda place: place[0]):
@@ -139,7 +144,7 @@ async def letter_losses(admin: Admin, group: str, places: Iterable[Place]) -> li
     return lines
 
 
-def _question(places: Mapping[str, Iterable[Place]]) -> DescribeShareGroupOffsetsRequest:
+def _question(places: Mapping[str, Iterable[TopicPartition]]) -> DescribeShareGroupOffsetsRequest:
     new = DescribeShareGroupOffsetsRequest
     groups = [
         new.DescribeShareGroupOffsetsRequestGroup(

@@ -13,12 +13,13 @@ import trio
 from barnabas.client.admin import Admin, BrokerDescription, ClusterDescription, GroupListing, TopicDescription
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER, PartitionView
-from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.client.offsets import ListedOffset, OffsetSpec
 from barnabas.net.addresses import host_port_text
 from barnabas.operations.lag import ELECTION_SECONDS, Total, fetch_counts, total_of
 from barnabas.operations.share_groups import ShareGroupProgress, share_group_progress
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.lag import Counts, Span, span_of, unread_in
+from barnabas.protocol.types import TopicPartition
 
 _GROUPS_AT_ONCE: Final = 8
 _GROUPS_SECONDS: Final = 3.0
@@ -37,17 +38,17 @@ class Snapshot:
     taken: float
     cluster: ClusterDescription
     topics: tuple[TopicDescription, ...]
-    ends: Mapping[Place, int] = field(default_factory=dict)
-    committed: Mapping[str, Mapping[Place, int]] = field(default_factory=dict)
+    ends: Mapping[TopicPartition, int] = field(default_factory=dict)
+    committed: Mapping[str, Mapping[TopicPartition, int]] = field(default_factory=dict)
     failures: tuple[str, ...] = ()
     share_groups: Mapping[str, ShareGroupProgress] = field(default_factory=dict)
-    starts: Mapping[Place, int] = field(default_factory=dict)
+    starts: Mapping[TopicPartition, int] = field(default_factory=dict)
     """Of the partitions that groups read."""
     assigned: Mapping[str, Collection[str]] = field(default_factory=dict)
     """The topics of each group's members."""
     counts: Counts = field(default_factory=dict)
 
-    def partitions(self) -> Iterator[tuple[Place, PartitionView]]:
+    def partitions(self) -> Iterator[tuple[TopicPartition, PartitionView]]:
         """All partitions, by topic and number."""
         for topic in self.topics:
             for number in sorted(topic.partitions):
@@ -57,7 +58,7 @@ class Snapshot:
     def _numbers(self) -> Mapping[str, Collection[int]]:
         return {topic.name: topic.partitions for topic in self.topics}
 
-    def positions(self, group: str) -> Mapping[Place, int | None]:
+    def positions(self, group: str) -> Mapping[TopicPartition, int | None]:
         """The partitions that count for a group's lag, with its offsets."""
         if group in self.share_groups:
             return {place: at for place, at in self.share_groups[group].start_offsets.items() if at is not None}
@@ -66,7 +67,7 @@ class Snapshot:
         unbegun = dict.fromkeys((topic, number) for topic in topics for number in self._numbers.get(topic, ()))
         return unbegun | {place: at for place, at in committed.items() if place in self.ends}
 
-    def spans(self, group: str) -> dict[Place, Span]:
+    def spans(self, group: str) -> dict[TopicPartition, Span]:
         """It lacks the partitions whose end is unknown."""
         known = ((place, at) for place, at in self.positions(group).items() if place in self.ends)
         return {place: span_of(place, at, self.starts.get(place, 0), self.ends[place]) for place, at in known}
@@ -130,7 +131,7 @@ async def take(
     cluster = cluster or await admin.describe_cluster()
     topics = await admin.list_topics()
     failures: list[str] = []
-    committed: dict[str, dict[Place, int]] = {}
+    committed: dict[str, dict[TopicPartition, int]] = {}
     share_groups: dict[str, ShareGroupProgress] = {}
     assigned: dict[str, set[str]] = {}
     with trio.move_on_after(_GROUPS_SECONDS if without else inf) as limit:
@@ -176,10 +177,12 @@ def is_gone(error: ClientError) -> bool:
     return isinstance(error, BrokerError) and error.code in _GONE
 
 
-async def offsets_of(admin: Admin, places: Iterable[Place], point: OffsetSpec, failures: list[str]) -> dict[Place, int]:
+async def offsets_of(
+    admin: Admin, places: Iterable[TopicPartition], point: OffsetSpec, failures: list[str]
+) -> dict[TopicPartition, int]:
     """The starts or the ends of these partitions. Problems are added to `failures`."""
-    offsets: dict[Place, int] = {}
-    points: dict[Place, OffsetSpec] = dict.fromkeys(places, point)
+    offsets: dict[TopicPartition, int] = {}
+    points: dict[TopicPartition, OffsetSpec] = dict.fromkeys(places, point)
     for place, found in (await admin.list_offsets(points, patience=ELECTION_SECONDS)).items():
         if isinstance(found, ListedOffset):
             offsets[place] = found.offset
@@ -197,8 +200,10 @@ async def _groups(admin: Admin, failures: list[str]) -> list[GroupListing]:
         return []
 
 
-async def _committed(admin: Admin, groups: Collection[str], failures: list[str]) -> dict[str, dict[Place, int]]:
-    found: dict[str, dict[Place, int]] = {}
+async def _committed(
+    admin: Admin, groups: Collection[str], failures: list[str]
+) -> dict[str, dict[TopicPartition, int]]:
+    found: dict[str, dict[TopicPartition, int]] = {}
     limit = trio.CapacityLimiter(_GROUPS_AT_ONCE)
 
     async def ask(group: str) -> None:

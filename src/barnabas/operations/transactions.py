@@ -7,14 +7,14 @@ from collections.abc import Collection, Mapping
 from barnabas.client.admin import Admin, HangingTransaction, ProducerState
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import NO_LEADER
-from barnabas.client.offsets import Place
 from barnabas.operations.errors import OperationError
 from barnabas.operations.wording import name_of
+from barnabas.protocol.types import TopicPartition
 
 
 async def search_hanging(
     admin: Admin, wanted: Mapping[str, Collection[int]], broker: int | None, *, older_than_ms: int, now_ms: int
-) -> tuple[list[HangingTransaction], list[Place]]:
+) -> tuple[list[HangingTransaction], list[TopicPartition]]:
     """The hanging transactions, and the partitions that were not searched because they have no leader.
 
     `wanted` limits the search to topics or partitions, and `broker` to the partitions that it leads.
@@ -26,7 +26,7 @@ async def search_hanging(
 
 
 async def open_transaction(
-    admin: Admin, place: Place, *, start_offset: int | None = None, producer_id: int | None = None
+    admin: Admin, place: TopicPartition, *, start_offset: int | None = None, producer_id: int | None = None
 ) -> ProducerState:
     """The producer whose open transaction in the partition begins at this offset, or the one with this id."""
     await _places(admin, {place[0]: [place[1]]}, None)
@@ -44,10 +44,12 @@ async def open_transaction(
     )
 
 
-async def _places(admin: Admin, wanted: Mapping[str, Collection[int]], broker: int | None) -> dict[Place, bool]:
+async def _places(
+    admin: Admin, wanted: Mapping[str, Collection[int]], broker: int | None
+) -> dict[TopicPartition, bool]:
     """The partitions to check, and whether each is offline. Raises BrokerError if a topic does not exist."""
     topics = await admin.describe_topics(wanted) if wanted else {t.name: t for t in await admin.list_topics()}
-    places: dict[Place, bool] = {}
+    places: dict[TopicPartition, bool] = {}
     for name, topic in topics.items():
         if isinstance(topic, BrokerError):
             raise topic

@@ -8,16 +8,16 @@ from dataclasses import dataclass, field, replace
 from barnabas.client.admin import Admin
 from barnabas.client.arguments.rules import instance_of
 from barnabas.client.errors import ClientError, ConfigurationError
-from barnabas.client.offsets import Place
 from barnabas.operations.arguments import Selection, selected
 from barnabas.operations.offset_resets import Target, offsets_of, places_of
+from barnabas.protocol.types import TopicPartition
 
 
 @dataclass(frozen=True, slots=True)
 class Trim:
     """The result for one partition: its log starts at `after` instead of `before`, or an error."""
 
-    place: Place
+    place: TopicPartition
     before: int
     after: int
     error: ClientError | None = None

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from barnabas.client.offsets import Place
+    from barnabas.protocol.types import TopicPartition
 
 _NAMES: Final = ("B", "kB", "MB", "GB", "TB", "PB")
 
@@ -38,17 +38,17 @@ def bytes_text(count: float) -> str:
     return f"{count:.1f}".removesuffix(".0") + f" {_NAMES[power]}"
 
 
-def name_of(place: Place) -> str:
+def name_of(place: TopicPartition) -> str:
     """A partition's name, as Kafka's tools write it."""
     return f"{place[0]}-{place[1]}"
 
 
-def listed_partitions(places: Iterable[Place]) -> str:
+def listed_partitions(places: Iterable[TopicPartition]) -> str:
     """`orders-0, orders-1`; only the first five of many."""
     return listed(map(name_of, places), most=5)
 
 
-def places_text(places: Iterable[Place]) -> str:
+def places_text(places: Iterable[TopicPartition]) -> str:
     """`a:0,1 b:3` for partitions of topics."""
     numbers: dict[str, list[str]] = {}
     for topic, number in sorted(places):

@@ -23,6 +23,7 @@ from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer import Producer
 from barnabas.client.producer.producer import SyncedProducer
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 from barnabas.runtime.logging import get_logger
 from barnabas.service.backoff import retry
 from barnabas.service.changes import Changes
@@ -30,7 +31,6 @@ from barnabas.service.topics import check_compacted, create_if_missing, create_s
 
 log = get_logger("barnabas.connect.herder")
 
-TopicPartition: TypeAlias = tuple[str, int]
 Pair: TypeAlias = tuple[bytes, bytes | None]
 Replay: TypeAlias = Callable[[bytes | None, bytes | None, int], None]
 """Takes a record's key, value and offset. Raises ValueError if they make no sense."""

@@ -17,10 +17,10 @@ from barnabas.testing.isolation import successes
 
 if TYPE_CHECKING:
     from barnabas.client.blocking import Admin, Consumer
-    from barnabas.client.positions import Place
+    from barnabas.protocol.types import TopicPartition
 
 
-def partitions_of(admin: Admin, topic: str) -> list[Place]:
+def partitions_of(admin: Admin, topic: str) -> list[TopicPartition]:
     """A topic's partitions. Empty if there is no such topic."""
     described = admin.describe_topics([topic])[topic]
     if not isinstance(described, BrokerError):
@@ -30,7 +30,7 @@ def partitions_of(admin: Admin, topic: str) -> list[Place]:
     return []
 
 
-def unread_starts(admin: Admin, group: str) -> dict[Place, int] | None:
+def unread_starts(admin: Admin, group: str) -> dict[TopicPartition, int] | None:
     """The group's next offset in each partition that goes on after it. None if the group has committed nothing."""
     committed = admin.group_offsets(group)
     if not committed:
@@ -46,7 +46,9 @@ def unread_starts(admin: Admin, group: str) -> dict[Place, int] | None:
     return {place: span.first for place, span in spans.items() if span.length}
 
 
-def count_records(starts: Mapping[Place, int], consumer: Callable[[bool], Consumer[Any, Any]], most: int | None) -> int:
+def count_records(
+    starts: Mapping[TopicPartition, int], consumer: Callable[[bool], Consumer[Any, Any]], most: int | None
+) -> int:
     """Count the records from these offsets on, up to `most`. Those of open transactions count, because they may still
     be committed. `consumer(True)` makes a consumer that reads only committed records.
     """

@@ -13,7 +13,6 @@ from typing import Any, Final
 
 import trio
 
-from barnabas.client.groups.assignors import Place
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.consumer_group_heartbeat import (
@@ -33,6 +32,7 @@ from barnabas.protocol.messages.offset_for_leader_epoch import (
 )
 from barnabas.protocol.messages.produce import ProduceResponse
 from barnabas.protocol.messages.sync_group import SyncGroupRequest, SyncGroupResponse
+from barnabas.protocol.types import TopicPartition
 from barnabas.server.requests.dispatch import Request
 from tests.support.client.fake_brokers import FIRST_PORT, FakeCluster, FakePartition, topic_id_of
 from tests.support.client.fake_group import FakeGroup
@@ -91,11 +91,11 @@ class UnkindBrokers(FakeCluster):
     def __init__(self, nursery: trio.Nursery, release: str, rng: random.Random) -> None:
         super().__init__(nursery, BROKERS, release=release)
         self.kind = False
-        self.dead: Place | None = None
+        self.dead: TopicPartition | None = None
         """A partition that never gets a leader."""
-        self.lost: set[tuple[Place, bytes]] = set()
+        self.lost: set[tuple[TopicPartition, bytes]] = set()
         """Records that nobody can read any more."""
-        self.cuts: dict[Place, list[int]] = defaultdict(list)
+        self.cuts: dict[TopicPartition, list[int]] = defaultdict(list)
         """The leader epochs that began with an unclean election."""
         self.checks_epochs = True
         self.fetch_sessions = {} if rng.random() < 0.7 else None
@@ -220,7 +220,7 @@ class UnkindBrokers(FakeCluster):
 
     # What happens to partitions
 
-    def places(self) -> list[Place]:
+    def places(self) -> list[TopicPartition]:
         """Those that a group reads."""
         return [
             (topic, number)
@@ -229,15 +229,15 @@ class UnkindBrokers(FakeCluster):
             if not topic.startswith("__")
         ]
 
-    def elect(self, place: Place, leader: int) -> None:
+    def elect(self, place: TopicPartition, leader: int) -> None:
         """-1: nobody leads."""
         self.move(*place, leader)
         self.appended()
 
-    def _forget(self, place: Place, batches: list[Any]) -> None:
+    def _forget(self, place: TopicPartition, batches: list[Any]) -> None:
         self.lost |= {(place, bytes(record.value or b"")) for batch in batches for record in batch.records()}
 
-    def cut_end(self, place: Place, leader: int) -> None:
+    def cut_end(self, place: TopicPartition, leader: int) -> None:
         """An unclean election: the new leader never had the last batches."""
         partition = self.topics[place[0]][place[1]]
         kept = self._rng.randrange(len(partition.batches) + 1)
@@ -247,7 +247,7 @@ class UnkindBrokers(FakeCluster):
         self.elect(place, leader)
         self.cuts[place].append(partition.epoch)
 
-    def cut_begin(self, place: Place) -> None:
+    def cut_begin(self, place: TopicPartition) -> None:
         """Retention: the oldest batches are gone."""
         partition = self.topics[place[0]][place[1]]
         gone = self._rng.randrange(len(partition.batches) + 1)
@@ -273,7 +273,7 @@ class MovingGroup(FakeGroup):
     `on_commit` sees what is committed.
     """
 
-    def __init__(self, brokers: UnkindBrokers, on_commit: Callable[[Place, int, int], None]) -> None:
+    def __init__(self, brokers: UnkindBrokers, on_commit: Callable[[TopicPartition, int, int], None]) -> None:
         super().__init__(brokers)
         self.at = 1
         self._unkind = brokers

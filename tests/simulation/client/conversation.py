@@ -20,8 +20,8 @@ import trio
 
 from barnabas.client import ClientError, Consumer, Producer, TimedOut
 from barnabas.client.cluster import Cluster
-from barnabas.client.groups.assignors import Place
 from barnabas.protocol.api_keys import ApiKey
+from barnabas.protocol.types import TopicPartition
 from tests.simulation.client.brokers import BROKERS, MovingGroup, UnkindBrokers
 from tests.simulation.client.ledger import Given, Ledger
 from tests.simulation.client.transactions import TOPIC, Transactions, transact
@@ -158,7 +158,7 @@ class Conversation:
         if not self.ledger.acknowledged:
             self.brokers.violated("no send was acknowledged")
 
-    async def _send(self, producer: Producer, place: Place, value: bytes) -> None:
+    async def _send(self, producer: Producer, place: TopicPartition, value: bytes) -> None:
         self.ledger.under_way += 1
         try:
             await producer.send(place[0], value, partition=place[1])
@@ -185,7 +185,7 @@ class Conversation:
                 "session_timeout": 10.0,
                 "enable_auto_commit": not by_hand,
             }
-            commits, owed = self.ledger.commits, dict[Place, int]()
+            commits, owed = self.ledger.commits, dict[TopicPartition, int]()
             try:
                 async with self._cluster() as cluster, Consumer(cluster, **settings) as consumer:
                     with trio.move_on_after(float("inf") if is_last else self.rng.uniform(3, 20)):
@@ -211,7 +211,7 @@ class Conversation:
 
     async def _consume(self, consumer: Consumer, *, by_hand: bool) -> None:
         ledger, rng = self.ledger, self.rng
-        last: dict[Place, tuple[int, int]] = {}
+        last: dict[TopicPartition, tuple[int, int]] = {}
         unsettled: list[tuple[int, int, Given]] = []
         most, commits = rng.choice(self.list_sizes), rng.choice((0.5, 0.05))
         while True:
@@ -251,7 +251,7 @@ class Conversation:
                 unsettled.clear()
 
 
-def _position(consumer: Consumer, place: Place) -> int | None:
+def _position(consumer: Consumer, place: TopicPartition) -> int | None:
     try:
         return consumer.position(*place)
     except TimedOut:

@@ -10,7 +10,7 @@ from typing import Final
 import trio
 
 from barnabas.client import Producer
-from barnabas.client.groups.assignors import Place
+from barnabas.protocol.types import TopicPartition
 from tests.simulation.client.conversation import Conversation, run_client_seed
 
 _BURST: Final = 30
@@ -27,7 +27,7 @@ class CutLogs(Conversation):
         super().__init__(seed)
         self.pause = 4.0
 
-    async def _send(self, producer: Producer, place: Place, value: bytes) -> None:
+    async def _send(self, producer: Producer, place: TopicPartition, value: bytes) -> None:
         async with trio.open_nursery() as nursery:
             for number in range(_BURST):
                 nursery.start_soon(super()._send, producer, place, b"%s.%d" % (value, number))

@@ -6,10 +6,10 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from barnabas.client import ConsumerRecord
-from barnabas.client.groups.assignors import Place
+from barnabas.protocol.types import TopicPartition
 from tests.simulation.client.brokers import UnkindBrokers
 
-Given = tuple[Place, bytes]
+Given = tuple[TopicPartition, bytes]
 
 
 @dataclass(slots=True)
@@ -19,7 +19,7 @@ class Ledger:
     brokers: UnkindBrokers
     from_the_begin: bool
     """Whether the group reads what was there before it."""
-    owed_from: dict[Place, int] = field(default_factory=dict)
+    owed_from: dict[TopicPartition, int] = field(default_factory=dict)
     """From where on records must be given out, where the group began at the logs' ends."""
     given: set[Given] = field(default_factory=set)
     done: set[Given] = field(default_factory=set)
@@ -27,12 +27,12 @@ class Ledger:
     acknowledged: set[Given] = field(default_factory=set)
     under_way: int = 0
     commits: int = 0
-    committed: dict[Place, tuple[int, int]] = field(default_factory=dict)
+    committed: dict[TopicPartition, tuple[int, int]] = field(default_factory=dict)
     """Offset and leader epoch of each partition's last commit."""
-    _steps_back: Counter[Place] = field(default_factory=Counter)
+    _steps_back: Counter[TopicPartition] = field(default_factory=Counter)
     """By cuts that a consumer met."""
 
-    def commit(self, place: Place, offset: int, leader_epoch: int) -> None:
+    def commit(self, place: TopicPartition, offset: int, leader_epoch: int) -> None:
         """What was written in later epochs is not covered: the next reader finds that the log was cut."""
         self.commits += 1
         partition = self.brokers.topics.get(place[0], {}).get(place[1])
@@ -50,7 +50,7 @@ class Ledger:
                 if owed and record.offset < offset and (place, bytes(record.value or b"")) not in self.done:
                     self.brokers.violated(f"{place} is committed up to {offset}, but {record.offset} is to be done")
 
-    def is_owed(self, place: Place, offset: int) -> bool:
+    def is_owed(self, place: TopicPartition, offset: int) -> bool:
         return self.from_the_begin or offset >= self.owed_from.get(place, offset + 1)
 
     def give(self, record: ConsumerRecord, last: int | None) -> None:
@@ -78,7 +78,7 @@ class Ledger:
         """A consumer is back at what is committed, and meets the cuts behind that again."""
         self._steps_back.clear()
 
-    def missing(self) -> list[tuple[Place, int]]:
+    def missing(self) -> list[tuple[TopicPartition, int]]:
         """What is there, and was never given out."""
         return [
             (place, record.offset)

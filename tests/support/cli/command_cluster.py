@@ -48,10 +48,11 @@ from barnabas.client.consumer.fetcher import ConsumerRecord
 from barnabas.client.errors import BrokerError, ClientError, NoBrokersAvailable, NoRegistryAvailable, TimedOut
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.metadata import NO_LEADER, Node
-from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.client.offsets import ListedOffset, OffsetSpec
 from barnabas.operations.dead_letters.survey import DeadLetterCause, DeadLetterSurvey
 from barnabas.operations.replica_comparison import ComparedReplica
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 from tests.support.cli.command_harness import FakeAdmin, FakeClient, FakeConsumer, FakeProducer, Run, partition
 from tests.support.cli.mirror_commands import stand_in_for_mirrors
 from tests.support.cli.streams_commands import stand_in_for_streams
@@ -83,7 +84,7 @@ class FakeGroups(FakeAdmin):
     """Logs have offsets 10 to 100; each group has committed the same. Unknown groups have no description."""
 
     described: dict[str, GroupDescription] = field(default_factory=dict)
-    committed: dict[Place, int] = field(default_factory=dict)
+    committed: dict[TopicPartition, int] = field(default_factory=dict)
 
     async def list_groups(self, *, states: Iterable[str] = (), types: Iterable[str] = ()) -> list[GroupListing]:
         self.calls.append(("list", list(states), list(types)))
@@ -98,12 +99,12 @@ class FakeGroups(FakeAdmin):
     async def describe_groups(self, groups: Iterable[str]) -> dict[str, GroupDescription | ClientError]:
         return {group: self.group_refusal(group) or self.described[group] for group in groups}
 
-    async def group_offsets(self, group: str) -> dict[Place, OffsetAndMetadata]:
+    async def group_offsets(self, group: str) -> dict[TopicPartition, OffsetAndMetadata]:
         return {place: OffsetAndMetadata(offset) for place, offset in self.committed.items()}
 
     async def list_offsets(
-        self, points: Mapping[Place, OffsetSpec], patience: float = 0
-    ) -> dict[Place, ListedOffset | ClientError]:
+        self, points: Mapping[TopicPartition, OffsetSpec], patience: float = 0
+    ) -> dict[TopicPartition, ListedOffset | ClientError]:
         special = {"earliest": 10, "latest": 100}
         return {
             place: self.refusals.get(f"{place[0]}-{place[1]}")
@@ -111,13 +112,15 @@ class FakeGroups(FakeAdmin):
             for place, spec in points.items()
         }
 
-    async def delete_records(self, offsets: Mapping[Place, int]) -> dict[Place, int | ClientError]:
+    async def delete_records(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, int | ClientError]:
         self.calls.append(("trim", dict(offsets)))
         return {
             place: self.refusals.get(f"records of {place[0]}-{place[1]}") or offset for place, offset in offsets.items()
         }
 
-    async def alter_group_offsets(self, group: str, offsets: Mapping[Place, int]) -> dict[Place, BrokerError | None]:
+    async def alter_group_offsets(
+        self, group: str, offsets: Mapping[TopicPartition, int]
+    ) -> dict[TopicPartition, BrokerError | None]:
         self.calls.append(("commit", group, dict(offsets)))
         return {place: self.refusals.get(f"{place[0]}-{place[1]} of {group}") for place in offsets}
 
@@ -133,7 +136,9 @@ class FakeGroups(FakeAdmin):
     async def delete_groups(self, groups: Iterable[str]) -> dict[str, BrokerError | None]:
         return {group: self.group_refusal(group) for group in groups}
 
-    async def delete_group_offsets(self, group: str, places: Iterable[Place]) -> dict[Place, BrokerError | None]:
+    async def delete_group_offsets(
+        self, group: str, places: Iterable[TopicPartition]
+    ) -> dict[TopicPartition, BrokerError | None]:
         self.calls.append(("forget", group, sorted(places)))
         return {place: self.refusals.get(f"{place[0]}-{place[1]} of {group}") for place in places}
 
@@ -158,15 +163,15 @@ class FakeTransactions(FakeAdmin):
         return {name: self._transaction_refusal(name) or self.transactions[name] for name in names}
 
     async def find_hanging_transactions(
-        self, places: Iterable[Place], *, older_than_ms: int, now_ms: int
+        self, places: Iterable[TopicPartition], *, older_than_ms: int, now_ms: int
     ) -> list[HangingTransaction]:
         self.calls.append(("find", list(places), older_than_ms, now_ms))
         return self.hanging
 
-    async def describe_producers(self, places: Iterable[Place]) -> dict[Place, list[ProducerState]]:
+    async def describe_producers(self, places: Iterable[TopicPartition]) -> dict[TopicPartition, list[ProducerState]]:
         return {place: [ProducerState(1, 0), PRODUCER] for place in places}
 
-    async def abort_transaction(self, place: Place, producer: ProducerState) -> None:
+    async def abort_transaction(self, place: TopicPartition, producer: ProducerState) -> None:
         if place[0] in self.refusals:
             raise self.refusals[place[0]]
         self.calls.append(("abort", place, producer))
@@ -193,11 +198,13 @@ class FakeShareGroups(FakeAdmin):
     async def describe_share_groups(self, groups: Iterable[str]) -> dict[str, GroupDescription | ClientError]:
         return {g: self.queues.get(g) or BrokerError(ErrorCode.GROUP_ID_NOT_FOUND, f"share group {g}") for g in groups}
 
-    async def share_group_offsets(self, group: str) -> dict[Place, ShareOffset | BrokerError]:
+    async def share_group_offsets(self, group: str) -> dict[TopicPartition, ShareOffset | BrokerError]:
         offsets = {("orders", 0): ShareOffset(40, 55), ("orders", 1): ShareOffset(None, None)}
         return {place: self.refusals.get(f"{place[0]}-{place[1]} of {group}") or at for place, at in offsets.items()}
 
-    async def alter_share_group_offsets(self, group: str, offsets: Mapping[Place, int]) -> dict[Place, None]:
+    async def alter_share_group_offsets(
+        self, group: str, offsets: Mapping[TopicPartition, int]
+    ) -> dict[TopicPartition, None]:
         return dict.fromkeys(offsets)
 
     async def delete_share_group_offsets(self, group: str, topics: Iterable[str]) -> dict[str, None]:
@@ -254,7 +261,9 @@ class FakeEverything(FakeGroups, FakeShareGroups, FakeTransactions):
             for broker in brokers
         }
 
-    async def move_replicas(self, broker: int, directories: Mapping[Place, str]) -> dict[Place, BrokerError | None]:
+    async def move_replicas(
+        self, broker: int, directories: Mapping[TopicPartition, str]
+    ) -> dict[TopicPartition, BrokerError | None]:
         unknown = BrokerError(ErrorCode.LOG_DIR_NOT_FOUND, "orders-1 on broker 1")
         return {place: unknown if path == "/x" else None for place, path in directories.items()}
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from barnabas.metadata.records import DIRECTORY_LOST, NO_LEADER, ResourceType
-from barnabas.metadata.topics import PartitionKey
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest
 from barnabas.protocol.messages.elect_leaders import ElectLeadersRequest
+from barnabas.protocol.types import TopicIdPartition
 from tests.support.nodes.controller_harness import ControllerHarness
 
 
@@ -18,7 +18,7 @@ class History:
         self.loses_disks = loses_disks
         self.cluster = ControllerHarness(seed)
         self.random = self.cluster.random
-        self.epochs: dict[PartitionKey, tuple[int, int]] = {}
+        self.epochs: dict[TopicIdPartition, tuple[int, int]] = {}
         self.cluster.start(1, 2, 3, 4)
 
     def step(self) -> None:

@@ -25,7 +25,7 @@ from barnabas.backup.restoring.plan import (
 from barnabas.backup.store import Store
 from barnabas.client.admin import BROKER, Admin, NewTopic, TopicDescription
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.offsets import OffsetSpec, Place
+from barnabas.client.offsets import OffsetSpec
 from barnabas.client.service_topics import is_service_topic
 from barnabas.metadata.topic_configs import BrokerConfigs, validate_topic_configs
 from barnabas.operations.backup.status import LINK_PREFIX
@@ -35,6 +35,7 @@ from barnabas.operations.tier.access import BucketFailed, bucket_failures, for_a
 from barnabas.protocol.acls import AclFilter, AclOperation, AclResource
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.batch import BATCH_OVERHEAD, MAX_TIMESTAMP_OFFSET, iter_batches
+from barnabas.protocol.types import TopicPartition
 from barnabas.server.settings.remote_storage import URL
 from barnabas.service.access.brokers import granted_to
 from barnabas.service.access.permissions import Permission
@@ -116,8 +117,8 @@ async def with_records(admin: Admin, topics: Sequence[TopicDescription]) -> set[
     return found
 
 
-async def _offsets(admin: Admin, places: Sequence[Place], which: OffsetSpec) -> dict[Place, int]:
-    offsets: dict[Place, int] = {}
+async def _offsets(admin: Admin, places: Sequence[TopicPartition], which: OffsetSpec) -> dict[TopicPartition, int]:
+    offsets: dict[TopicPartition, int] = {}
     for place, found in (await admin.list_offsets(dict.fromkeys(places, which)) if places else {}).items():
         if isinstance(found, ClientError):
             raise found

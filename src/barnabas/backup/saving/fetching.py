@@ -11,11 +11,11 @@ from barnabas.backup.saving.lock import now_ms
 from barnabas.client.cluster import LAST_VERSION_WITH_NAMES, Cluster
 from barnabas.client.errors import BrokerError, ClientError, check, may_pass
 from barnabas.client.network.connection import ConnectionLost
-from barnabas.client.offsets import OffsetSpec, Place, list_offsets
+from barnabas.client.offsets import OffsetSpec, list_offsets
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
-from barnabas.protocol.types import uuid_text
+from barnabas.protocol.types import TopicPartition, uuid_text
 
 _WAIT_MS: Final = 500
 _BUFFER_BYTES: Final = FETCH_BYTES + (64 << 10)
@@ -68,7 +68,7 @@ class Fetcher:
         if not known.error and uuid_text(known.topic_id) != topic.id:
             raise TopicDeleted
 
-    async def _offset(self, place: Place, spec: OffsetSpec) -> int:
+    async def _offset(self, place: TopicPartition, spec: OffsetSpec) -> int:
         found = (await list_offsets(self._cluster, {place: spec}))[place]
         if isinstance(found, ClientError):
             raise found

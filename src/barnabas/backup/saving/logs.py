@@ -17,10 +17,10 @@ from barnabas.backup.saving.survey import Survey
 from barnabas.backup.store import Store
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
-from barnabas.client.offsets import Place
 from barnabas.operations.events import Notice, Progress, Report
 from barnabas.operations.tier.access import BucketFailed, for_all
 from barnabas.protocol.records.batch import CorruptRecords
+from barnabas.protocol.types import TopicPartition
 
 AT_ONCE: Final = 4
 """Each partition that is being copied holds about one chunk in memory."""
@@ -44,13 +44,13 @@ class Logs:
         self._topics: dict[str, Topic] = {}
         self._partitions: dict[str, list[Partition]] = {}
         self._cleaning: dict[str, Cleaning] = {}
-        self._finished: set[Place] = set()
+        self._finished: set[TopicPartition] = set()
         self._serials = count()
         self._copied = self._total = 0
         self._written: dict[str, int] = {}
         self.added = 0
         """Bytes written."""
-        self.ahead: list[Place] = []
+        self.ahead: list[TopicPartition] = []
         """The partitions whose copies have gone beyond their bounds."""
 
     def plan(self, topics: Sequence[Topic], old: Mapping[str, Topic], sizes: Mapping[str, int]) -> None:
@@ -63,7 +63,7 @@ class Logs:
             for text in warnings:
                 self._report(Notice(text))
 
-    def places(self) -> list[Place]:
+    def places(self) -> list[TopicPartition]:
         return [(name, number) for name, partitions in self._partitions.items() for number in range(len(partitions))]
 
     def topics(self) -> Iterator[Topic]:
@@ -72,12 +72,12 @@ class Logs:
     def is_finished(self, topic: Topic) -> bool:
         return all((topic.name, number) in self._finished for number in range(len(topic.partitions)))
 
-    async def copy(self, cluster: Cluster, bounds: Mapping[Place, Bounds]) -> None:
+    async def copy(self, cluster: Cluster, bounds: Mapping[TopicPartition, Bounds]) -> None:
         """A partition that cannot be read makes its topic missing. A failure of the bucket ends the run."""
         self._total = sum(_remaining(self._partitions[name][number], it) for (name, number), it in bounds.items())
         idle = [Fetcher(cluster) for _ in range(AT_ONCE)]
 
-        async def copy_one(place: Place) -> None:
+        async def copy_one(place: TopicPartition) -> None:
             fetcher, name = idle.pop(), place[0]
             try:
                 if name in self._topics and ("topic", name) not in self._survey.missing:

@@ -19,13 +19,14 @@ from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import BrokerError, ClientError, TimedOut
 from barnabas.client.groups.committed import fetch_committed
 from barnabas.client.metadata import NO_LEADER
-from barnabas.client.offsets import OffsetSpec, Place, list_offsets
+from barnabas.client.offsets import OffsetSpec, list_offsets
 from barnabas.operations.backup import status
 from barnabas.operations.events import Notice, Report
 from barnabas.operations.snapshot import is_gone
 from barnabas.operations.wording import listed_partitions
 from barnabas.protocol.acls import Acl
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 SETTLE_SECONDS: Final = 10.0
 """How long a run waits for transactions. The markers of one that has just committed arrive within moments."""
@@ -155,7 +156,7 @@ class Survey:
         if not (isinstance(error, BrokerError) and is_gone(error)):
             self.lacks("topic", topic, error)
 
-    async def bounds(self, places: Collection[Place]) -> dict[Place, Bounds]:
+    async def bounds(self, places: Collection[TopicPartition]) -> dict[TopicPartition, Bounds]:
         """The logs' bounds, once the transactions that are open now have ended, or after `SETTLE_SECONDS`.
 
         The end is the high watermark. One open transaction holds back the last stable offset, and so would cut off the
@@ -177,9 +178,9 @@ class Survey:
         return {place: Bounds(starts[place], end, time_ms) for place, end in ends.items()}
 
     async def _listed(
-        self, places: Collection[Place], spec: OffsetSpec, *, read_committed: bool = False
-    ) -> Mapping[Place, int]:
-        wanted: dict[Place, OffsetSpec] = dict.fromkeys(places, spec)
+        self, places: Collection[TopicPartition], spec: OffsetSpec, *, read_committed: bool = False
+    ) -> Mapping[TopicPartition, int]:
+        wanted: dict[TopicPartition, OffsetSpec] = dict.fromkeys(places, spec)
         offsets = {}
         for place, found in (await list_offsets(self._admin.cluster, wanted, read_committed=read_committed)).items():
             if isinstance(found, ClientError):

@@ -17,7 +17,7 @@ from barnabas.bridge.clients.instances import Instance, Options
 from barnabas.bridge.clients.records import Decoder
 from barnabas.bridge.errors import Refused
 from barnabas.client.offsets import OffsetSpec
-from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.positions import OffsetAndMetadata
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.permissions import on_topic, to_join_group
 
@@ -59,7 +59,7 @@ class TopicPartition(Struct, forbid_unknown_fields=True):
     partition: Number
 
     @property
-    def place(self) -> Place:
+    def place(self) -> tuple[str, int]:
         return self.topic, self.partition
 
 
@@ -220,7 +220,7 @@ async def seek_end(call: Call) -> Response:
     return await _seek(call, {each.place: "latest" for each in (await call.body(TopicPartitions)).partitions}, {})
 
 
-async def _seek(call: Call, points: dict[Place, OffsetSpec], offsets: dict[Place, int]) -> Response:
+async def _seek(call: Call, points: dict[tuple[str, int], OffsetSpec], offsets: dict[tuple[str, int], int]) -> Response:
     async with _instance(call) as instance:
         await _check_exist(instance, [*points])
         ends = await instance.consumer.offsets(dict.fromkeys(points, "latest"))
@@ -229,7 +229,7 @@ async def _seek(call: Call, points: dict[Place, OffsetSpec], offsets: dict[Place
     return done()
 
 
-async def _check_exist(instance: Instance, places: list[Place]) -> None:
+async def _check_exist(instance: Instance, places: list[tuple[str, int]]) -> None:
     """The consumer would retry until its timeout."""
     view = instance.consumer.cluster.view
     if unknown := [place for place in places if view.partition(*place) is None]:

@@ -26,8 +26,9 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.consumer import Consumer
 from barnabas.client.errors import AuthenticationFailed, BrokerError
 from barnabas.client.groups.committed import CommitFailed
-from barnabas.client.positions import ConsumerRecord, OffsetAndMetadata, Place
+from barnabas.client.positions import ConsumerRecord, OffsetAndMetadata
 from barnabas.operations.records.limits import aside
+from barnabas.protocol.types import TopicPartition
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.callers import Caller
 
@@ -74,7 +75,7 @@ class Instance:
         self._is_assigned = False
         self._is_fresh = False
         self._undelivered: list[ConsumerRecord] = []
-        self._committed: dict[Place, int] = {}
+        self._committed: dict[TopicPartition, int] = {}
         self._settled = trio.Event()
         """Set while the caller has no records that it may still want to commit."""
         self._settled.set()
@@ -120,12 +121,12 @@ class Instance:
         finally:
             self._closed.set()
 
-    async def _revoked(self, places: frozenset[Place]) -> None:
+    async def _revoked(self, places: frozenset[TopicPartition]) -> None:
         self._put_back(places)
         with trio.move_on_after(_REBALANCE_SECONDS):
             await self._settled.wait()
 
-    def _put_back(self, places: Collection[Place]) -> None:
+    def _put_back(self, places: Collection[TopicPartition]) -> None:
         """The consumer goes back first, so that no commit passes these records."""
         for place, offset in self._positions().items() if self._undelivered else ():
             if place in places:
@@ -155,7 +156,7 @@ class Instance:
         except ValueError as error:
             raise Refused(42200, f"topic_pattern: {error}") from None
 
-    async def assign(self, places: Collection[Place]) -> None:
+    async def assign(self, places: Collection[TopicPartition]) -> None:
         """Partitions that it has already keep their positions."""
         if self.topics or self._pattern is not None:
             raise Refused(40903, _EXCLUSIVE)
@@ -170,7 +171,7 @@ class Instance:
         self._is_assigned, self._undelivered = True, []
         await self.seek(kept)
 
-    async def seek(self, offsets: Mapping[Place, int]) -> None:
+    async def seek(self, offsets: Mapping[TopicPartition, int]) -> None:
         await self._join()
         if missing := offsets.keys() - self.consumer.assignment:
             topic, partition = min(missing)
@@ -190,11 +191,11 @@ class Instance:
     def _has_joined(self) -> bool:
         return not self.topics or self.consumer._has_its_share()
 
-    def _positions(self) -> dict[Place, int]:
+    def _positions(self) -> dict[TopicPartition, int]:
         firsts = {(each.topic, each.partition): each.offset for each in reversed(self._undelivered)}
         return {place: firsts.get(place, offset) for place, offset in self.consumer.consumed().items()}
 
-    async def commit(self, offsets: Mapping[Place, OffsetAndMetadata] | None = None) -> None:
+    async def commit(self, offsets: Mapping[TopicPartition, OffsetAndMetadata] | None = None) -> None:
         """By default, all records that were delivered."""
         await self.consumer.commit(self._positions() if offsets is None else offsets)
         self._settled.set()

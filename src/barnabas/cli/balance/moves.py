@@ -15,13 +15,13 @@ from barnabas.cli.terminal.output import error_json, show_failures, show_json
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
-from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move
 from barnabas.operations.balance.load import ClusterLoad
 from barnabas.operations.balance.moves import carry_out
 from barnabas.operations.balance.planning import left_alone, summary
+from barnabas.protocol.types import TopicPartition
 
-Outcomes = Mapping[Place, BrokerError | None]
+Outcomes = Mapping[TopicPartition, BrokerError | None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +35,7 @@ class FirstStep:
 def offer(
     access: Access,
     load: ClusterLoad,
-    plan: Sequence[Move[Place]],
+    plan: Sequence[Move[TopicPartition]],
     *,
     yes: bool,
     rate: int | None,

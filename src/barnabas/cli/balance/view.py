@@ -7,7 +7,6 @@ from typing import Any, Final
 
 from barnabas.cli.terminal.output import show_table
 from barnabas.cli.terminal.wrapping import say
-from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move
 from barnabas.operations.balance.load import ClusterLoad
 from barnabas.operations.balance.planning import (
@@ -16,11 +15,12 @@ from barnabas.operations.balance.planning import (
     state_of,
 )
 from barnabas.operations.wording import bytes_text, name_of
+from barnabas.protocol.types import TopicPartition
 
 _ROWS: Final = 20
 
 
-def show_plan(load: ClusterLoad, plan: Sequence[Move[Place]]) -> None:
+def show_plan(load: ClusterLoad, plan: Sequence[Move[TopicPartition]]) -> None:
     """Print two tables: the brokers, and the partitions that move. If many move, only the largest are shown."""
     now, then = shares(load), shares(load, plan)
     show_table(
@@ -52,7 +52,7 @@ def show_plan(load: ClusterLoad, plan: Sequence[Move[Place]]) -> None:
         say(f"and {len(plan) - len(shown)} more; --json and --save list them all")
 
 
-def plan_facts(load: ClusterLoad, plan: Sequence[Move[Place]]) -> dict[str, Any]:
+def plan_facts(load: ClusterLoad, plan: Sequence[Move[TopicPartition]]) -> dict[str, Any]:
     """The plan, for JSON output."""
     now, then = shares(load), shares(load, plan)
     return {
@@ -70,7 +70,7 @@ def plan_facts(load: ClusterLoad, plan: Sequence[Move[Place]]) -> dict[str, Any]
     }
 
 
-def move_facts(plan: Sequence[Move[Place]]) -> dict[str, Any]:
+def move_facts(plan: Sequence[Move[TopicPartition]]) -> dict[str, Any]:
     """The partitions that move, for programs."""
     partitions = [
         {

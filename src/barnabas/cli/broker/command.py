@@ -18,7 +18,6 @@ from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.terminal.output import show_failures, show_json
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin
-from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move
 from barnabas.operations.balance.load import ClusterLoad
 from barnabas.operations.balance.planning import (
@@ -29,6 +28,7 @@ from barnabas.operations.drain import Drained, brokers_on_host_of, drain_togethe
 from barnabas.operations.events import Report
 from barnabas.operations.notation import parse_bytes
 from barnabas.operations.wording import bytes_text, counted, listed_partitions, named_brokers
+from barnabas.protocol.types import TopicPartition
 
 app = noun("Empty a broker, or fill a new one.")
 
@@ -151,7 +151,7 @@ def add_broker(
     """
     rate = None if throttle is None else parse_bytes(throttle, "--throttle")
 
-    async def prepare(admin: Admin) -> tuple[ClusterLoad, list[Move[Place]], bool]:
+    async def prepare(admin: Admin) -> tuple[ClusterLoad, list[Move[TopicPartition]], bool]:
         load, plan = await plan_to_fill(admin, broker, watch)
         return load, plan, await is_cordoned(admin, broker)
 

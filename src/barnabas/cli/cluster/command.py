@@ -16,11 +16,11 @@ from barnabas.cli.terminal.output import Done, show_json, show_outcomes, show_ta
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, ClusterDescription, TopicDescription
 from barnabas.client.errors import BrokerError
-from barnabas.client.offsets import Place
 from barnabas.operations.losses import broker_losses, election_losses, election_skips
 from barnabas.operations.notation import parse_places
 from barnabas.operations.snapshot import share_of
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 app = noun("The cluster as a whole.")
 
@@ -93,9 +93,11 @@ def elect_leaders(
     show_outcomes(outcomes, as_json=as_json)
 
 
-async def _elect(admin: Admin, wanted: dict[str, Sequence[int]], *, unclean: bool) -> dict[Place, BrokerError | None]:
+async def _elect(
+    admin: Admin, wanted: dict[str, Sequence[int]], *, unclean: bool
+) -> dict[TopicPartition, BrokerError | None]:
     """Elect leaders for all partitions, or for these. A topic that does not exist is an error."""
-    places: list[Place] = []
+    places: list[TopicPartition] = []
     for name, found in (await admin.describe_topics(wanted)).items() if wanted else ():
         if isinstance(found, BrokerError):
             raise found

@@ -11,9 +11,9 @@ from barnabas.cli.arguments.rows import read_rows
 from barnabas.cli.failures import UsageError
 from barnabas.cli.terminal.output import error_json, show_failures, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
-from barnabas.client.offsets import Place
 from barnabas.operations.notation import parse_datetime, parse_duration
 from barnabas.operations.offset_resets import OffsetChange, Target
+from barnabas.protocol.types import TopicPartition
 
 
 def parse_target(
@@ -51,7 +51,7 @@ def parse_target(
     return targets[0]
 
 
-def read_file(path: Path, group: str | None = None) -> dict[Place, int]:
+def read_file(path: Path, group: str | None = None) -> dict[TopicPartition, int]:
     """Offsets by partition, from lines of `topic,partition,offset`.
 
     When Kafka's tools export several groups, each line begins with the group. Lines of other groups are skipped.

@@ -31,7 +31,7 @@ _OPERATIONS: Final = {each.name.replace("_", "").lower(): each for each in AclOp
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class Place:
+class NamedResource:
     """A resource that the options name. Prints as Kafka's program shows it."""
 
     resource: AclResource
@@ -109,12 +109,14 @@ def _check(found: Namespace) -> None:
         raise UsageError("--add takes only the pattern types literal and prefixed")
 
 
-def places(found: Namespace) -> list[Place]:
+def places(found: Namespace) -> list[NamedResource]:
     """The resources that the options name."""
     pattern = _PATTERNS[found.resource_pattern_type]
-    named = [Place(kind, name, pattern) for option, kind in _RESOURCES.items() for name in getattr(found, option)]
+    named = [
+        NamedResource(kind, name, pattern) for option, kind in _RESOURCES.items() for name in getattr(found, option)
+    ]
     if found.cluster or found.idempotent:
-        named.append(Place(AclResource.CLUSTER, CLUSTER_NAME, AclPattern.LITERAL))
+        named.append(NamedResource(AclResource.CLUSTER, CLUSTER_NAME, AclPattern.LITERAL))
     return named
 
 
@@ -196,31 +198,31 @@ async def _list(found: Namespace, admin: Admin) -> None:
         _print([(place, entry) for place, entry in shown if entry.principal == principal])
 
 
-def _print(shown: Iterable[tuple[Place, Entry]]) -> None:
-    by_place: dict[Place, list[Entry]] = {}
+def _print(shown: Iterable[tuple[NamedResource, Entry]]) -> None:
+    by_place: dict[NamedResource, list[Entry]] = {}
     for place, entry in shown:
         by_place.setdefault(place, []).append(entry)
     for place, those in by_place.items():
         print(f"Current ACLs for resource `ResourcePattern({place})`:\n{_lines(those)}\n")
 
 
-async def _described(admin: Admin, where: Sequence[Place]) -> list[tuple[Place, Entry]]:
+async def _described(admin: Admin, where: Sequence[NamedResource]) -> list[tuple[NamedResource, Entry]]:
     """The ACLs of these resources, or all ACLs."""
-    found: set[tuple[Place, Entry]] = set()
+    found: set[tuple[NamedResource, Entry]] = set()
     for place in where or (None,):
         for acl in await admin.describe_acls(None if place is None else _filter(place)):
             entry = Entry(acl.principal, acl.host, acl.operation, acl.permission)
-            found.add((Place(acl.resource, acl.name, acl.pattern), entry))
+            found.add((NamedResource(acl.resource, acl.name, acl.pattern), entry))
     return sorted(found)
 
 
-def _acl(place: Place, entry: Entry) -> Acl:
+def _acl(place: NamedResource, entry: Entry) -> Acl:
     return Acl(
         place.resource, place.name, entry.principal, entry.operation, entry.permission, place.pattern, entry.host
     )
 
 
-def _filter(place: Place, entry: Entry | None = None) -> AclFilter:
+def _filter(place: NamedResource, entry: Entry | None = None) -> AclFilter:
     """A filter for one ACL of a resource, or for all of them."""
     if entry is None:
         return AclFilter(place.resource, place.name, pattern=place.pattern)

@@ -18,9 +18,10 @@ from barnabas.cli.kafka_tools.patterns import topic_pattern
 from barnabas.client.admin import Admin
 from barnabas.client.admin_types import BrokerDisks
 from barnabas.client.metadata import Node
-from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.client.offsets import ListedOffset, OffsetSpec
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
+from barnabas.protocol.types import TopicPartition
 
 _POINTS: Mapping[str, OffsetSpec] = {
     "latest": "latest",
@@ -102,7 +103,7 @@ def _wanted(found: Namespace) -> Iterator[tuple[re.Pattern[str], Container[int]]
 
 
 async def _offsets(found: Namespace, wanted: Sequence[tuple[re.Pattern[str], Container[int]]], admin: Admin) -> None:
-    places: list[Place] = [
+    places: list[TopicPartition] = [
         (topic.name, index)
         for topic in await admin.list_topics()
         if not (found.exclude_internal_topics and topic.internal)

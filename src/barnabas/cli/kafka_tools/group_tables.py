@@ -11,7 +11,6 @@ from barnabas.cli.kafka_tools.options import all_good, table
 from barnabas.client.admin import Admin, GroupDescription
 from barnabas.client.admin_types import GroupMember
 from barnabas.client.errors import BrokerError
-from barnabas.client.offsets import Place
 from barnabas.operations.lag import offsets_of_group
 from barnabas.operations.wording import places_text
 from barnabas.protocol.errors import ErrorCode
@@ -19,6 +18,7 @@ from barnabas.protocol.messages.consumer_group_describe import (
     ConsumerGroupDescribeRequest,
     ConsumerGroupDescribeResponse,
 )
+from barnabas.protocol.types import TopicPartition
 
 Row = Mapping[str, object]
 
@@ -104,7 +104,7 @@ def _members(group: GroupDescription, epochs: ConsumerGroupDescribeResponse.Desc
         }
 
 
-def _assignment(places: Iterable[Place]) -> str | None:
+def _assignment(places: Iterable[TopicPartition]) -> str | None:
     return places_text(places).replace(" ", ";") or None
 
 

@@ -13,11 +13,11 @@ from barnabas.cli.failures import UsageError
 from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options, all_good, good
 from barnabas.client.admin import Admin
-from barnabas.client.offsets import Place
 from barnabas.client.text_files import read_text
 from barnabas.operations.losses import election_skips, leaderless
 from barnabas.operations.wording import places_text
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 
 def leader_election(arguments: Sequence[str]) -> None:
@@ -33,7 +33,7 @@ def leader_election(arguments: Sequence[str]) -> None:
     found = options.read(arguments)
     if (found.topic is None) != (found.partition is None):
         options.error("--topic and --partition need each other")
-    places: list[Place] | None = None if found.topic is None else [(found.topic, found.partition)]
+    places: list[TopicPartition] | None = None if found.topic is None else [(found.topic, found.partition)]
     if found.path_to_json_file is not None:
         places = list(_read(found.path_to_json_file))
     is_unclean = found.election_type == "unclean"
@@ -51,7 +51,7 @@ def leader_election(arguments: Sequence[str]) -> None:
     all_good(error for place, error in outcomes.items() if place not in kept)
 
 
-async def _unclean_losses(admin: Admin, places: Sequence[Place] | None) -> list[str]:
+async def _unclean_losses(admin: Admin, places: Sequence[TopicPartition] | None) -> list[str]:
     wanted: dict[str, list[int]] = {each.name: [] for each in await admin.list_topics()} if places is None else {}
     for topic, index in places or ():
         wanted.setdefault(topic, []).append(index)
@@ -78,11 +78,11 @@ def delete_records(arguments: Sequence[str]) -> None:
     good(outcomes)
 
 
-def _names(places: Sequence[Place]) -> str:
+def _names(places: Sequence[TopicPartition]) -> str:
     return ", ".join(f"{topic}-{number}" for topic, number in places)
 
 
-def _read(path: Path, *numbers: str) -> dict[Place, Any]:
+def _read(path: Path, *numbers: str) -> dict[TopicPartition, Any]:
     """The entries of `partitions`. Each has a topic, a partition, and these further numbers."""
     try:
         content = json.loads(read_text(path))

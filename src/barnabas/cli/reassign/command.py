@@ -18,7 +18,6 @@ from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.terminal.output import Done, show_json, show_outcomes, show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.errors import BrokerError
-from barnabas.client.offsets import Place
 from barnabas.operations.errors import MovesInProgress, TooFewBrokers
 from barnabas.operations.notation import duration_text, parse_bytes
 from barnabas.operations.reassignment import moves
@@ -32,6 +31,7 @@ from barnabas.operations.reassignment.plan import (
 )
 from barnabas.operations.reassignment.progress import Movement, Movements
 from barnabas.operations.wording import bytes_text, name_of
+from barnabas.protocol.types import TopicPartition
 
 app = noun("Move partitions to other brokers, with the plans of kafka-reassign-partitions.")
 
@@ -262,7 +262,7 @@ def _ids(brokers: Iterable[int]) -> str:
     return ",".join(map(str, brokers))
 
 
-def _place_facts(place: Place) -> dict[str, Any]:
+def _place_facts(place: TopicPartition) -> dict[str, Any]:
     return {"topic": place[0], "partition": place[1]}
 
 

@@ -38,7 +38,7 @@ from barnabas.client.consumer.consumer import MAX_RECORDS
 from barnabas.client.consumer.fetcher import ConsumerRecord
 from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.groups.committed import CommitFailed
-from barnabas.client.offsets import Place
+from barnabas.protocol.types import TopicPartition
 
 if TYPE_CHECKING:
     from barnabas.cli.records.consume_where import RecordFilter
@@ -163,7 +163,7 @@ async def _consume(
             return
         starts, ends = await _bounds_in_group(consumer, source)
 
-    async def skip_to_start(places: Collection[Place]) -> None:
+    async def skip_to_start(places: Collection[TopicPartition]) -> None:
         for place in starts.keys() & places:
             member.seek(*place, max(starts[place], member.position(*place)))
 
@@ -221,7 +221,9 @@ async def _warn_if_past_end(consumer: Consumer, source: Source) -> None:
             say(f"barnabas: warning: --from {source.start} is past the end of {source.topic}, offset {end}", err=True)
 
 
-async def _bounds_in_group(consumer: Consumer, source: Source) -> tuple[dict[Place, int], dict[Place, int]]:
+async def _bounds_in_group(
+    consumer: Consumer, source: Source
+) -> tuple[dict[TopicPartition, int], dict[TopicPartition, int]]:
     """Where --from puts the partitions that have no committed offset, and where all partitions end now."""
     places = [(source.topic, number) for number in (await find_topic(consumer.cluster, source.topic)).partitions]
     ends = await consumer.offsets(dict.fromkeys(places, "latest"))
@@ -232,7 +234,7 @@ async def _bounds_in_group(consumer: Consumer, source: Source) -> tuple[dict[Pla
 
 
 async def _print_as_member(
-    member: Consumer, source: Source, ends: Mapping[Place, int], line: Callable[[ConsumerRecord], bytes]
+    member: Consumer, source: Source, ends: Mapping[TopicPartition, int], line: Callable[[ConsumerRecord], bytes]
 ) -> None:
     """Print until the end of this member's partitions, or the maximum. Only printed records are committed."""
     left = math.inf if source.max_records is None else source.max_records
@@ -252,7 +254,7 @@ async def _print_as_member(
         await member.commit()
 
 
-def _has_reached(member: Consumer, ends: Mapping[Place, int]) -> bool:
+def _has_reached(member: Consumer, ends: Mapping[TopicPartition, int]) -> bool:
     read, places = member.consumed(with_record_in_hand=True), member.assignment
     return bool(places) and all(read.get(place, -1) >= ends.get(place, 0) for place in places)
 
@@ -264,7 +266,9 @@ def _has_joined(member: Consumer) -> bool:
         return False
 
 
-async def _offsets(consumer: Consumer, places: Collection[Place], start: int | Since | Last) -> dict[Place, int]:
+async def _offsets(
+    consumer: Consumer, places: Collection[TopicPartition], start: int | Since | Last
+) -> dict[TopicPartition, int]:
     """A partition without a record since that time starts at its end."""
     if isinstance(start, int):
         return dict.fromkeys(places, start)
@@ -282,7 +286,7 @@ async def print_records(
     """Print the records of a source until its end, its maximum, or cancellation."""
     partitions = source.partitions or sorted((await find_topic(consumer.cluster, source.topic)).partitions)
     places, start = [(source.topic, partition) for partition in partitions], source.start
-    starts: Mapping[Place, Start] = (
+    starts: Mapping[TopicPartition, Start] = (
         await _offsets(consumer, places, start) if isinstance(start, Since | Last) else dict.fromkeys(places, start)
     )
     await consumer.assign(starts, stop_at_end=not source.follow)

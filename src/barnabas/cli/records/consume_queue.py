@@ -11,16 +11,17 @@ import trio
 from barnabas.cli.terminal.streams import write_stdout
 from barnabas.client.admin import GROUP, Admin, GroupDescription, ShareOffset
 from barnabas.client.errors import BrokerError
-from barnabas.client.positions import ConsumerRecord, Place
+from barnabas.client.positions import ConsumerRecord
 from barnabas.client.queues.share_consumer import MAX_RECORDS, ShareConsumer
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 _LOOK_SECONDS: Final = 0.3
 _IDLE_SECONDS: Final = 3.0
 """After this long without a record, other members have the rest."""
 
 
-async def start_if_new(admin: Admin, group: str, topic: str, starts: Mapping[Place, int]) -> bool:
+async def start_if_new(admin: Admin, group: str, topic: str, starts: Mapping[TopicPartition, int]) -> bool:
     """Set the start offsets, unless the group has members, knows the topic, or has a setting for its start. Returns
     whether they were set.
     """
@@ -50,7 +51,7 @@ async def start_if_new(admin: Admin, group: str, topic: str, starts: Mapping[Pla
 async def print_queue(
     queue: ShareConsumer[Any, Any],
     group: str,
-    ends: Mapping[Place, int] | None,
+    ends: Mapping[TopicPartition, int] | None,
     max_records: int | None,
     line: Callable[[ConsumerRecord], bytes],
 ) -> None:
@@ -76,7 +77,7 @@ async def print_queue(
     await queue.commit()
 
 
-async def _is_done(admin: Admin, group: str, ends: Mapping[Place, int]) -> bool:
+async def _is_done(admin: Admin, group: str, ends: Mapping[TopicPartition, int]) -> bool:
     offsets = await admin.share_group_offsets(group)
     return all(
         not end

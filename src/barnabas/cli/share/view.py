@@ -11,9 +11,9 @@ from barnabas.cli.terminal.output import error_json, show_each, show_failures, s
 from barnabas.cli.terminal.wrapping import say
 from barnabas.client.admin import Admin, GroupDescription, GroupListing, ShareOffset
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.positions import Place
 from barnabas.operations.lag import Total, lags_of_queue
 from barnabas.operations.wording import listed_partitions
+from barnabas.protocol.types import TopicPartition
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,9 +21,9 @@ class Queue:
     """A share group with its offsets."""
 
     group: GroupDescription
-    offsets: Mapping[Place, ShareOffset | BrokerError]
+    offsets: Mapping[TopicPartition, ShareOffset | BrokerError]
     total: Total
-    not_begun: Sequence[Place] = ()
+    not_begun: Sequence[TopicPartition] = ()
     """The other partitions of its topics. The group learns of them when a member next joins."""
 
 

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from barnabas.client.metadata import NO_LEADER, PartitionView
-from barnabas.client.offsets import Place
 from barnabas.operations.snapshot import Snapshot, share_of
+from barnabas.protocol.types import TopicPartition
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +109,7 @@ def _is_under_replicated(view: PartitionView) -> bool:
     return bool(view.out_of_sync)
 
 
-def _rates(now: Snapshot, earlier: Snapshot | None) -> dict[Place, float] | None:
+def _rates(now: Snapshot, earlier: Snapshot | None) -> dict[TopicPartition, float] | None:
     """Records per second by partition. If a log got shorter because its topic was recreated, the rate is 0."""
     if earlier is None or now.taken <= earlier.taken:
         return None
@@ -119,12 +119,12 @@ def _rates(now: Snapshot, earlier: Snapshot | None) -> dict[Place, float] | None
     }
 
 
-def _sum(rates: Mapping[Place, float], places: Iterable[Place]) -> float:
+def _sum(rates: Mapping[TopicPartition, float], places: Iterable[TopicPartition]) -> float:
     return sum(rates.get(place, 0.0) for place in places)
 
 
 def _brokers(
-    now: Snapshot, views: Mapping[Place, PartitionView], rates: Mapping[Place, float] | None
+    now: Snapshot, views: Mapping[TopicPartition, PartitionView], rates: Mapping[TopicPartition, float] | None
 ) -> tuple[BrokerRow, ...]:
     rows: list[BrokerRow] = []
     for broker in now.cluster.brokers:
@@ -145,7 +145,9 @@ def _brokers(
     return tuple(rows)
 
 
-def _topics(now: Snapshot, views: Mapping[Place, PartitionView], rates: Mapping[Place, float] | None) -> list[TopicRow]:
+def _topics(
+    now: Snapshot, views: Mapping[TopicPartition, PartitionView], rates: Mapping[TopicPartition, float] | None
+) -> list[TopicRow]:
     rows: list[TopicRow] = []
     for topic in now.topics:
         places = {(topic.name, number): views[topic.name, number] for number in topic.partitions}

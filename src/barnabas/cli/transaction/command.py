@@ -16,10 +16,10 @@ from barnabas.cli.terminal.output import Done, show_failures, show_outcomes
 from barnabas.cli.transaction.view import show_descriptions, show_hanging, show_list
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.offsets import Place
 from barnabas.operations.notation import parse_duration, parse_places
 from barnabas.operations.transactions import open_transaction, search_hanging
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 app = noun("Show transactions, and end those that hang.")
 
@@ -154,7 +154,7 @@ def _now_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
-def _one_place(text: str) -> Place:
+def _one_place(text: str) -> TopicPartition:
     [(name, numbers)] = parse_places([text]).items()
     if len(numbers) != 1:
         raise UsageError(f"--topic {text!r} is not one partition such as t:0")
@@ -169,7 +169,7 @@ async def _fence(admin: Admin, transactional_ids: list[str]) -> dict[str, Done |
 
 
 async def _abort_hanging(
-    admin: Admin, place: Place, *, start_offset: int | None, owner: int | None
+    admin: Admin, place: TopicPartition, *, start_offset: int | None, owner: int | None
 ) -> dict[str, Done | ClientError]:
     what = f"{place[0]}-{place[1]}"
     producer = await open_transaction(admin, place, start_offset=start_offset, producer_id=owner)

@@ -4,11 +4,12 @@ This folder imports only `connect.data`.
 """
 
 from barnabas.connect.api.connectors import Connector, Result, Sink, Source
-from barnabas.connect.api.context import PRIVATE, Context, Json, Offsets, Place, SinkContext, SourceContext
+from barnabas.connect.api.context import PRIVATE, Context, Json, Offsets, SinkContext, SourceContext
 from barnabas.connect.api.converter import Converter
 from barnabas.connect.api.errors import ConnectError, FatalError, RetriableError, SettingError
 from barnabas.connect.api.settings import MASK, Definition, Plugin, Settings, setting
 from barnabas.connect.api.transform import Predicate, Transform
+from barnabas.protocol.types import TopicPartition
 
 __all__ = [
     "MASK",
@@ -21,7 +22,6 @@ __all__ = [
     "FatalError",
     "Json",
     "Offsets",
-    "Place",
     "Plugin",
     "Predicate",
     "Result",
@@ -32,6 +32,7 @@ __all__ = [
     "SinkContext",
     "Source",
     "SourceContext",
+    "TopicPartition",
     "Transform",
     "setting",
 ]

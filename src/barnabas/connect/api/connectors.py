@@ -10,9 +10,10 @@ from __future__ import annotations
 from collections.abc import Awaitable, Mapping, Sequence
 from typing import Any, ClassVar, TypeAlias, TypeVar
 
-from barnabas.connect.api.context import Offsets, Place, SinkContext, SourceContext
+from barnabas.connect.api.context import Offsets, SinkContext, SourceContext
 from barnabas.connect.api.settings import Plugin, S
 from barnabas.connect.data import SinkRecord, SourceRecord
+from barnabas.protocol.types import TopicPartition
 
 T = TypeVar("T")
 Result: TypeAlias = T | Awaitable[T]
@@ -101,7 +102,7 @@ class Sink(Connector[S]):
         """Get ready to write."""
         return None
 
-    def open(self, partitions: Sequence[Place]) -> Result[None]:
+    def open(self, partitions: Sequence[TopicPartition]) -> Result[None]:
         """The task now has these partitions too. A sink that keeps offsets itself calls `context.rewind` here."""
         return None
 
@@ -114,7 +115,7 @@ class Sink(Connector[S]):
         """Called about once a second, also when the topics are quiet."""
         return None
 
-    def flush(self, offsets: Mapping[Place, int]) -> Result[Mapping[Place, int] | None]:
+    def flush(self, offsets: Mapping[TopicPartition, int]) -> Result[Mapping[TopicPartition, int] | None]:
         """Make durable what was put. `offsets` has the next offset of each partition, which the worker then commits.
 
         A sink that still holds records returns the offsets that are safe instead, and leaves out partitions that have
@@ -122,9 +123,9 @@ class Sink(Connector[S]):
         """
         return None
 
-    def close(self, partitions: Sequence[Place]) -> Result[None]:
+    def close(self, partitions: Sequence[TopicPartition]) -> Result[None]:
         """The task has lost these partitions. Drop what it holds of them: their next owner reads it again."""
         return None
 
-    def check_offsets(self, offsets: Mapping[Place, int | None]) -> None:
+    def check_offsets(self, offsets: Mapping[TopicPartition, int | None]) -> None:
         """A user wants to alter the offsets of the stopped connector; `None` resets one. Raise ValueError to refuse."""

@@ -6,13 +6,13 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from barnabas.protocol.types import TopicPartition
+
 if TYPE_CHECKING:
     import trio
 
     from barnabas.connect.data import SinkRecord, SourceRecord
 
-Place = tuple[str, int]
-"""A topic and a partition."""
 Json = Mapping[str, Any]
 """A source partition or a source offset: a flat object of strings, numbers, booleans and nulls."""
 PRIVATE: Final = "barnabas.private"
@@ -134,12 +134,12 @@ class SinkContext(Context, Protocol):
     """The context of a sink's task."""
 
     @property
-    def assignment(self) -> frozenset[Place]:
+    def assignment(self) -> frozenset[TopicPartition]:
         """The partitions that are open."""
         ...
 
     @property
-    def committed(self) -> Mapping[Place, int]:
+    def committed(self) -> Mapping[TopicPartition, int]:
         """The offsets that Kafka has confirmed since their partitions were opened."""
         ...
 
@@ -160,7 +160,7 @@ class SinkContext(Context, Protocol):
         """It changes when the topic is created anew. Empty if it is unknown."""
         ...
 
-    def rewind(self, offsets: Mapping[Place, int]) -> None:
+    def rewind(self, offsets: Mapping[TopicPartition, int]) -> None:
         """Read these partitions from these offsets, once the current method has returned."""
 
     def request_commit(self) -> None:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 import trio
 from msgspec import Struct, field
 
-from barnabas.connect.api import Json, Offsets, Place
+from barnabas.connect.api import Json, Offsets, TopicPartition
 from barnabas.connect.data import SinkRecord, SourceRecord
 from barnabas.connect.runtime.threads import Runner
 
@@ -115,11 +115,11 @@ class SourceTaskContext(TaskContext):
 class SinkTaskContext(TaskContext):
     def __init__(self, surroundings: Surroundings) -> None:
         super().__init__(surroundings)
-        self.assignment: frozenset[Place] = frozenset()
-        self.committed: Final[dict[Place, int]] = {}
+        self.assignment: frozenset[TopicPartition] = frozenset()
+        self.committed: Final[dict[TopicPartition, int]] = {}
         self.reports: Final[deque[tuple[SinkRecord, Exception]]] = deque()
         self.drops: Final[deque[SinkRecord]] = deque()
-        self.rewinds: Final[deque[tuple[Place, int]]] = deque()
+        self.rewinds: Final[deque[tuple[TopicPartition, int]]] = deque()
         self.wants_commit = False
         self.cluster: Cluster | None = None
 
@@ -139,7 +139,7 @@ class SinkTaskContext(TaskContext):
     def drop(self, record: SinkRecord) -> None:
         self.drops.append(record)
 
-    def rewind(self, offsets: Mapping[Place, int]) -> None:
+    def rewind(self, offsets: Mapping[TopicPartition, int]) -> None:
         if strangers := offsets.keys() - self.assignment:
             raise ValueError(f"cannot rewind partitions that are not open: {sorted(strangers)}")
         self.rewinds.extend(offsets.items())

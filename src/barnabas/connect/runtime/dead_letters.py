@@ -7,7 +7,7 @@ from typing import Final
 
 from barnabas.client.dead_letters.headers import name_of
 from barnabas.client.producer.producer import Producer
-from barnabas.connect.api import Place
+from barnabas.connect.api import TopicPartition
 from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.common_settings import SinkSettings
 from barnabas.connect.runtime.pipeline import Failure, Raw, RawHeaders
@@ -29,7 +29,7 @@ class DeadLetters:
         async with self._attempt.cluster(self._attempt.plan.admin, "dlq-adminclient") as cluster:
             await create_if_missing(cluster, self._topic, 1, replicas, {})
 
-    async def write(self, letters: Sequence[tuple[Place, Failure[Raw]]]) -> None:
+    async def write(self, letters: Sequence[tuple[TopicPartition, Failure[Raw]]]) -> None:
         """Returns when Kafka has them all. Otherwise the task fails, and their offsets are not committed."""
         _, timestamps, keys, values, _ = zip(*(failure.record for _, failure in letters), strict=True)
         await self._producer.send_columns(
@@ -41,7 +41,7 @@ class DeadLetters:
         )
         self._attempt.statistics.dead_letters += len(letters)
 
-    def _headers(self, place: Place, failure: Failure[Raw]) -> RawHeaders:
+    def _headers(self, place: TopicPartition, failure: Failure[Raw]) -> RawHeaders:
         offset, *_, own = failure.record
         if not self._settings.errors_deadletterqueue_context_headers_enable:
             return own

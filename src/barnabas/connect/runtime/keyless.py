@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from barnabas.connect.api.context import Place
 from barnabas.connect.api.tables import TableState
 from barnabas.connect.changes.headers import COPY
 from barnabas.connect.data import SinkRecord
+from barnabas.protocol.types import TopicPartition
 
 NO_KEY: Final = TableState(
     "out of sync", "its events have no key. Give the source's table a primary key, or leave it out of the capture"
@@ -23,7 +23,7 @@ class KeylessTopics:
         self._without: Final[dict[str, int]] = {}
         self._with: Final[dict[str, int]] = {}
         """By topic, the highest number of an event without a key, and of one with a key."""
-        self._passed: Final[dict[Place, int]] = {}
+        self._passed: Final[dict[TopicPartition, int]] = {}
 
     def add(self, topic: str) -> bool:
         """The sink has refused one of its events for that. Returns whether that is news."""
@@ -49,11 +49,11 @@ class KeylessTopics:
                 kept.append(record)
         return kept if topic in self._without else records
 
-    def reached(self, place: Place, offset: int) -> dict[Place, int]:
+    def reached(self, place: TopicPartition, offset: int) -> dict[TopicPartition, int]:
         """The offsets that may be committed now."""
         self._passed[place] = offset
         places = [] if self.lacks_key(place[0]) else [each for each in self._passed if each[0] == place[0]]
         return {each: self._passed.pop(each) for each in places}
 
-    def forget(self, place: Place) -> None:
+    def forget(self, place: TopicPartition) -> None:
         self._passed.pop(place, None)

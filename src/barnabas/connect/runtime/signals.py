@@ -10,7 +10,7 @@ from barnabas.client.admin.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.consumer import Start
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.connect.api import Place
+from barnabas.connect.api import TopicPartition
 from barnabas.connect.api.signals import Inbox, Posted
 from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.plan import SignalTopic
@@ -48,7 +48,7 @@ class SignalReader:
         committed = await Admin(cluster).group_offsets(self._topic.settings.signal_kafka_group_id)
         known = {place: each.offset for place, each in committed.items()}
         known |= {place: self._next[name] for place, name in names.items() if name in self._next}
-        starts: dict[Place, Start] = dict.fromkeys(names, "earliest")
+        starts: dict[TopicPartition, Start] = dict.fromkeys(names, "earliest")
         starts.update((place, offset) for place, offset in known.items() if place in names)
         async with self._topic.consumer.consumer(cluster) as consumer:
             await consumer.assign(starts)
@@ -64,7 +64,7 @@ class SignalReader:
                 while len(self._inbox.posted) >= _MAX_WAITING:  # noqa: ASYNC110 - another thread empties it
                     await trio.sleep(self._interval)
 
-    async def _partitions(self, cluster: Cluster) -> dict[Place, str]:
+    async def _partitions(self, cluster: Cluster) -> dict[TopicPartition, str]:
         name = self._topic.name
         found = (await Admin(cluster).describe_topics([name]))[name]
         if isinstance(found, BrokerError):

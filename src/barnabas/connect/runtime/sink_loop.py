@@ -28,7 +28,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError, TimedOut
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.service_topics import is_open_to_patterns
-from barnabas.connect.api import ConnectError, FatalError, Place, RetriableError, SettingError, Sink
+from barnabas.connect.api import ConnectError, FatalError, RetriableError, SettingError, Sink, TopicPartition
 from barnabas.connect.api.tables import HoldsTables, TableState
 from barnabas.connect.changes.copies import is_empty_snapshot
 from barnabas.connect.changes.headers import COPY
@@ -56,7 +56,7 @@ _LOOK_MS: Final = 30_000
 class _Batch(Struct):
     """Records of one partition that were read, and not yet put."""
 
-    place: Place
+    place: TopicPartition
     end: int
     conversion: Conversion[Raw, SinkRecord]
 
@@ -127,12 +127,12 @@ class SinkLoop:
         self._recognised: Final[dict[str, bool]] = {}
         """Whether a topic is a service's, once one of its records has looked so."""
         self._turn: Final = trio.Lock()
-        self._unopened: set[Place] = set()
+        self._unopened: set[TopicPartition] = set()
         self._batches: deque[_Batch] = deque()
-        self._positions: Final[dict[Place, int]] = {}
+        self._positions: Final[dict[TopicPartition, int]] = {}
         """The offset after the last record that the sink has taken."""
         self._committed: Final = context.committed
-        self._paused: set[Place] = set()
+        self._paused: set[TopicPartition] = set()
         self._holds_tables: Final = isinstance(self._sink, HoldsTables)
         keeps_copies = isinstance(self._sink, KeepsCopies) and self._sink.keeps_copies
         self._sync: Final = SyncCheck(attempt, self._consumer) if keeps_copies else None
@@ -232,7 +232,7 @@ class SinkLoop:
         has_batch = self._batches and not self._attempt.control.paused
         return bool(has_batch or self._unopened or self._context.wants_commit or self._retry_at > -inf)
 
-    def _pause(self, places: Collection[Place]) -> None:
+    def _pause(self, places: Collection[TopicPartition]) -> None:
         """Have exactly these partitions paused, and those of the tables that wait."""
         paused = set(places)
         if self._waiting:
@@ -340,12 +340,12 @@ class SinkLoop:
         if topic in self._keyless:
             await self._attempt.call(self._sink.hold, topic, NO_KEY if self._keyless.lacks_key(topic) else None)
 
-    def _may_wait(self, place: Place) -> bool:
+    def _may_wait(self, place: TopicPartition) -> bool:
         """The task fails instead if it would have nothing left to do."""
         others = {topic for topic, _ in self._consumer.assignment} - self._waiting - {place[0]}
         return bool(others) and self._holds_tables
 
-    async def _let_wait(self, place: Place, error: Exception) -> None:
+    async def _let_wait(self, place: TopicPartition, error: Exception) -> None:
         """The error may quote a row, so only the log has it."""
         assert isinstance(self._sink, HoldsTables)
         attempt, (topic, partition) = self._attempt, place
@@ -397,7 +397,7 @@ class SinkLoop:
             failures.append((place, Failure(raw or (record.offset, -1, None, None, ()), stage, error)))
         await self._skip(failures)
 
-    async def _skip(self, failures: list[tuple[Place, Failure[Raw]]]) -> None:
+    async def _skip(self, failures: list[tuple[TopicPartition, Failure[Raw]]]) -> None:
         """Raises unless the connector tolerates bad records."""
         for (topic, partition), failure in failures:
             where = f"offset {failure.record[0]} of {topic}-{partition}"
@@ -416,11 +416,11 @@ class SinkLoop:
                 self._positions.clear()  # they may lie beyond a record that is now nowhere
                 raise
 
-    def _note_skip(self, place: Place) -> None:
+    def _note_skip(self, place: TopicPartition) -> None:
         if self._sync is not None:
             self._sync.note_skip(place)
 
-    def _forget_from(self, place: Place, offset: int) -> None:
+    def _forget_from(self, place: TopicPartition, offset: int) -> None:
         if place in self._positions:
             self._positions[place] = min(self._positions[place], offset)
 
@@ -441,7 +441,7 @@ class SinkLoop:
             self._attempt.statistics.flush_error = None
         await self._commit({place: min(at, self._positions.get(place, at)) for place, at in allowed.items()})
 
-    async def _commit(self, offsets: Mapping[Place, int]) -> None:
+    async def _commit(self, offsets: Mapping[TopicPartition, int]) -> None:
         """If this fails, records may be read again, and the next commit may succeed."""
         attempt, assignment = self._attempt, self._context.assignment
         new = {place: it for place, at in offsets.items() if place in assignment and (it := self._to_commit(place, at))}
@@ -459,22 +459,22 @@ class SinkLoop:
             if self._sync is not None:
                 self._sync.committed(new)
 
-    def _to_commit(self, place: Place, offset: int) -> OffsetAndMetadata | None:
+    def _to_commit(self, place: TopicPartition, offset: int) -> OffsetAndMetadata | None:
         if self._sync is not None:
             return self._sync.to_commit(place, offset, self._committed.get(place))
         return None if self._committed.get(place) == offset else OffsetAndMetadata(offset)
 
-    def _drop_batches(self, places: Collection[Place]) -> None:
+    def _drop_batches(self, places: Collection[TopicPartition]) -> None:
         self._batches = deque(batch for batch in self._batches if batch.place not in places)
 
     # The group's calls
 
-    def _assigned(self, places: Collection[Place]) -> None:
+    def _assigned(self, places: Collection[TopicPartition]) -> None:
         self._unopened.update(places)
         self._pause(self._paused | self._unopened)
         self._attempt.control.wake()
 
-    async def _revoked(self, places: Collection[Place], *, in_order: bool = True) -> None:
+    async def _revoked(self, places: Collection[TopicPartition], *, in_order: bool = True) -> None:
         if self._is_over:
             return
         async with self._turn:
@@ -486,10 +486,10 @@ class SinkLoop:
                 self._positions.clear()
                 self._attempt.control.wake()
 
-    async def _lost(self, places: Collection[Place]) -> None:
+    async def _lost(self, places: Collection[TopicPartition]) -> None:
         await self._revoked(places, in_order=False)
 
-    async def _give_up(self, places: Collection[Place], *, in_order: bool) -> None:
+    async def _give_up(self, places: Collection[TopicPartition], *, in_order: bool) -> None:
         opened = sorted(self._context.assignment.intersection(places) - self._unopened)
         if opened and in_order:
             try:

@@ -22,7 +22,7 @@ from barnabas.client.consumer.consumer import Consumer
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import OffsetSpec
 from barnabas.client.positions import OffsetAndMetadata
-from barnabas.connect.api import ConnectError, Place, RetriableError
+from barnabas.connect.api import ConnectError, RetriableError, TopicPartition
 from barnabas.connect.api.signals import MISSED_EVENTS, MissedEvents
 from barnabas.connect.api.tables import TableState
 from barnabas.connect.changes.headers import COPY, ROW, Copy, snapshot_command
@@ -76,8 +76,8 @@ class KeepsCopies(Protocol):
 
 class _Topic:
     def __init__(self) -> None:
-        self.own: Final[dict[Place, Progress]] = {}
-        self.others: dict[Place, Progress] = {}
+        self.own: Final[dict[TopicPartition, Progress]] = {}
+        self.others: dict[TopicPartition, Progress] = {}
         self.is_captured = False
         self.may_be_captured = True
         """Until it has shown an event without the header, or no source is known to write to it."""
@@ -86,7 +86,7 @@ class _Topic:
         self.gone: set[str] = set()
         """The tables that those no longer capture, or the topic itself if they have none for it."""
         self.look_at = -inf
-        self.ends: tuple[object, dict[Place, int], float] | None = None
+        self.ends: tuple[object, dict[TopicPartition, int], float] | None = None
         """The snapshots that were known, the topic's end offsets after that, and when they were read."""
         self.judged: object = None
         """The snapshots about which the sink has heard all that it will."""
@@ -98,7 +98,7 @@ class _Topic:
         return TopicProgress([*(self.others | self.own).values()], self.gone)
 
     @property
-    def doubted(self) -> list[Place]:
+    def doubted(self) -> list[TopicPartition]:
         return [place for place, it in self.own.items() if it.is_doubted]
 
     def hear(self, name: str, sources: Mapping[str, CaptureSource], seen: Sequence[Copy]) -> None:
@@ -134,14 +134,14 @@ class SyncCheck:
         self._consumer: Final = consumer
         self._sink: Final[KeepsCopies] = attempt.plugin
         self._topics: Final = defaultdict[str, _Topic](_Topic)
-        self._stored: Final[dict[Place, Progress]] = {}
-        self._trusted: Final[set[Place]] = set()
+        self._stored: Final[dict[TopicPartition, Progress]] = {}
+        self._trusted: Final[set[TopicPartition]] = set()
         """Their commits have no `Progress` yet."""
         self._requests: Final = defaultdict[str, list[MissedEvents]](list)
         self._trouble = ""
         consumer._report_resets(self._note_gap)
 
-    async def open(self, places: Collection[Place]) -> None:
+    async def open(self, places: Collection[TopicPartition]) -> None:
         """They are still paused. Raises RetriableError."""
         names = {topic for topic, _ in places}
         try:
@@ -169,7 +169,7 @@ class SyncCheck:
                 await self._attempt.call(self._sink.reopen, name, sorted(tables))
             await self.show(name)
 
-    def close(self, places: Collection[Place]) -> None:
+    def close(self, places: Collection[TopicPartition]) -> None:
         for place in places:
             self._stored.pop(place, None)
             self._trusted.discard(place)
@@ -198,11 +198,11 @@ class SyncCheck:
         topic.is_captured |= bool(headers)
         topic.may_be_captured = False
 
-    def note_skip(self, place: Place) -> None:
+    def note_skip(self, place: TopicPartition) -> None:
         if (topic := self._topics.get(place[0])) and topic.is_captured and place in topic.own:
             topic.own[place] = topic.own[place].after_loss("skip")
 
-    def _note_gap(self, place: Place, wanted: int, start: int) -> None:
+    def _note_gap(self, place: TopicPartition, wanted: int, start: int) -> None:
         """Barnabas 0.5 left its offset before a transaction's marker."""
         is_marker = place in self._trusted and start == wanted + 1
         if (topic := self._topics.get(place[0])) and place in topic.own and not is_marker:
@@ -210,11 +210,11 @@ class SyncCheck:
             topic.ends, topic.sources, topic.gone, topic.look_at = None, None, set(), -inf
 
     @property
-    def captured(self) -> list[Place]:
+    def captured(self) -> list[TopicPartition]:
         """The loop moves their offsets past markers and gaps, because no record does."""
         return [place for topic in self._topics.values() if topic.is_captured for place in topic.own]
 
-    def to_commit(self, place: Place, offset: int, committed: int | None) -> OffsetAndMetadata | None:
+    def to_commit(self, place: TopicPartition, offset: int, committed: int | None) -> OffsetAndMetadata | None:
         """None if the group has all of that."""
         topic = self._topics.get(place[0])
         progress = topic.own.get(place) if topic and topic.is_captured else None
@@ -224,7 +224,7 @@ class SyncCheck:
             return None
         return OffsetAndMetadata(offset, "" if progress is None else progress.to_metadata())
 
-    def committed(self, offsets: Mapping[Place, OffsetAndMetadata]) -> None:
+    def committed(self, offsets: Mapping[TopicPartition, OffsetAndMetadata]) -> None:
         for place, at in offsets.items():
             if (progress := Progress.from_metadata(at.metadata)) is not None:
                 self._stored[place] = progress
@@ -327,15 +327,15 @@ class SyncCheck:
             topic.hear(name, {each: source for each in names if (source := found[each])}, seen)
             topic.look_at = now + min(topic.pause, _LOOK_SECONDS)
 
-    async def _committed(self, topics: Collection[str]) -> dict[Place, OffsetAndMetadata]:
+    async def _committed(self, topics: Collection[str]) -> dict[TopicPartition, OffsetAndMetadata]:
         return await self._consumer.committed(self._places(topics))
 
-    def _places(self, topics: Collection[str]) -> list[Place]:
+    def _places(self, topics: Collection[str]) -> list[TopicPartition]:
         known = self._consumer.cluster.view.topics
         every = {(name, number) for name in topics if name in known for number in known[name].partitions}
         return sorted(every.union(place for place in self._consumer.assignment if place[0] in topics))
 
-    def _adopt(self, committed: Mapping[Place, OffsetAndMetadata], topics: Collection[str]) -> None:
+    def _adopt(self, committed: Mapping[TopicPartition, OffsetAndMetadata], topics: Collection[str]) -> None:
         for name in topics:
             self._topics[name].others = {}
         for place, at in committed.items():
@@ -398,7 +398,7 @@ def _is_short(progress: TopicProgress) -> bool:
     return any(it.read < it.copy.rows for it in progress.snapshots)
 
 
-def _has_passed(topic: _Topic, committed: Mapping[Place, OffsetAndMetadata]) -> bool:
+def _has_passed(topic: _Topic, committed: Mapping[TopicPartition, OffsetAndMetadata]) -> bool:
     """The offset of Barnabas 0.5 may stand before a marker."""
     if topic.ends is None:
         return False

@@ -18,7 +18,7 @@ from barnabas.client.admin.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.security import SecuritySettings
-from barnabas.connect.api import ConnectError, Connector, Definition, Offsets, Place, SettingError
+from barnabas.connect.api import ConnectError, Connector, Definition, Offsets, SettingError, TopicPartition
 from barnabas.connect.api.signals import SignalledSource
 from barnabas.connect.changes.headers import CapturedTable
 from barnabas.connect.clients.settings import ClientSettings
@@ -288,7 +288,7 @@ class Worker:
             if witness is not None:
                 await witness.accept()
 
-    async def _alter_sink(self, plan: Plan, offsets: Mapping[Place, int | None]) -> None:
+    async def _alter_sink(self, plan: Plan, offsets: Mapping[TopicPartition, int | None]) -> None:
         await self._ask(plan, "check_offsets", offsets)
         async with self._admin(plan) as admin:
             if altered := {place: offset for place, offset in offsets.items() if offset is not None}:

@@ -9,7 +9,6 @@ import trio
 
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
-from barnabas.client.offsets import Place
 from barnabas.console.brokers import plans
 from barnabas.console.frame import AS_USER, Action, Field, Form, Job, Plan, Problem, Visit
 from barnabas.console.frame.refusals import check_accepted
@@ -29,6 +28,7 @@ from barnabas.operations.errors import MovesInProgress
 from barnabas.operations.reassignment.progress import current_replicas
 from barnabas.operations.wording import counted, listed_partitions
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 _WATCH: Final = Field(
     "watch",
@@ -90,7 +90,7 @@ def _moving(
     title: str,
     command: list[str],
     load: ClusterLoad,
-    moves: Sequence[Move[Place]],
+    moves: Sequence[Move[TopicPartition]],
     rate: int | None,
     cordoned: int | None = None,
 ) -> Plan:
@@ -119,9 +119,9 @@ def _moving(
     )
 
 
-async def _check_arrived(admin: Admin, target: Mapping[Place, Sequence[int]]) -> None:
+async def _check_arrived(admin: Admin, target: Mapping[TopicPartition, Sequence[int]]) -> None:
     """A move also ends if somebody cancels it. Brokers learn of its end a moment after the controller."""
-    elsewhere: list[Place] = []
+    elsewhere: list[TopicPartition] = []
     for _ in range(20):
         current = await current_replicas(admin, target)
         if not (elsewhere := sorted(place for place, now in current.items() if set(now) != set(target[place]))):
@@ -131,8 +131,8 @@ async def _check_arrived(admin: Admin, target: Mapping[Place, Sequence[int]]) ->
 
 
 async def _plan_elect(visit: Visit, form: Form) -> Plan:
-    ready: list[Place] = []
-    behind: list[Place] = []
+    ready: list[TopicPartition] = []
+    behind: list[TopicPartition] = []
     for topic in await visit.admin.list_topics():
         for index, each in sorted(topic.partitions.items()):
             if each.replicas and each.leader != each.replicas[0]:

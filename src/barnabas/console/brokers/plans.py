@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
-from barnabas.client.offsets import Place
 from barnabas.console.frame import Field, Form, Problem
 from barnabas.metadata.placement.balancing import Move
 from barnabas.operations.arguments import checked_rate
@@ -18,6 +17,7 @@ from barnabas.operations.balance.planning import shares, state_of
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.notation import parse_bytes
 from barnabas.operations.wording import bytes_text
+from barnabas.protocol.types import TopicPartition
 
 BROKER: Final = Field("broker", kind="hidden")
 THROTTLE: Final = Field(
@@ -58,7 +58,7 @@ def throttle_text(rate: int | None) -> str:
     return f"Each broker copies at most {bytes_text(rate)} a second. The throttles are removed when the moves are done."
 
 
-def preview(load: ClusterLoad, plan: Sequence[Move[Place]]) -> dict[str, Any]:
+def preview(load: ClusterLoad, plan: Sequence[Move[TopicPartition]]) -> dict[str, Any]:
     """The context of `brokers/plan_preview.html`."""
     now, then = shares(load), shares(load, plan)
     return {

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from barnabas.client.errors import ClientError
-from barnabas.client.offsets import Place
 from barnabas.console.frame.problems import Problem, explain
 from barnabas.operations.wording import counted, listed_partitions
+from barnabas.protocol.types import TopicPartition
 
 
-def check_accepted(outcomes: Mapping[Place, ClientError | None]) -> None:
+def check_accepted(outcomes: Mapping[TopicPartition, ClientError | None]) -> None:
     """Raise Problem if any partition has an error. It says how many were changed all the same."""
     if refused := {place: error for place, error in sorted(outcomes.items()) if error is not None}:
         first, accepted = explain(next(iter(refused.values()))), len(outcomes) - len(refused)

@@ -7,7 +7,6 @@ from typing import Final
 
 from barnabas.client.admin import Admin, GroupDescription
 from barnabas.client.errors import ClientError
-from barnabas.client.offsets import Place
 from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
 from barnabas.console.frame.refusals import check_accepted
@@ -15,11 +14,12 @@ from barnabas.console.groups.described import check_idle, command_for, existing,
 from barnabas.operations.offset_resets import delete_offsets
 from barnabas.operations.share_groups import letter_losses
 from barnabas.operations.wording import counted, listed
+from barnabas.protocol.types import TopicPartition
 
 _GROUP: Final = Field("group", kind="hidden")
 
 
-async def _places(admin: Admin, group: GroupDescription) -> list[Place]:
+async def _places(admin: Admin, group: GroupDescription) -> list[TopicPartition]:
     return sorted(await (admin.share_group_offsets if group.type == "share" else admin.group_offsets)(group.group))
 
 
@@ -29,7 +29,7 @@ def _raise_first(outcomes: Iterable[ClientError | None]) -> None:
             raise error
 
 
-async def _warnings(admin: Admin, group: GroupDescription, places: Iterable[Place]) -> list[str]:
+async def _warnings(admin: Admin, group: GroupDescription, places: Iterable[TopicPartition]) -> list[str]:
     setting = "share.auto.offset.reset" if group.type == "share" else "auto.offset.reset"
     letters = await letter_losses(admin, group.group, places) if group.type == "share" else []
     return [f"A member that comes later starts where {setting} says, and may skip or repeat records.", *letters]

@@ -7,7 +7,6 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from barnabas.client.offsets import Place
 from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
 from barnabas.console.frame.refusals import check_accepted
@@ -25,6 +24,7 @@ from barnabas.operations.offset_resets import (
 )
 from barnabas.operations.share_groups import letter_losses
 from barnabas.operations.wording import counted
+from barnabas.protocol.types import TopicPartition
 
 _TARGETS: Final[Mapping[str, str]] = {
     "to-earliest": "The start of the logs",
@@ -89,8 +89,8 @@ def _target_with(option: str, value: str, form: Form) -> Target:
     return Target(shift=form.number("value", least=-_MOST, most=_MOST))
 
 
-def _offsets(text: str) -> dict[Place, int]:
-    offsets: dict[Place, int] = {}
+def _offsets(text: str) -> dict[TopicPartition, int]:
+    offsets: dict[TopicPartition, int] = {}
     for line in filter(None, map(str.strip, text.splitlines())):
         if (found := _LINE.fullmatch(line)) is None:
             raise Problem(f"{line!r} is not topic,partition,offset, such as orders,0,4200.", field="lines")

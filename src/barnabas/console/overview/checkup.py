@@ -11,7 +11,6 @@ import trio
 
 from barnabas.client.admin import TopicDescription
 from barnabas.client.errors import ClientError
-from barnabas.client.offsets import Place
 from barnabas.console.frame import Link, Plan, Visit
 from barnabas.console.frame.trust import Age
 from barnabas.console.overview.services import service_findings
@@ -25,7 +24,7 @@ from barnabas.operations.doctor.health import Health, no_answer
 from barnabas.operations.share_groups import ShareGroupProgress
 from barnabas.operations.snapshot import Snapshot
 from barnabas.operations.wording import counted, listed
-from barnabas.protocol.types import uuid_text
+from barnabas.protocol.types import TopicPartition, uuid_text
 from barnabas.streams.operations.health import check_applications
 
 _INTERVAL: Final = 10.0
@@ -179,7 +178,7 @@ def _snapshot(picture: Picture) -> Snapshot:
     return Snapshot(picture.taken, picture.cluster, topics, {}, committed, _failures(picture), queues)
 
 
-def _beyond_ends(group: GroupRow, picture: Picture) -> dict[Place, int]:
+def _beyond_ends(group: GroupRow, picture: Picture) -> dict[TopicPartition, int]:
     """Only these offsets matter to the doctor, who then reads the ends again."""
     return {
         (name, at.partition): at.offset

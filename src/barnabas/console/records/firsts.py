@@ -8,21 +8,23 @@ from typing import Final
 
 import trio
 
-from barnabas.client.offsets import Place
 from barnabas.console.frame import Form, Visit, explain
 from barnabas.console.frame.problems import EXPECTED
 from barnabas.console.records.shown import Row, rows_of
 from barnabas.console.records.turns import PAGES
 from barnabas.console.records.view import open_view, within
 from barnabas.operations.records.pages import read_page
+from barnabas.protocol.types import TopicPartition
 
 MAX_PARTITIONS: Final = 12
 _SECONDS: Final = 20.0
 
 
-async def first_records(visit: Visit, offsets: Mapping[Place, int]) -> dict[Place, Row | str]:
+async def first_records(visit: Visit, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, Row | str]:
     """For the first few partitions: the record, or why none is shown."""
-    found: dict[Place, Row | str] = dict.fromkeys(islice(offsets, MAX_PARTITIONS), "It could not be read in time.")
+    found: dict[TopicPartition, Row | str] = dict.fromkeys(
+        islice(offsets, MAX_PARTITIONS), "It could not be read in time."
+    )
     with trio.move_on_after(_SECONDS):
         for place in found:
             try:

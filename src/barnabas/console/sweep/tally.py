@@ -11,7 +11,6 @@ from collections.abc import Generator, Iterable, Mapping, Sequence
 from typing import Final, TypeVar
 
 from barnabas.client.metadata import NO_LEADER
-from barnabas.client.offsets import Place
 from barnabas.console.sweep.facts import UNKNOWN, GroupFacts, Survey, TopicFacts, spans_in
 from barnabas.console.sweep.lag import Timeline, outlook
 from barnabas.console.sweep.rows import BrokerRow, GroupRow, Picture, Reading, Rows, TopicRow, Totals
@@ -19,6 +18,7 @@ from barnabas.console.sweep.series import Series
 from barnabas.delays.progress import PROGRESS_GROUP
 from barnabas.operations.lag import total_of
 from barnabas.protocol.lag import Counts, unread_in
+from barnabas.protocol.types import TopicPartition
 
 T = TypeVar("T")
 Steps = Generator[None, None, T]
@@ -58,13 +58,13 @@ class Tally:
         self._broker_rates: dict[int, float] | None = None
         self._last: dict[str, tuple[int, object]] = {}
         self._recent: dict[str, Series] = {}
-        self._timelines: dict[Place, Timeline] = {}
+        self._timelines: dict[TopicPartition, Timeline] = {}
 
-    def advance(self, survey: Survey) -> Steps[list[Place]]:
+    def advance(self, survey: Survey) -> Steps[list[TopicPartition]]:
         """Learn from a whole pass. Returns the partitions in which a group is further behind than the history goes."""
         yield from self._measure_rates(survey)
-        timelines: dict[Place, Timeline] = {}
-        too_old: dict[Place, None] = {}
+        timelines: dict[TopicPartition, Timeline] = {}
+        too_old: dict[TopicPartition, None] = {}
         for group in survey.groups.values():
             for name in group.positions or ():
                 if (topic := survey.topics.get(name)) is None:
@@ -80,7 +80,7 @@ class Tally:
         self._timelines, self._earlier = timelines, survey.topics
         return list(too_old)
 
-    def add_past(self, place: Place, points: Iterable[tuple[float, int]]) -> None:
+    def add_past(self, place: TopicPartition, points: Iterable[tuple[float, int]]) -> None:
         """Learn where the log of a partition that `advance` returned ended at earlier times."""
         self._timelines[place].add_past(points)
 

@@ -14,7 +14,6 @@ from typing import Final
 
 from barnabas.client.errors import BrokerError, ClientError, check
 from barnabas.client.metadata import PartitionView
-from barnabas.client.offsets import Place
 from barnabas.console.sweep.brokers import Brokers, batches
 from barnabas.console.sweep.facts import UNKNOWN, Disk, GroupFacts, TopicFacts, spans_in
 from barnabas.protocol.errors import ErrorCode
@@ -27,6 +26,7 @@ from barnabas.protocol.messages.describe_topic_partitions import (
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.list_offsets import ListOffsetsRequest, ListOffsetsResponse
 from barnabas.protocol.messages.metadata import MetadataRequest, MetadataResponse
+from barnabas.protocol.types import TopicPartition
 
 LATEST: Final = -1
 EARLIEST: Final = -2
@@ -99,9 +99,9 @@ async def _pages(brokers: Brokers, names: Collection[str] | None) -> AsyncGenera
     yield (await brokers.ask_any(everything, MetadataResponse)).topics
 
 
-async def _by_broker(brokers: Brokers, topics: Topics, *, leaders_only: bool) -> dict[int, list[Place]]:
-    def steps() -> Generator[None, None, dict[int, list[Place]]]:
-        places: defaultdict[int, list[Place]] = defaultdict(list)
+async def _by_broker(brokers: Brokers, topics: Topics, *, leaders_only: bool) -> dict[int, list[TopicPartition]]:
+    def steps() -> Generator[None, None, dict[int, list[TopicPartition]]]:
+        places: defaultdict[int, list[TopicPartition]] = defaultdict(list)
         for name, topic in topics.items():
             for index, partition in enumerate(topic.partitions):
                 place = (name, index)
@@ -113,7 +113,9 @@ async def _by_broker(brokers: Brokers, topics: Topics, *, leaders_only: bool) ->
     return await brokers.pace.run(steps())
 
 
-async def offsets_at(brokers: Brokers, leader: int, places: Sequence[Place], point: int) -> list[tuple[str, _Offset]]:
+async def offsets_at(
+    brokers: Brokers, leader: int, places: Sequence[TopicPartition], point: int
+) -> list[tuple[str, _Offset]]:
     """Ask a leader for the offsets at a time in ms, or at a special point. Partitions with an error are left out."""
     new = ListOffsetsRequest
     topics = [
@@ -169,18 +171,20 @@ async def read_counts(brokers: Brokers, topics: Topics, groups: Iterable[GroupFa
     return counts
 
 
-async def read_past(brokers: Brokers, topics: Topics, places: Iterable[Place]) -> dict[Place, list[tuple[float, int]]]:
+async def read_past(
+    brokers: Brokers, topics: Topics, places: Iterable[TopicPartition]
+) -> dict[TopicPartition, list[tuple[float, int]]]:
     """Some earlier times for each partition, and where its log ended then."""
-    led: defaultdict[int, list[Place]] = defaultdict(list)
+    led: defaultdict[int, list[TopicPartition]] = defaultdict(list)
     for name, index in sorted(places):
         led[topics[name].partitions[index].leader].append((name, index))
-    past: dict[Place, list[tuple[float, int]]] = {}
+    past: dict[TopicPartition, list[tuple[float, int]]] = {}
     now = time.time()
 
     async def ask(leader: int) -> None:
         if not led[leader]:
             return
-        points: dict[Place, list[tuple[float, int]]] = {place: [] for place in led[leader]}
+        points: dict[TopicPartition, list[tuple[float, int]]] = {place: [] for place in led[leader]}
         for then in (0.0, *(now - age for age in _AGES)):
             for name, found in await offsets_at(brokers, leader, led[leader], int(then * 1000)):
                 topic, index = topics[name], found.partition_index

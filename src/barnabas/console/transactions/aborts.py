@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Final
 
 from barnabas.client.admin import Admin, HangingTransaction
-from barnabas.client.offsets import Place
 from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
 from barnabas.console.transactions.pages import find, is_open, missing
 from barnabas.operations.transactions import open_transaction
 from barnabas.operations.wording import listed_partitions, name_of
+from barnabas.protocol.types import TopicPartition
 
 _END_OF_TIME: Final = 1 << 62
 
@@ -48,7 +48,7 @@ async def _plan_abort(visit: Visit, form: Form) -> Plan:
     )
 
 
-async def _hanging(admin: Admin, place: Place, offset: int) -> HangingTransaction:
+async def _hanging(admin: Admin, place: TopicPartition, offset: int) -> HangingTransaction:
     """An abort marker in one partition would tear a transaction that its coordinator can still commit."""
     producer = await open_transaction(admin, place, start_offset=offset)
     for each in await admin.find_hanging_transactions([place], older_than_ms=0, now_ms=_END_OF_TIME):

@@ -10,7 +10,6 @@ from starlette.responses import Response
 
 from barnabas.client.admin import Admin, HangingTransaction, TransactionDescription
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.offsets import Place
 from barnabas.console.frame import Problem, Visit, listing
 from barnabas.console.frame.recent import NoAnswerYet, recently
 from barnabas.operations.errors import InvalidInput
@@ -18,6 +17,7 @@ from barnabas.operations.notation import parse_duration, parse_places
 from barnabas.operations.transactions import search_hanging
 from barnabas.operations.wording import listed_partitions
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 _ENDED: Final = frozenset({"Empty", "CompleteCommit", "CompleteAbort", "Dead"})
 _LIST_SECONDS: Final = 5.0
@@ -120,7 +120,9 @@ async def hanging(visit: Visit) -> Response:
     )
 
 
-async def _search(visit: Visit, topics: str, age: str) -> tuple[list[HangingTransaction], list[Place]] | Problem:
+async def _search(
+    visit: Visit, topics: str, age: str
+) -> tuple[list[HangingTransaction], list[TopicPartition]] | Problem:
     try:
         wanted, older_than_ms = parse_places(topics.split(), "The topic"), parse_duration(age, "The time")
     except InvalidInput as error:

@@ -30,7 +30,7 @@ FOLDER: Final = "__cluster_metadata-0"
 _SEGMENT: Final = re.compile(r"(\d{20})\.log")
 
 
-class Place(NamedTuple):
+class LocatedRecord(NamedTuple):
     """A metadata record, and where it is. The records of a snapshot have no offsets."""
 
     file: Path
@@ -87,18 +87,20 @@ class MetadataFiles:
             return cls(None, EpochOffset(0, 0), (path,))
         raise InvalidInput(f"{path} is neither a snapshot (.checkpoint) nor a segment (.log) of the metadata log")
 
-    def records(self) -> Iterator[Place]:
+    def records(self) -> Iterator[LocatedRecord]:
         """The records of the snapshot, and then those after it in the log. Raises MetadataRecordError for damage."""
         try:
             if self.snapshot is not None:
                 for value in decode_checkpoint(self.snapshot.read_bytes()).records:
-                    yield Place(self.snapshot, None, self.end.epoch, decode_record(value))
+                    yield LocatedRecord(self.snapshot, None, self.end.epoch, decode_record(value))
             for segment in self.segments:
                 for batch in _batches_in(segment):
                     if batch.is_control or batch.base_offset < self.end.offset:
                         continue
                     for record in batch.records():
-                        yield Place(segment, record.offset, batch.leader_epoch, decode_record(record.value or b""))
+                        yield LocatedRecord(
+                            segment, record.offset, batch.leader_epoch, decode_record(record.value or b"")
+                        )
         except (CorruptCheckpoint, RemoteProtocolError) as error:
             raise MetadataRecordError(str(error)) from error
 

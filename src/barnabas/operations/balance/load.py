@@ -18,9 +18,9 @@ from msgspec.structs import replace
 from barnabas.client.admin import Admin, BrokerDescription, BrokerDisks, OngoingReassignment, TopicDescription
 from barnabas.client.errors import ClientError
 from barnabas.client.metadata import NO_LEADER
-from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import BrokerLoad, Move, PartitionLoad
 from barnabas.operations.reassignment.progress import Sizes, replica_sizes
+from barnabas.protocol.types import TopicPartition
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,9 +28,9 @@ class ClusterLoad:
     """A snapshot of a cluster. A moving partition is listed with its target replicas."""
 
     brokers: Mapping[int, BrokerLoad]
-    partitions: Sequence[PartitionLoad[Place]]
-    moving: Mapping[Place, OngoingReassignment]
-    without_leader: frozenset[Place]
+    partitions: Sequence[PartitionLoad[TopicPartition]]
+    moving: Mapping[TopicPartition, OngoingReassignment]
+    without_leader: frozenset[TopicPartition]
     """Partitions that cannot be copied, because they have no leader."""
     down: frozenset[int]
     silent: Mapping[int, ClientError]
@@ -44,7 +44,7 @@ class ClusterLoad:
         changed = replace(self.brokers.get(broker) or BrokerLoad(broker), takes=takes, leaves=leaves)
         return dataclasses.replace(self, brokers={**self.brokers, broker: changed})
 
-    def possible(self, plan: Iterable[Move[Place]]) -> list[Move[Place]]:
+    def possible(self, plan: Iterable[Move[TopicPartition]]) -> list[Move[TopicPartition]]:
         """The plan without moves that keep a replica on an unregistered broker. The controller refuses those."""
         return [move for move in plan if self.unregistered.isdisjoint(move.after)]
 
@@ -91,7 +91,7 @@ async def look(admin: Admin, seconds: float) -> ClusterLoad:
     )
 
 
-def _owed(broker: int, moving: Mapping[Place, OngoingReassignment], sizes: Sizes) -> int:
+def _owed(broker: int, moving: Mapping[TopicPartition, OngoingReassignment], sizes: Sizes) -> int:
     """The bytes that moves in progress have yet to copy to the broker."""
     return sum(
         max(sizes.get((each, place), 0) for each in move.replicas) - sizes.get((broker, place), 0)
@@ -131,11 +131,11 @@ def _broker(broker: BrokerDescription, disks: BrokerDisks | ClientError | None, 
 def _partition(
     topic: TopicDescription,
     index: int,
-    moving: Mapping[Place, OngoingReassignment],
+    moving: Mapping[TopicPartition, OngoingReassignment],
     sizes: Sizes,
     earlier: Sizes,
     passed: float,
-) -> PartitionLoad[Place]:
+) -> PartitionLoad[TopicPartition]:
     place, partition = (topic.name, index), topic.partitions[index]
     replicas = tuple(partition.replicas)
     if place in moving:

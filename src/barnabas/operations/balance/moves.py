@@ -6,24 +6,24 @@ from collections.abc import Sequence
 
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError
-from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move
 from barnabas.operations.balance.load import ClusterLoad
 from barnabas.operations.events import Notice, Report, ignore
 from barnabas.operations.reassignment import execution
 from barnabas.operations.wording import name_of
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 
 async def carry_out(
     admin: Admin,
     load: ClusterLoad,
-    plan: Sequence[Move[Place]],
+    plan: Sequence[Move[TopicPartition]],
     *,
     rate: int | None = None,
     wait: bool = False,
     report: Report = ignore,
-) -> dict[Place, BrokerError | None]:
+) -> dict[TopicPartition, BrokerError | None]:
     """Start the moves. Returns each partition's refusal, or None.
 
     With `wait`, return when they are done, and then remove the `rate` throttle (bytes per second on each broker).
@@ -40,7 +40,7 @@ async def carry_out(
     return started
 
 
-async def elect_preferred(admin: Admin, places: set[Place], report: Report) -> None:
+async def elect_preferred(admin: Admin, places: set[TopicPartition], report: Report) -> None:
     """Elect the new preferred leaders now. The controller does this too, but only every few minutes."""
     if not places:
         return

@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from barnabas.client.admin import Admin
 from barnabas.client.arguments.nouns import texts
 from barnabas.client.arguments.rules import wrong
-from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import Move, balance, stranded
 from barnabas.operations.balance.load import ClusterLoad, look
 from barnabas.operations.errors import MovesInProgress, OperationError
 from barnabas.operations.wording import bytes_text, counted, listed_partitions, name_of
+from barnabas.protocol.types import TopicPartition
 
 
 async def look_at_idle(admin: Admin, seconds: float = 0.0) -> ClusterLoad:
@@ -22,7 +22,7 @@ async def look_at_idle(admin: Admin, seconds: float = 0.0) -> ClusterLoad:
     return await look(admin, seconds)
 
 
-def plan_for(load: ClusterLoad, topics: Collection[str] = ()) -> list[Move[Place]]:
+def plan_for(load: ClusterLoad, topics: Collection[str] = ()) -> list[Move[TopicPartition]]:
     """The moves that even out the cluster, for these topics or for all. An unknown topic is an OperationError."""
     topics = texts(topics, "topics")
     unknown = set(topics).difference(partition.key[0] for partition in load.partitions)
@@ -33,7 +33,9 @@ def plan_for(load: ClusterLoad, topics: Collection[str] = ()) -> list[Move[Place
     return load.possible(balance(load.brokers.values(), load.partitions, fixed=fixed))
 
 
-async def plan_to_fill(admin: Admin, broker: int, seconds: float = 0.0) -> tuple[ClusterLoad, list[Move[Place]]]:
+async def plan_to_fill(
+    admin: Admin, broker: int, seconds: float = 0.0
+) -> tuple[ClusterLoad, list[Move[TopicPartition]]]:
     """The load, and the moves that give a new or drained broker its share. `uncordon` it before they start."""
     check_up(await look_at_idle(admin), broker)
     load = (await look(admin, seconds)).with_broker(broker, takes=True, leaves=False)
@@ -56,7 +58,7 @@ def left_alone(load: ClusterLoad) -> Iterator[str]:
         yield f"{listed_partitions(places)} cannot leave a cordoned or unregistered broker: {reason}"
 
 
-def check_unchanged(load: ClusterLoad, plan: Iterable[Move[Place]]) -> None:
+def check_unchanged(load: ClusterLoad, plan: Iterable[Move[TopicPartition]]) -> None:
     """Raise OperationError if a plan that was made earlier no longer fits the cluster."""
     replicas = {each.key: tuple(each.replicas) for each in load.partitions}
     takers = {each.id for each in load.brokers.values() if each.takes}
@@ -96,7 +98,7 @@ class Share:
     rate: float = 0.0
 
 
-def shares(load: ClusterLoad, plan: Iterable[Move[Place]] = ()) -> dict[int, Share]:
+def shares(load: ClusterLoad, plan: Iterable[Move[TopicPartition]] = ()) -> dict[int, Share]:
     """The share of each broker after the plan."""
     after = {move.key: move.after for move in plan}
     found = {broker: Share() for broker in sorted(load.brokers)}
@@ -122,7 +124,7 @@ def state_of(load: ClusterLoad, broker: int) -> str:
     return "leaves" if load.brokers[broker].leaves else "active"
 
 
-def summary(plan: Sequence[Move[Place]]) -> str:
+def summary(plan: Sequence[Move[TopicPartition]]) -> str:
     """The effect of a plan, as a sentence without its final punctuation."""
     moving = [move for move in plan if set(move.before) != set(move.after)]
     leaders = len(plan) - len(moving)

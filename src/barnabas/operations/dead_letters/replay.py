@@ -12,12 +12,13 @@ from barnabas.client.arguments.rules import instance_of, optional, text
 from barnabas.client.consumer import Consumer
 from barnabas.client.dead_letters.headers import Failure, own_headers
 from barnabas.client.errors import ClientError
-from barnabas.client.positions import ConsumerRecord, Place
+from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer import Producer
 from barnabas.client.producer.receipts import Receipt
 from barnabas.operations.dead_letters.progress import Choice, Replayed, progress_group
 from barnabas.operations.dead_letters.survey import DeadLetterSurvey, chosen, next_records, reader, replayed_so_far
 from barnabas.operations.errors import NoWayBack, OperationError
+from barnabas.protocol.types import TopicPartition
 from barnabas.service.own_topics import is_service_topic
 
 _CLOCKS_APART_MS: Final = 1000
@@ -151,7 +152,7 @@ class _Sender:
             self.sent[(await receipt.wait()).topic] += 1
         return doubtful
 
-    def _origin(self, failure: Failure) -> Place | None:
+    def _origin(self, failure: Failure) -> TopicPartition | None:
         """The partition that the record came from, if it still exists."""
         topic, number = failure.topic, failure.partition
         return None if topic is None or number is None or number >= self._partitions.get(topic, 0) else (topic, number)

@@ -14,8 +14,9 @@ from barnabas.client.arguments.rules import flag, optional, text
 from barnabas.client.consumer import Consumer
 from barnabas.client.dead_letters.headers import Failure, read_failure
 from barnabas.client.errors import ClientError, TimedOut
-from barnabas.client.positions import ConsumerRecord, Place
+from barnabas.client.positions import ConsumerRecord
 from barnabas.operations.dead_letters.progress import UNKNOWN_CAUSE, Choice, Replayed, progress_group
+from barnabas.protocol.types import TopicPartition
 
 _RECORDS_AT_ONCE: Final = 500
 
@@ -140,7 +141,7 @@ async def reader(admin: Admin, group: str | None = None) -> AsyncIterator[Consum
         yield consumer
 
 
-async def next_records(consumer: Consumer, place: Place, span: range) -> list[ConsumerRecord]:
+async def next_records(consumer: Consumer, place: TopicPartition, span: range) -> list[ConsumerRecord]:
     """The assigned partition's next records within this span. Empty at its end. TimedOut if the leader sends none."""
     patience = consumer.cluster.request_timeout
     with trio.move_on_after(patience):

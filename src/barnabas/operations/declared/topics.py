@@ -9,13 +9,13 @@ from typing import Final, TypeVar
 from barnabas.client.admin import Admin, NewTopic
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError
-from barnabas.client.offsets import Place
 from barnabas.operations.cordon import is_cordoned
 from barnabas.operations.declared.results import Result
 from barnabas.operations.declared.topic_plans import RealTopic, TopicPlan, WantedTopic, plan_found, reason_undeclarable
 from barnabas.operations.mirror.status import NoMirrorLinks, list_links
 from barnabas.operations.reassignment.placement import proposed
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 T = TypeVar("T")
 _BATCH: Final = 100
@@ -162,7 +162,7 @@ def _is_by_policy(error: BrokerError | None) -> bool:
     return error is not None and error.code == ErrorCode.POLICY_VIOLATION
 
 
-def _placed(plan: TopicPlan) -> dict[Place, Sequence[int]]:
+def _placed(plan: TopicPlan) -> dict[TopicPartition, Sequence[int]]:
     """The partitions that the plan adds are empty, so it does not matter where they begin."""
     old = plan.real.replicas if plan.real else ()
     new = [()] * ((plan.partitions or len(old)) - len(old))

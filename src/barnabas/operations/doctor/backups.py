@@ -11,13 +11,14 @@ import trio
 
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.offsets import OffsetSpec, Place, ask_for_offsets
+from barnabas.client.offsets import OffsetSpec, ask_for_offsets
 from barnabas.operations.backup.status import TOPIC, BackupStatus, read_status
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
 from barnabas.operations.notation import duration_text
 from barnabas.operations.snapshot import Snapshot
 from barnabas.protocol.acls import AclFilter, AclOperation, AclPattern, AclPermission, AclResource
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 _TIMEOUT_SECONDS: Final = 10.0
 _MISSED_RUNS: Final = 3
@@ -47,7 +48,9 @@ async def ask_for_backup(admin: Admin, snapshot: Snapshot, failures: list[str]) 
 
 async def _has_old_records(admin: Admin, snapshot: Snapshot) -> bool:
     """A cluster does not tell its age, but its first records do."""
-    firsts: dict[Place, OffsetSpec] = {(topic.name, each): 0 for topic in snapshot.topics for each in topic.partitions}
+    firsts: dict[TopicPartition, OffsetSpec] = {
+        (topic.name, each): 0 for topic in snapshot.topics for each in topic.partitions
+    }
     found = (await ask_for_offsets(admin.cluster, firsts, patience=_TIMEOUT_SECONDS / 2)).values()
     limit = time.time() * 1000 - _FIRST_RUN_MS
     return any(0 <= each.timestamp < limit for each in found if not isinstance(each, ClientError))

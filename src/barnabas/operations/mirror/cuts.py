@@ -16,7 +16,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.leader_epochs import LastRead, ask_where_epochs_end
 from barnabas.client.errors import ClientError
 from barnabas.client.metadata import TopicView
-from barnabas.client.offsets import Place, list_offsets
+from barnabas.client.offsets import list_offsets
 from barnabas.metadata.mirror_records import StopReason
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report, ignore
@@ -34,6 +34,7 @@ from barnabas.operations.mirror.status import (
 from barnabas.operations.mirror.transactions import overturned
 from barnabas.operations.wording import counted, listed, listed_partitions, name_of
 from barnabas.protocol.mirror_actions import TopicAction
+from barnabas.protocol.types import TopicPartition
 from barnabas.server.mirror_selection import Selection
 
 _OUTCOMES: Final = "as are the outcomes of transactions that were open there"
@@ -50,7 +51,7 @@ class Recovery:
     deletes_records: bool
 
     @property
-    def replaced(self) -> list[Place]:
+    def replaced(self) -> list[TopicPartition]:
         """The partitions in which offsets get other records."""
         diverged = [index for index, stop in self.topic.stopped if stop.reason == StopReason.DIVERGED]
         indexes = [each.index for each in self.topic.partitions] if self.is_anew else diverged
@@ -119,7 +120,7 @@ async def _delete(admin: Admin, topic: TopicStatus) -> None:
         raise error
 
 
-async def _rewind_groups(admin: Admin, cuts: Mapping[Place, int], report: Report) -> None:
+async def _rewind_groups(admin: Admin, cuts: Mapping[TopicPartition, int], report: Report) -> None:
     """Move back and name the groups that have read beyond a cut. Refuses if one has members.
 
     The brokers would move them too (`metadata/log_cuts.py`), but only once all of them are upgraded.
@@ -150,11 +151,11 @@ async def _rewind_groups(admin: Admin, cuts: Mapping[Place, int], report: Report
         )
 
 
-async def _queue_beyond(admin: Admin, group: str, cuts: Mapping[Place, int]) -> dict[Place, int]:
+async def _queue_beyond(admin: Admin, group: str, cuts: Mapping[TopicPartition, int]) -> dict[TopicPartition, int]:
     """A share group may have finished records after its start offset. Its lag shows that, but not which."""
     offsets = {place: each for place, each in (await admin.share_group_offsets(group)).items() if place in cuts}
     ends = await _offsets(admin.cluster, offsets, "latest")
-    starts: dict[Place, int] = {}
+    starts: dict[TopicPartition, int] = {}
     for place, each in offsets.items():
         if isinstance(each, ClientError):
             raise each
@@ -174,12 +175,12 @@ class Reversal:
 
     forward: LinkStatus
     topics: Sequence[TopicStatus]
-    cuts: Mapping[Place, int]
-    lost: Mapping[Place, int]
-    trimmed: Mapping[Place, range] = field(default_factory=dict)
+    cuts: Mapping[TopicPartition, int]
+    lost: Mapping[TopicPartition, int]
+    trimmed: Mapping[TopicPartition, range] = field(default_factory=dict)
     compacted: Collection[str] = ()
     readers: Sequence[str] = ()
-    aborted: Mapping[Place, Sequence[int]] = field(default_factory=dict)
+    aborted: Mapping[TopicPartition, Sequence[int]] = field(default_factory=dict)
 
 
 async def plan_reversal(admin: Admin, other: Cluster, name: str) -> Reversal:
@@ -198,7 +199,7 @@ async def plan_reversal(admin: Admin, other: Cluster, name: str) -> Reversal:
         raise OperationError(f"the source's {names} are still copies: promote its link, or fail over, first")
     copies = {topic.name for link in own for topic in link.copies}
     topics = [each for each in forward.topics if each.name in view.topics and each.name not in copies]
-    cuts: dict[Place, int] = {}
+    cuts: dict[TopicPartition, int] = {}
     for topic in topics:
         here = view.topics[topic.name]
         if here.topic_id != topic.source_topic_id or len(here.partitions) > len(topic.partitions):
@@ -220,8 +221,10 @@ async def plan_reversal(admin: Admin, other: Cluster, name: str) -> Reversal:
     return Reversal(forward, topics, cuts, lost, trimmed, compacted, await running_readers(admin, lost), aborted)
 
 
-async def _offsets(cluster: Cluster, places: Iterable[Place], which: Literal["earliest", "latest"]) -> dict[Place, int]:
-    found: dict[Place, int] = {}
+async def _offsets(
+    cluster: Cluster, places: Iterable[TopicPartition], which: Literal["earliest", "latest"]
+) -> dict[TopicPartition, int]:
+    found: dict[TopicPartition, int] = {}
     for place, each in (await list_offsets(cluster, dict.fromkeys(places, which))).items():
         if isinstance(each, ClientError):
             raise each

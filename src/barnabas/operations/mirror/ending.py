@@ -13,7 +13,6 @@ from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.delays.records import target_of
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.offsets import Place
 from barnabas.metadata.mirror_records import MirrorState
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report, ignore
@@ -25,6 +24,7 @@ from barnabas.operations.mirror.verify import verify
 from barnabas.operations.notation import duration_text
 from barnabas.operations.wording import counted, listed
 from barnabas.protocol.mirror_actions import TopicAction
+from barnabas.protocol.types import TopicPartition
 
 QUIET_SECONDS: Final = 2.0
 """How long the source must stand still before a promotion."""
@@ -46,7 +46,7 @@ class Ended:
     """The topics that are writable now. `left_behind`: the records that the source got after a promotion."""
 
     topics: Sequence[TopicStatus]
-    left_behind: Mapping[Place, int] = field(default_factory=dict)
+    left_behind: Mapping[TopicPartition, int] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,7 +152,7 @@ async def rehearse_promotion(
     return [topic.name for topic in _copying(link, topics)]
 
 
-def _copied(link: LinkStatus, names: Sequence[str]) -> dict[Place, int | None]:
+def _copied(link: LinkStatus, names: Sequence[str]) -> dict[TopicPartition, int | None]:
     return {(topic.name, each.index): each.copied_offset for topic in link.chosen(names) for each in topic.partitions}
 
 

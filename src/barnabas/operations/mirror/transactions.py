@@ -12,15 +12,17 @@ from typing import Final
 from barnabas.client.admin.one_by_one import only
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, check
-from barnabas.client.offsets import Place
 from barnabas.operations.wording import name_of
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
+from barnabas.protocol.types import TopicPartition
 
 _WAIT_MS: Final = 500
 
 
-async def overturned(here: Cluster, other: Cluster, cuts: Mapping[Place, int]) -> dict[Place, list[int]]:
+async def overturned(
+    here: Cluster, other: Cluster, cuts: Mapping[TopicPartition, int]
+) -> dict[TopicPartition, list[int]]:
     """The first offsets of the transactions across each cut that only the other cluster has aborted."""
     return {
         place: sorted(lost)
@@ -30,7 +32,7 @@ async def overturned(here: Cluster, other: Cluster, cuts: Mapping[Place, int]) -
     }
 
 
-async def _aborted_across(cluster: Cluster, place: Place, cut: int) -> set[int]:
+async def _aborted_across(cluster: Cluster, place: TopicPartition, cut: int) -> set[int]:
     name = name_of(place)
     backoff = cluster.backoff(f"the transactions of {name}")
     while True:

@@ -12,12 +12,12 @@ from barnabas.client.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import TimedOut
-from barnabas.client.offsets import Place
 from barnabas.operations.comparison import Comparison, Record, read_both
 from barnabas.operations.errors import OperationError
 from barnabas.operations.mirror.completeness import gaps, is_known
 from barnabas.operations.mirror.requests import compacted_among, reach_source
 from barnabas.operations.mirror.status import LinkStatus, link_status, wait_for
+from barnabas.protocol.types import TopicPartition
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +83,9 @@ async def _read(consumer: Consumer[bytes | None, bytes | None]) -> Sequence[Reco
     raise TimedOut(f"no records came for {timeout:g} s")
 
 
-async def _compare(source: Cluster, here: Cluster, place: Place, sealed_at: int | None, is_compacted: bool) -> Compared:
+async def _compare(
+    source: Cluster, here: Cluster, place: TopicPartition, sealed_at: int | None, is_compacted: bool
+) -> Compared:
     """The copy's end is read before the source's. A source that then ends before it has lost records.
 
     A writable topic must also have what the source got after the switch: a producer may have stayed behind.

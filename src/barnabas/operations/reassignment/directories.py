@@ -9,14 +9,14 @@ from collections.abc import Callable, Iterator, Mapping
 
 from barnabas.client.admin import Admin, BrokerDisks
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.offsets import Place
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
-Directories = Mapping[int, Mapping[Place, str]]
+Directories = Mapping[int, Mapping[TopicPartition, str]]
 """For each broker, the path of each replica that must be in a particular directory."""
 
 
-def only(wanted: Directories, chosen: Callable[[Place, int], bool]) -> Directories:
+def only(wanted: Directories, chosen: Callable[[TopicPartition, int], bool]) -> Directories:
     """Keep only the entries for the chosen pairs of partition and broker."""
     found = {
         broker: {place: path for place, path in paths.items() if chosen(place, broker)}
@@ -34,7 +34,7 @@ async def problems_of(admin: Admin, wanted: Directories) -> list[str]:
     ]
 
 
-def _problems(broker: int, disks: BrokerDisks | ClientError, wanted: Mapping[Place, str]) -> Iterator[str]:
+def _problems(broker: int, disks: BrokerDisks | ClientError, wanted: Mapping[TopicPartition, str]) -> Iterator[str]:
     if isinstance(disks, ClientError):
         yield f"broker {broker} does not tell its log directories: {disks}"
         return
@@ -44,9 +44,9 @@ def _problems(broker: int, disks: BrokerDisks | ClientError, wanted: Mapping[Pla
             yield f"{topic}-{index}: broker {broker} has no log directory {path}; it has {', '.join(paths)}"
 
 
-async def send_there(admin: Admin, wanted: Directories) -> dict[Place, BrokerError]:
+async def send_there(admin: Admin, wanted: Directories) -> dict[TopicPartition, BrokerError]:
     """Move the replicas to these directories. Returns the errors of the partitions that cannot move."""
-    refused: dict[Place, BrokerError] = {}
+    refused: dict[TopicPartition, BrokerError] = {}
     for broker, paths in wanted.items():
         for place, error in (await admin.move_replicas(broker, paths)).items():
             if error is not None and error.code != ErrorCode.REPLICA_NOT_AVAILABLE:
@@ -54,9 +54,9 @@ async def send_there(admin: Admin, wanted: Directories) -> dict[Place, BrokerErr
     return refused
 
 
-async def not_there(admin: Admin, wanted: Directories) -> dict[Place, bool]:
+async def not_there(admin: Admin, wanted: Directories) -> dict[TopicPartition, bool]:
     """The partitions with a replica outside its planned directory. True means that all are moving there."""
-    found: dict[Place, bool] = {}
+    found: dict[TopicPartition, bool] = {}
     for broker, disks in (await admin.describe_log_dirs(wanted)).items():
         directories = [] if isinstance(disks, ClientError) else disks.log_directories
         there = {(place, each.path) for each in directories for place in each.replicas}

@@ -11,7 +11,6 @@ import trio
 from barnabas.client.admin import TOPIC, Admin, OngoingReassignment
 from barnabas.client.errors import BrokerError
 from barnabas.client.metadata import NO_LEADER
-from barnabas.client.offsets import Place
 from barnabas.operations.arguments import checked_rate
 from barnabas.operations.events import LeftMoving, Notice, Progress, Report
 from barnabas.operations.reassignment import directories, throttles
@@ -19,6 +18,7 @@ from barnabas.operations.reassignment.directories import Directories
 from barnabas.operations.reassignment.plan import Plan
 from barnabas.operations.reassignment.progress import Movements, look
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 _LOOK_SECONDS: Final = 0.5
 ANY_DIRECTORY: Final[Directories] = {}
@@ -28,13 +28,13 @@ async def begin(
     admin: Admin,
     target: Plan,
     current: Plan,
-    ongoing: Mapping[Place, OngoingReassignment],
+    ongoing: Mapping[TopicPartition, OngoingReassignment],
     *,
     rate: int | None,
     keep_factor: bool = False,
     paths: Directories = ANY_DIRECTORY,
     report: Report,
-) -> dict[Place, BrokerError | None]:
+) -> dict[TopicPartition, BrokerError | None]:
     """Start the moves, throttled to `rate` bytes per second on each broker. Any partition may be refused."""
     rate, topics = checked_rate(rate), {topic for topic, _ in target}
     await _warn_of_refusals(admin, target, current, report)
@@ -54,7 +54,9 @@ async def begin(
     return started
 
 
-async def _start(admin: Admin, target: Plan, keep_factor: bool, report: Report) -> dict[Place, BrokerError | None]:
+async def _start(
+    admin: Admin, target: Plan, keep_factor: bool, report: Report
+) -> dict[TopicPartition, BrokerError | None]:
     """Kafka's controller learns from a broker's next heartbeat that its cordon is lifted, and refuses it until then."""
     ask = partial(admin.alter_partition_reassignments, allow_replication_factor_change=not keep_factor)
     began, is_told = trio.current_time(), False
@@ -95,7 +97,7 @@ async def _warn_of_refusals(admin: Admin, target: Plan, current: Plan, report: R
 
 
 async def finish(
-    admin: Admin, places: Iterable[Place], *, limited: bool, paths: Directories = ANY_DIRECTORY, report: Report
+    admin: Admin, places: Iterable[TopicPartition], *, limited: bool, paths: Directories = ANY_DIRECTORY, report: Report
 ) -> None:
     """Wait until these partitions have stopped moving, and then remove any throttles."""
     wanted = set(places)
@@ -110,7 +112,7 @@ async def finish(
         await throttles.remove(admin, {topic for topic, _ in wanted}, report)
 
 
-async def until_done(admin: Admin, places: Iterable[Place], paths: Directories, report: Report) -> None:
+async def until_done(admin: Admin, places: Iterable[TopicPartition], paths: Directories, report: Report) -> None:
     """Wait until these partitions have stopped moving, and no replica is moving to one of these directories. Reports
     the progress while it waits.
     """
@@ -132,7 +134,7 @@ async def until_done(admin: Admin, places: Iterable[Place], paths: Directories, 
 
 
 async def warn_of_obstacles(
-    admin: Admin, wanted: Container[Place], moving: Movements, report: Report, *, told: Iterable[str] = ()
+    admin: Admin, wanted: Container[TopicPartition], moving: Movements, report: Report, *, told: Iterable[str] = ()
 ) -> set[str]:
     """Report why some of these moves cannot finish, except for the reasons in `told`. Returns the reasons."""
     found = await _obstacles(admin, wanted, moving)
@@ -141,7 +143,7 @@ async def warn_of_obstacles(
     return found
 
 
-async def _obstacles(admin: Admin, wanted: Container[Place], moving: Movements) -> set[str]:
+async def _obstacles(admin: Admin, wanted: Container[TopicPartition], moving: Movements) -> set[str]:
     """Why some of these moves cannot finish."""
     moves = {place: each for place, each in moving.partitions.items() if place in wanted}
     if not moves:

@@ -10,7 +10,6 @@ from barnabas.client.admin import Admin
 from barnabas.client.arguments.nouns import broker_ids, texts
 from barnabas.client.arguments.rules import optional, whole
 from barnabas.client.errors import BrokerError
-from barnabas.client.offsets import Place
 from barnabas.operations.errors import MovesInProgress, OperationError, TooFewBrokers
 from barnabas.operations.events import Notice, Report, ignore
 from barnabas.operations.reassignment import directories, execution, throttles
@@ -24,6 +23,7 @@ from barnabas.operations.reassignment.plan import (
     shared_hosts,
 )
 from barnabas.operations.reassignment.progress import Movements, current_replicas, former_replicas, look_twice
+from barnabas.protocol.types import TopicPartition
 
 State = Literal["done", "moving", "elsewhere", "missing"]
 
@@ -41,7 +41,7 @@ class Verification:
     """How far a plan has come. `replicas` lacks the partitions that do not exist."""
 
     target: Plan
-    states: Mapping[Place, State]
+    states: Mapping[TopicPartition, State]
     replicas: Plan
     moving: Movements
     throttles_removed: bool
@@ -85,7 +85,7 @@ async def execute_plan(
     keep_undo: Callable[[Plan], None] | None = None,
     wait: bool = False,
     report: Report = ignore,
-) -> dict[Place, BrokerError | None]:
+) -> dict[TopicPartition, BrokerError | None]:
     """Start the moves, at most at `rate` bytes per second on each broker. Returns each partition's refusal, or None.
 
     Raises MovesInProgress if partitions are moving, unless `additional` is true. `keep_factor` refuses to change a
@@ -127,7 +127,7 @@ async def verify_plan(
     is_done = not moving.partitions and not any(away.values()) and not keep_throttles
     if is_done or (plan and not keep_throttles and moving.partitions.keys().isdisjoint(plan)):
         await throttles.remove(admin, await _topics_of(admin, plan), report)
-    states: dict[Place, State] = {
+    states: dict[TopicPartition, State] = {
         place: _state(place, replicas, moving, current) for place, replicas in sorted(target.items())
     }
     for place, is_coming in away.items():
@@ -138,7 +138,7 @@ async def verify_plan(
 
 async def cancel_moves(
     admin: Admin, plan: Plan | None = None, *, keep_throttles: bool = False, report: Report = ignore
-) -> dict[Place, BrokerError | None]:
+) -> dict[TopicPartition, BrokerError | None]:
     """Cancel the moves of this plan, or all. Returns the refusal, or None, of each partition that was moving."""
     moving = await admin.list_partition_reassignments(plan)
     stopped = await admin.alter_partition_reassignments(dict.fromkeys(moving)) if moving else {}
@@ -159,7 +159,7 @@ async def _topics_of(admin: Admin, plan: Plan | None) -> set[str]:
     return {topic for topic, _ in plan} if plan else {topic.name for topic in await admin.list_topics()}
 
 
-async def _partitions_of(admin: Admin, names: Iterable[str]) -> dict[Place, tuple[int, ...]]:
+async def _partitions_of(admin: Admin, names: Iterable[str]) -> dict[TopicPartition, tuple[int, ...]]:
     wanted = list(dict.fromkeys(names))
     if wanted:
         topics = await admin.describe_topics(wanted)
@@ -176,7 +176,9 @@ async def _partitions_of(admin: Admin, names: Iterable[str]) -> dict[Place, tupl
     }
 
 
-async def _check(admin: Admin, target: Plan, paths: Directories, report: Report) -> dict[Place, tuple[int, ...]]:
+async def _check(
+    admin: Admin, target: Plan, paths: Directories, report: Report
+) -> dict[TopicPartition, tuple[int, ...]]:
     """Return the current replicas, and warn about lost racks. Raises OperationError if the plan is impossible."""
     registered = (await admin.describe_cluster()).brokers
     brokers = {each.node.id: each.node.rack for each in registered}
@@ -195,7 +197,7 @@ async def _check(admin: Admin, target: Plan, paths: Directories, report: Report)
     return current
 
 
-def _state(place: Place, wanted: Iterable[int], moving: Movements, current: Plan) -> State:
+def _state(place: TopicPartition, wanted: Iterable[int], moving: Movements, current: Plan) -> State:
     if place in moving.partitions:
         return "moving"
     if place not in current:

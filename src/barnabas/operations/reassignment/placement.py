@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import count, islice
 from typing import Final
 
-from barnabas.client.offsets import Place
 from barnabas.metadata.placement.balancing import BrokerLoad, PartitionLoad, Tolerance, balance
 from barnabas.operations.reassignment.plan import Plan
+from barnabas.protocol.types import TopicPartition
 
 _NONE: Final = Tolerance(leaders=0, replicas=0)
 
@@ -22,7 +22,7 @@ def proposed(
     racks: Mapping[int, str | None],
     factor: int | None = None,
     hosts: Mapping[int, str | None] | None = None,
-) -> dict[Place, tuple[int, ...]]:
+) -> dict[TopicPartition, tuple[int, ...]]:
     """The proposed replicas of each partition on these brokers. `factor` is their number, or None to keep the current
     number.
 

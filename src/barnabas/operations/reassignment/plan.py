@@ -17,14 +17,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from barnabas.client.offsets import Place
 from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.metadata.placement.hosts import leaves_out_a_host, shared_host
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.reassignment.directories import Directories
 from barnabas.operations.wording import name_of
+from barnabas.protocol.types import TopicPartition
 
-Plan = Mapping[Place, Sequence[int]]
+Plan = Mapping[TopicPartition, Sequence[int]]
 """The brokers of each partition, preferred leader first."""
 
 _SKIPPED: Final = re.compile(
@@ -34,19 +34,19 @@ _SKIPPED: Final = re.compile(
 _ANY_DIRECTORY: Final = "any"
 
 
-def read_plan(path: Path | str) -> dict[Place, tuple[int, ...]]:
+def read_plan(path: Path | str) -> dict[TopicPartition, tuple[int, ...]]:
     """The plan in a file, without its log directories. InvalidInput says what is wrong, and what to do."""
     return read_plan_with_directories(path)[0]
 
 
-def read_plan_with_directories(path: Path | str) -> tuple[dict[Place, tuple[int, ...]], Directories]:
+def read_plan_with_directories(path: Path | str) -> tuple[dict[TopicPartition, tuple[int, ...]], Directories]:
     """The plan in a file, and its log directories. `execute_plan` and `verify_plan` take those as `paths`."""
     path = Path(path)
     entries = _list_of(_document(path), "partitions", path)
     if not entries:
         raise InvalidInput(f"{path} names no partitions; `barnabas reassign generate` makes a plan")
-    plan: dict[Place, tuple[int, ...]] = {}
-    directories: dict[int, dict[Place, str]] = {}
+    plan: dict[TopicPartition, tuple[int, ...]] = {}
+    directories: dict[int, dict[TopicPartition, str]] = {}
     problems: list[str] = []
     for number, entry in enumerate(entries, start=1):
         place, replicas, problem = _read_entry(entry, number)
@@ -136,7 +136,7 @@ def _list_of(document: dict[str, Any], field: str, path: Path) -> list[Any]:
     return entries
 
 
-def _read_entry(entry: Any, number: int) -> tuple[Place, tuple[int, ...], str | None]:
+def _read_entry(entry: Any, number: int) -> tuple[TopicPartition, tuple[int, ...], str | None]:
     """One partition, its replicas, and what is wrong with them."""
     topic, index, replicas = (
         (entry.get("topic"), entry.get("partition"), entry.get("replicas"))

@@ -9,12 +9,12 @@ import trio
 
 from barnabas.client.admin import Admin, BrokerDisks, OngoingReassignment
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.offsets import Place
 from barnabas.operations.reassignment.plan import Plan
+from barnabas.protocol.types import TopicPartition
 
 _SPEED_SECONDS = 1.0
 
-Sizes = Mapping[tuple[int, Place], int]
+Sizes = Mapping[tuple[int, TopicPartition], int]
 """The bytes of each replica, by broker and partition."""
 
 
@@ -33,7 +33,7 @@ class Movement:
 class Movements:
     """All moving partitions. `seconds_left` is None until it can be estimated."""
 
-    partitions: Mapping[Place, Movement] = field(default_factory=dict)
+    partitions: Mapping[TopicPartition, Movement] = field(default_factory=dict)
     seconds_left: float | None = None
 
     @property
@@ -90,7 +90,7 @@ def replica_sizes(disks: Mapping[int, BrokerDisks | ClientError]) -> Sizes:
     }
 
 
-def _movement(ongoing: OngoingReassignment, place: Place, sizes: Sizes) -> Movement:
+def _movement(ongoing: OngoingReassignment, place: TopicPartition, sizes: Sizes) -> Movement:
     """A new replica is complete when it is as large as the largest old one. Compaction makes this approximate."""
     old = [broker for broker in ongoing.replicas if broker not in ongoing.adding]
     whole = max((sizes.get((broker, place), 0) for broker in old), default=0)
@@ -98,7 +98,9 @@ def _movement(ongoing: OngoingReassignment, place: Place, sizes: Sizes) -> Movem
     return Movement(ongoing.replicas, ongoing.adding, ongoing.removing, copied, whole * len(ongoing.adding))
 
 
-async def current_replicas(admin: Admin, places: Mapping[Place, object]) -> dict[Place, tuple[int, ...]]:
+async def current_replicas(
+    admin: Admin, places: Mapping[TopicPartition, object]
+) -> dict[TopicPartition, tuple[int, ...]]:
     """Where these partitions are now; those that do not exist are left out."""
     topics = await admin.describe_topics(sorted({topic for topic, _ in places}))
     return {
@@ -108,7 +110,7 @@ async def current_replicas(admin: Admin, places: Mapping[Place, object]) -> dict
     }
 
 
-async def former_replicas(admin: Admin, current: Plan, ongoing: Mapping[Place, OngoingReassignment]) -> Plan:
+async def former_replicas(admin: Admin, current: Plan, ongoing: Mapping[TopicPartition, OngoingReassignment]) -> Plan:
     """The same partitions, with the replicas that they had before the moves in progress.
 
     If a plan replaced another, the replicas that only the first one added look like old ones that are leaving. They are

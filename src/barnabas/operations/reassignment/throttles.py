@@ -11,10 +11,10 @@ from typing import Final
 
 from barnabas.client.admin import BROKER, TOPIC, Admin, OngoingReassignment
 from barnabas.client.errors import BrokerError
-from barnabas.client.offsets import Place
 from barnabas.operations.events import Notice, Report, ignore
 from barnabas.operations.reassignment.plan import Plan
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 
 RATES: Final = ("leader.replication.throttled.rate", "follower.replication.throttled.rate")
 _LEADERS: Final = "leader.replication.throttled.replicas"
@@ -25,7 +25,7 @@ async def limit(
     admin: Admin,
     plan: Plan,
     current: Plan,
-    ongoing: Mapping[Place, OngoingReassignment],
+    ongoing: Mapping[TopicPartition, OngoingReassignment],
     rate: int,
     report: Report = ignore,
 ) -> None:

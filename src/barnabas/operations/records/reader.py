@@ -15,13 +15,13 @@ from barnabas.client.cluster import LAST_VERSION_WITH_NAMES, Cluster
 from barnabas.client.errors import BrokerError, ClientError, TimedOut, UnreadableRecords, check
 from barnabas.client.metadata import Node
 from barnabas.client.network.connection import ConnectionLost
-from barnabas.client.offsets import OffsetSpec, Place, ask_for_offsets
+from barnabas.client.offsets import OffsetSpec, ask_for_offsets
 from barnabas.operations.records.limits import Limits, aside, wait_for_large
 from barnabas.operations.records.slices import LargeBatch, Slice, maybe_hidden, read_slice
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.records.batch import CorruptRecords
-from barnabas.protocol.types import ZERO_UUID
+from barnabas.protocol.types import ZERO_UUID, TopicPartition
 
 _PATIENCE: Final = 5.0
 """Seconds after which a leader that does not name its offsets is left out. Reading may take the client's timeout."""
@@ -83,7 +83,7 @@ class TopicReader:
         patience = self._cluster.request_timeout if isinstance(spec, int) else _PATIENCE
         while wanted := [number for number in wanted if number not in found and number not in self.troubles]:
             await self._pause_after_failure(wanted)
-            places: dict[Place, OffsetSpec] = {(self.topic, number): spec for number in wanted}
+            places: dict[TopicPartition, OffsetSpec] = {(self.topic, number): spec for number in wanted}
             began = trio.current_time()
             answers = await ask_for_offsets(
                 self._cluster, places, read_committed=self._read_committed, patience=patience

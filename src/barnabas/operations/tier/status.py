@@ -13,11 +13,12 @@ from typing import Final
 from barnabas.client.admin import TOPIC, Admin, BrokerDisks, TopicDescription
 from barnabas.client.admin_types import ReplicaTiers
 from barnabas.client.errors import BrokerError, ClientError
-from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.client.offsets import ListedOffset, OffsetSpec
 from barnabas.metadata.restored_topics import RESTORE_SOURCE
 from barnabas.operations.lag import ELECTION_SECONDS
 from barnabas.operations.reassignment.progress import replica_sizes
 from barnabas.operations.snapshot import is_gone
+from barnabas.protocol.types import TopicPartition
 
 _POINTS: Final[tuple[OffsetSpec, ...]] = ("earliest", "earliest_local", "latest_tiered", "latest")
 _SEGMENT_BYTES: Final = 1 << 30
@@ -123,8 +124,11 @@ async def _described(admin: Admin, names: Sequence[str]) -> list[TopicDescriptio
 
 
 async def _estimated(
-    admin: Admin, leaders: Mapping[Place, int], settings: Mapping[str, Settings], disks: Mapping[int, BrokerDisks]
-) -> dict[Place, ReplicaTiers]:
+    admin: Admin,
+    leaders: Mapping[TopicPartition, int],
+    settings: Mapping[str, Settings],
+    disks: Mapping[int, BrokerDisks],
+) -> dict[TopicPartition, ReplicaTiers]:
     """From offsets alone. Local records are taken to be of equal size, and the active segment to be full."""
     answers = [await admin.list_offsets(dict.fromkeys(leaders, point), patience=ELECTION_SECONDS) for point in _POINTS]
     sizes, found = replica_sizes(disks), {}

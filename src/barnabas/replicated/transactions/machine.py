@@ -34,6 +34,7 @@ from typing import Final, cast
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.transaction_log_key import TransactionLogKey
 from barnabas.protocol.messages.transaction_log_value import TransactionLogValue
+from barnabas.protocol.types import TopicPartition
 from barnabas.replicated.answers import Answer, Decision, Waiter
 from barnabas.replicated.records import CoordinatorRecord, Record
 from barnabas.replicated.runtime import Result
@@ -46,7 +47,6 @@ from barnabas.replicated.transactions.metadata import (
     MAX_EPOCH,
     NO_EPOCH,
     NO_PRODUCER_ID,
-    TopicPartition,
     TransactionMetadata,
     TransactionState,
     tombstone,

@@ -6,7 +6,8 @@ from typing import Protocol
 
 import msgspec
 
-from barnabas.replicated.transactions.metadata import TopicPartition, TransactionMetadata, TransactionState
+from barnabas.protocol.types import TopicPartition
+from barnabas.replicated.transactions.metadata import TransactionMetadata, TransactionState
 
 
 class MarkerOrder(msgspec.Struct, frozen=True):

@@ -16,8 +16,8 @@ from typing import Final
 
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.write_txn_markers import WriteTxnMarkersRequest, WriteTxnMarkersResponse
+from barnabas.protocol.types import TopicPartition
 from barnabas.replicated.transactions.marker_order import MarkerOrder
-from barnabas.replicated.transactions.metadata import TopicPartition
 
 NO_LEADER: Final = -1
 

@@ -31,6 +31,7 @@ from msgspec.structs import replace
 
 from barnabas.protocol.messages.transaction_log_key import TransactionLogKey
 from barnabas.protocol.messages.transaction_log_value import TransactionLogValue
+from barnabas.protocol.types import TopicPartition
 from barnabas.replicated.records import Record
 
 NO_PRODUCER_ID: Final = -1
@@ -39,8 +40,6 @@ NO_TIME: Final = -1
 MAX_EPOCH: Final = (1 << 15) - 1
 FIRST_VERSION_WITH_EPOCH_BUMP: Final = 2
 """A level of `transaction.version`."""
-
-TopicPartition = tuple[str, int]
 
 
 class TransactionState(IntEnum):

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.replicated.transactions.metadata import TopicPartition, TransactionMetadata, TransactionState
+from barnabas.protocol.types import TopicPartition
+from barnabas.replicated.transactions.metadata import TransactionMetadata, TransactionState
 
 
 def check_producer(metadata: TransactionMetadata | None, producer_id: int, epoch: int) -> TransactionMetadata:

@@ -21,7 +21,7 @@ from barnabas.protocol.types import decode_varint, encode_varint
 from barnabas.schemas.protobuf.as_json import to_json
 from barnabas.schemas.protobuf.built_in import built_in
 
-Place: TypeAlias = tuple[int, ...]
+MessageIndexes: TypeAlias = tuple[int, ...]
 _FIRST: Final = (0,)
 _MAX_STEPS: Final = 100
 """The maximum nesting depth of messages."""
@@ -111,7 +111,9 @@ def _path(message: Any) -> str:
     return str(message.DESCRIPTOR.full_name).removeprefix(f"{package}." if package else "")
 
 
-def _messages(messages: Iterable[DescriptorProto], outer: Place, path: str) -> Iterator[tuple[Place, str]]:
+def _messages(
+    messages: Iterable[DescriptorProto], outer: MessageIndexes, path: str
+) -> Iterator[tuple[MessageIndexes, str]]:
     for index, message in enumerate(messages):
         if not message.options.map_entry:
             yield (*outer, index), path + message.name
@@ -147,11 +149,11 @@ def _add(pool: DescriptorPool, root: FileDescriptorProto, references: Mapping[st
         waiting.append((file, iter(file.dependency)))
 
 
-def _place_bytes(place: Place) -> bytes:
+def _place_bytes(place: MessageIndexes) -> bytes:
     return b"\0" if place == _FIRST else b"".join(map(encode_varint, (len(place), *place)))
 
 
-def _read_place(data: bytes) -> tuple[Place, int]:
+def _read_place(data: bytes) -> tuple[MessageIndexes, int]:
     """The place of the message, and where its bytes begin."""
     if data[:1] == b"\0":
         return _FIRST, 1

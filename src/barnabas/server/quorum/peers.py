@@ -24,7 +24,7 @@ from barnabas.server.listeners.node_connections import NOT_A_NODE, connect_node
 
 log = get_logger("barnabas.server.quorum_peers")
 
-_Place = tuple[str, int, bool]
+_ConnectionKey = tuple[str, int, bool]
 """Host, port, and whether the connection is for fetches."""
 
 
@@ -54,9 +54,9 @@ class Peers:
         self._failed = failed
         self._closed = closed
         self._traffic = traffic
-        self._connections: dict[_Place, ClientConnection] = {}
-        self._node_ids: dict[_Place, int] = {}
-        self._troubles: dict[_Place, str] = {}
+        self._connections: dict[_ConnectionKey, ClientConnection] = {}
+        self._node_ids: dict[_ConnectionKey, int] = {}
+        self._troubles: dict[_ConnectionKey, str] = {}
 
     def send(self, message: Message, request: RequestMessage) -> None:
         """Start to send `request`, which is the wire form of `message`."""
@@ -98,7 +98,7 @@ class Peers:
             self._note(place, None)
             self._answered(message.correlation, response)
 
-    async def _connected(self, place: _Place, peer_id: int) -> ClientConnection:
+    async def _connected(self, place: _ConnectionKey, peer_id: int) -> ClientConnection:
         self._node_ids[place] = peer_id
         connection = self._connections.get(place)
         if connection is not None and not connection.closed:
@@ -122,7 +122,7 @@ class Peers:
             connection.on_close(lambda _: self._closed(self._node_ids[place]))
         return connection
 
-    def _note(self, place: _Place, trouble: str | None) -> None:
+    def _note(self, place: _ConnectionKey, trouble: str | None) -> None:
         """Log a problem with a peer when it changes, and not at every attempt."""
         if trouble is not None:
             trouble = trouble.removeprefix(f"{host_port_text(*place[:2])}: ")

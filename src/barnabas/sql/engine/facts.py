@@ -9,10 +9,10 @@ from typing import Final, NamedTuple
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import BrokerError
-from barnabas.client.positions import Place
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.protocol.acls import AclOperation
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 from barnabas.schemas.json.inference import SAMPLE
 from barnabas.service.renamed_topics import belongs_to_service
 from barnabas.sql.catalog import Catalog, Source
@@ -115,7 +115,7 @@ async def check_open(link: Link, topics: Iterable[str]) -> None:
             raise forbidden(f"The topic {topic} belongs to a service, and no statement may use it.")
 
 
-async def places_of(link: Link, topic: str) -> list[Place]:
+async def places_of(link: Link, topic: str) -> list[TopicPartition]:
     """Raises SqlError if the topic does not exist."""
     await link.cluster.refresh([topic])
     try:
@@ -170,7 +170,7 @@ async def _some_records(link: Link, topic: str) -> tuple[list[_Record], list[_Re
 
 
 async def _read(
-    consumer: Consumer[bytes | None, bytes | None], place: Place, room: int, offsets: range
+    consumer: Consumer[bytes | None, bytes | None], place: TopicPartition, room: int, offsets: range
 ) -> list[_Record]:
     """As many records as there are offsets, from the first of them. Compaction and transactions leave gaps."""
     found = list[_Record]()

@@ -13,7 +13,7 @@ import trio
 
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import OffsetSpec, list_offsets
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 from barnabas.sql.engine.context import Context
 from barnabas.sql.engine.facts import places_of
 from barnabas.sql.engine.persistent.supervisor import Run
@@ -63,7 +63,7 @@ async def _wait_for_run(context: Context, run: Run) -> None:
         await session.context.worker.run(lambda: None)  # it may be giving the last commit to the stores
 
 
-async def _wait_for_offsets(context: Context, run: Run, ends: Mapping[Place, int]) -> None:
+async def _wait_for_offsets(context: Context, run: Run, ends: Mapping[TopicPartition, int]) -> None:
     firsts = await _offsets(context, {topic for topic, _ in ends}, "earliest")
     starts = {(topic, partition): offset for topic, partition, offset in run.query.launch.starts}
     wanted = {place: end for place, end in ends.items() if end > max(firsts.get(place, 0), starts.get(place, 0))}
@@ -72,7 +72,7 @@ async def _wait_for_offsets(context: Context, run: Run, ends: Mapping[Place, int
             return
 
 
-async def _positions(context: Context, run: Run) -> dict[Place, int]:
+async def _positions(context: Context, run: Run) -> dict[TopicPartition, int]:
     """This server's tasks speak for themselves, because their stores get a commit after the group has it."""
     committed = await context.own.admin.group_offsets(run.query.launch.application)
     positions = {place: each.offset for place, each in committed.items()}
@@ -86,8 +86,10 @@ async def _positions(context: Context, run: Run) -> dict[Place, int]:
 
 async def _offsets(
     context: Context, topics: Collection[str], point: OffsetSpec, *, committed: bool = False
-) -> dict[Place, int]:
-    wanted: dict[Place, OffsetSpec] = {at: point for topic in topics for at in await places_of(context.own, topic)}
+) -> dict[TopicPartition, int]:
+    wanted: dict[TopicPartition, OffsetSpec] = {
+        at: point for topic in topics for at in await places_of(context.own, topic)
+    }
     offsets = {}
     for place, found in (await list_offsets(context.own.cluster, wanted, read_committed=committed)).items():
         if isinstance(found, ClientError):
@@ -96,7 +98,7 @@ async def _offsets(
     return offsets
 
 
-def _reaches(positions: Mapping[Place, int], ends: Mapping[Place, int]) -> bool:
+def _reaches(positions: Mapping[TopicPartition, int], ends: Mapping[TopicPartition, int]) -> bool:
     return all(positions.get(place, 0) >= end for place, end in ends.items())
 
 

@@ -15,14 +15,14 @@ import msgspec
 from barnabas.sql.errors import Position
 
 
-class Place(Position, frozen=True, eq=False):
+class NodePosition(Position, frozen=True, eq=False):
     """Where a node starts in its script, counted from 1. All places are equal, so that trees compare by meaning."""
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, Place)
+        return isinstance(other, NodePosition)
 
     def __ne__(self, other: object) -> bool:
-        return not isinstance(other, Place)
+        return not isinstance(other, NodePosition)
 
     def __hash__(self) -> int:
         return 0
@@ -31,13 +31,13 @@ class Place(Position, frozen=True, eq=False):
         return self.line > 0
 
 
-NOWHERE = Place(0, 0)
+NOWHERE = NodePosition(0, 0)
 
 
 class Node(
     msgspec.Struct, frozen=True, tag=True, tag_field="node", omit_defaults=True, repr_omit_defaults=True, kw_only=True
 ):
-    at: Place = NOWHERE
+    at: NodePosition = NOWHERE
 
     @property
     def position(self) -> Position | None:

@@ -11,7 +11,7 @@ from zlib import crc32
 
 import msgspec
 
-from barnabas.protocol.types import ZERO_UUID, parse_uuid, uuid_text
+from barnabas.protocol.types import ZERO_UUID, TopicPartition, parse_uuid, uuid_text
 
 RECOVERY_POINTS = "recovery-point-offset-checkpoint"
 HIGH_WATERMARKS = "replication-offset-checkpoint"
@@ -23,8 +23,6 @@ PARTITION_METADATA = "partition.metadata"
 LEADER_EPOCHS = "leader-epoch-checkpoint"
 NEW_LOGS = "new-logs"
 RECENT_EPOCHS = "recent-epochs"
-
-TopicPartition = tuple[str, int]
 
 
 class CorruptCheckpoint(Exception):

@@ -16,6 +16,7 @@ from typing import Final
 from zlib import crc32
 
 from barnabas.protocol.records.batch import LOG_OVERHEAD
+from barnabas.protocol.types import TopicPartition
 from barnabas.storage.disk.checkpoint import (
     CLEAN_SHUTDOWN,
     LEADER_EPOCHS,
@@ -23,7 +24,6 @@ from barnabas.storage.disk.checkpoint import (
     RECENT_EPOCHS,
     RECOVERY_POINTS,
     CorruptCheckpoint,
-    TopicPartition,
     format_offsets,
     has_checksum,
     parse_checkpoint,

@@ -18,7 +18,7 @@ from functools import partial
 from threading import RLock
 from typing import NamedTuple
 
-from barnabas.protocol.types import ZERO_UUID
+from barnabas.protocol.types import ZERO_UUID, TopicPartition
 from barnabas.storage.disk.checkpoint import (
     CLEAN_SHUTDOWN,
     CLEANER_OFFSETS,
@@ -29,7 +29,6 @@ from barnabas.storage.disk.checkpoint import (
     RECOVERY_POINTS,
     CorruptCheckpoint,
     MetaProperties,
-    TopicPartition,
     format_clean_shutdown,
     format_offsets,
     parse_clean_shutdown,

@@ -23,7 +23,7 @@ from barnabas.storage.disk.disk import Disk, File, StorageError
 from barnabas.storage.disk.reserve import if_there_is_room
 
 if TYPE_CHECKING:
-    from barnabas.storage.disk.checkpoint import TopicPartition
+    from barnabas.protocol.types import TopicPartition
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.producer_snapshots import ProducerSnapshots
 

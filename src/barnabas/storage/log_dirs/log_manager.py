@@ -14,7 +14,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from barnabas.protocol.types import ZERO_UUID
+from barnabas.protocol.types import ZERO_UUID, TopicPartition
 from barnabas.storage.config import MAX_LONG, LogConfig
 from barnabas.storage.disk.checkpoint import (
     CLEANER_OFFSETS,
@@ -23,7 +23,6 @@ from barnabas.storage.disk.checkpoint import (
     META_PROPERTIES,
     PARTITION_METADATA,
     RECOVERY_POINTS,
-    TopicPartition,
     format_partition_metadata,
 )
 from barnabas.storage.disk.disk import Disk, StorageError, Unreadable

@@ -14,7 +14,7 @@ from barnabas.storage.segments.segment import Segment
 from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 
-class Place(msgspec.Struct, frozen=True):
+class BatchPosition(msgspec.Struct, frozen=True):
     """The place of a batch."""
 
     number: int
@@ -45,12 +45,12 @@ class SegmentList(list[Segment]):
         """The offset at which segment `number` ends, exclusive."""
         return self[number + 1].base_offset if number + 1 < len(self) else log_end_offset
 
-    def locate(self, offset: int) -> Place | None:
+    def locate(self, offset: int) -> BatchPosition | None:
         """The first batch that ends at `offset` or later."""
         for number in range(self.number_of(offset), len(self)):
             found = self[number].find(offset)
             if found is not None:
-                return Place(number, found.position, found.size)
+                return BatchPosition(number, found.position, found.size)
         return None
 
     @compiled

@@ -14,9 +14,9 @@ from typing import Final, TypeAlias
 
 import msgspec
 
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.plan import Candidate, Rules, Share, TaskId, plan
 
-Place: TypeAlias = tuple[str, int]
 Span: TypeAlias = tuple[int, int]
 """The first offset of a log, and its end."""
 SEAL: Final = b"!"
@@ -46,12 +46,12 @@ class Layout(msgspec.Struct, frozen=True):
         """Whether it has a part without tasks, which stands for something that 0.3 would misread."""
         return any(not any(part.inputs.values()) for part in self.parts.values())
 
-    def inputs(self, task: TaskId) -> list[Place]:
+    def inputs(self, task: TaskId) -> list[TopicPartition]:
         """The partitions that a task reads. Topics that are only merged may differ in their number of partitions."""
         name, number = task
         return [(topic, number) for topic, count in self.parts[name].inputs.items() if number < count]
 
-    def changelogs(self, task: TaskId) -> list[Place]:
+    def changelogs(self, task: TaskId) -> list[TopicPartition]:
         """The partitions that back a task's stores."""
         name, number = task
         return [(topic, number) for topic in self.parts[name].changelogs]
@@ -68,7 +68,7 @@ class Offer(msgspec.Struct, frozen=True, kw_only=True):
     rules: Rules
     offsets: dict[str, dict[int, int]] = {}
 
-    def by_place(self) -> dict[Place, int]:
+    def by_place(self) -> dict[TopicPartition, int]:
         """The same offsets."""
         return {(topic, number): at for topic, stores in self.offsets.items() for number, at in stores.items()}
 
@@ -99,7 +99,7 @@ def youngest(offers: Collection[Offer]) -> Offer:
     return max(offers, key=lambda offer: (offer.started_at, offer.name))
 
 
-def decide(members: Sequence[tuple[Offer, Collection[Place]]], logs: Mapping[Place, Span]) -> Answer:
+def decide(members: Sequence[tuple[Offer, Collection[TopicPartition]]], logs: Mapping[TopicPartition, Span]) -> Answer:
     """`members` come with the input partitions that they own.
 
     A changelog that is not in `logs`, because its leader is away, is taken to end where the best store does.
@@ -115,7 +115,7 @@ def decide(members: Sequence[tuple[Offer, Collection[Place]]], logs: Mapping[Pla
     return Answer(peers, sorted(peers.keys() - shares.keys()))
 
 
-def _candidate(offer: Offer, owned: Collection[Place], logs: Mapping[Place, Span]) -> Candidate:
+def _candidate(offer: Offer, owned: Collection[TopicPartition], logs: Mapping[TopicPartition, Span]) -> Candidate:
     layout, offsets = offer.layout, offer.by_place()
     running = frozenset(task for task in layout.tasks if any(place in owned for place in layout.inputs(task)))
     stored = [task for task in layout.tasks if any(place in offsets for place in layout.changelogs(task))]
@@ -123,7 +123,9 @@ def _candidate(offer: Offer, owned: Collection[Place], logs: Mapping[Place, Span
     return Candidate(offer.name, offer.host, running, lags)
 
 
-def _lag(changelogs: Sequence[Place], offsets: Mapping[Place, int], logs: Mapping[Place, Span]) -> int:
+def _lag(
+    changelogs: Sequence[TopicPartition], offsets: Mapping[TopicPartition, int], logs: Mapping[TopicPartition, Span]
+) -> int:
     """A store whose offset is not in the log will be built anew."""
     lag = 0
     for place in changelogs:

@@ -9,7 +9,7 @@ from typing import Final
 import trio
 from msgspec.structs import asdict
 
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 from barnabas.runtime.monitoring.metrics import Histogram
 from barnabas.streams.errors import RecordError
 from barnabas.streams.runtime.waiting import log
@@ -28,7 +28,7 @@ class Counts:
         self.restored = 0
         """The records that stores have read from changelogs and from the topics of global tables."""
         self._quiet_until: Final[dict[tuple[str, type], float]] = {}
-        self._missed_until: Final[dict[Place, int]] = {}
+        self._missed_until: Final[dict[TopicPartition, int]] = {}
         self._tasks: Final[set[Task]] = set()
         self._of_ended: Final[defaultdict[str, Counter[str]]] = defaultdict(Counter)
 
@@ -40,7 +40,7 @@ class Counts:
                 self._quiet_until[kind] = now + _QUIET
                 log.warning("gave up a record: %s", trouble, exc_info=trouble.__cause__)
 
-    def miss(self, step: str, place: Place, start: int, end: int) -> int:
+    def miss(self, step: str, place: TopicPartition, start: int, end: int) -> int:
         """A source has jumped over these offsets. Returns how many are new: a task may start twice before a commit."""
         count = max(end - max(start, self._missed_until.get(place, 0)), 0)
         self._missed_until[place] = end

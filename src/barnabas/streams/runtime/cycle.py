@@ -26,7 +26,8 @@ from typing import Any, Final
 
 import msgspec
 
-from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.positions import OffsetAndMetadata
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.plan import TaskId
 from barnabas.streams.errors import RecordError
 from barnabas.streams.runtime.portion import Portion
@@ -59,11 +60,11 @@ class News(msgspec.Struct):
     """What has happened since the last turn."""
 
     records: list[RawColumns] = []
-    progress: dict[Place, tuple[int | None, int | None]] = {}
+    progress: dict[TopicPartition, tuple[int | None, int | None]] = {}
     """The consumer's lag and position after these records, where it knows them."""
     answers: list[Answered] = []
     wants_commit: bool = False
-    ends: dict[Place, tuple[int, float]] = {}
+    ends: dict[TopicPartition, tuple[int, float]] = {}
     """Where inputs ended, and when the brokers were asked."""
     watermarks: dict[TaskId, Watermark] = {}
 
@@ -72,9 +73,9 @@ class Commit(msgspec.Struct):
     """Write the fields in this order, in one transaction."""
 
     outputs: list[Output]
-    changes: dict[Place, Changes]
+    changes: dict[TopicPartition, Changes]
     """By the partition of a changelog."""
-    offsets: dict[Place, OffsetAndMetadata]
+    offsets: dict[TopicPartition, OffsetAndMetadata]
 
 
 class Turn(msgspec.Struct):
@@ -83,7 +84,7 @@ class Turn(msgspec.Struct):
     warnings: list[RecordError] = []
     calls: list[tuple[TaskId, Call]] = []
     """Start them, and report each as `Answered`."""
-    wanted_ends: set[Place] = set()
+    wanted_ends: set[TopicPartition] = set()
     """Ask where these partitions end, and report that in `News.ends`."""
     needs: dict[str, dict[int, Need]] = {}
     """By sub-topology and partition. Find watermarks for them, and report those in `News.watermarks`."""
@@ -96,7 +97,7 @@ class Running(msgspec.Struct):
     """A task with its stores, by the partition of each one's changelog."""
 
     task: Task
-    stores: dict[Place, Store[Any, Any]]
+    stores: dict[TopicPartition, Store[Any, Any]]
     committed: dict[str, OffsetAndMetadata]
     """By topic."""
     has_written: bool = False
@@ -109,7 +110,7 @@ class Cycle:
         self._interval: Final = commit_interval
         self._budget: Final = budget
         self.running: Final[dict[TaskId, Running]] = {}
-        self._readers: Final[dict[Place, Task]] = {}
+        self._readers: Final[dict[TopicPartition, Task]] = {}
         self._held = _Held()
         self._sealed: list[tuple[Running, dict[str, OffsetAndMetadata]]] = []
         self._committed_at = -inf
@@ -132,7 +133,7 @@ class Cycle:
         for topic in self.running.pop(task_id).task.topics:
             del self._readers[topic, task_id[1]]
 
-    def hungry(self) -> set[Place]:
+    def hungry(self) -> set[TopicPartition]:
         """The partitions whose tasks want more records."""
         return {place for place, task in self._readers.items() if task.queued(place[0]) < _ENOUGH_BUFFERED}
 
@@ -170,7 +171,7 @@ class Cycle:
         """Whether `committed` may write to the disk."""
         return any(each.stores for each, _ in self._sealed)
 
-    def committed(self, ends: Mapping[Place, int], now: float) -> None:
+    def committed(self, ends: Mapping[TopicPartition, int], now: float) -> None:
         """The cluster has the commit. `ends` has the offset after its last record in each changelog."""
         for each, positions in self._sealed:
             each.committed, each.has_written = positions, False

@@ -21,8 +21,8 @@ from msgspec.structs import replace
 from barnabas.client.admin import Admin
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError
-from barnabas.client.positions import Place
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.protocol import Span
 from barnabas.streams.runtime.calls import outcome_of
 from barnabas.streams.runtime.context import Context
@@ -98,7 +98,7 @@ class GlobalTables(Waiter):
                 await context.worker.run(partial(time.committed, now))
 
     def _open(
-        self, part: SubTopology, spans: Mapping[Place, Span], tombstone_seconds: int
+        self, part: SubTopology, spans: Mapping[TopicPartition, Span], tombstone_seconds: int
     ) -> list[tuple[Task, Store[Any, Any]]]:
         """In the worker: a task and a bookmark for each partition."""
         context, topic_id = self._context, self._context.topics.ids[part.name]

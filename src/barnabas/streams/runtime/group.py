@@ -19,7 +19,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.either_loop import on_trio
 from barnabas.client.groups.assignor import Assignor, MemberAssignment, MemberSubscription
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.plan import Share, TaskId
 from barnabas.streams.assignment.protocol import SEAL, Answer, Layout, Offer, decide, youngest
 from barnabas.streams.runtime.logs import known_spans
@@ -67,7 +67,7 @@ class Group(Assignor):
         """Set with the next answer."""
         self.stirred = trio.Event()
         """Set when tasks may next start or stop."""
-        self._owned: frozenset[Place] = frozenset()
+        self._owned: frozenset[TopicPartition] = frozenset()
         self._released: trio.Event | None = None
         self._is_closing = False
         self.consumer: Final[Consumer] = Consumer(
@@ -173,12 +173,12 @@ class Group(Assignor):
 
     # The consumer's callbacks
 
-    def _on_assigned(self, places: frozenset[Place]) -> None:
+    def _on_assigned(self, places: frozenset[TopicPartition]) -> None:
         self.consumer.pause(places)
         self._owned |= places
         self._changed()
 
-    async def _on_revoked(self, places: frozenset[Place]) -> None:
+    async def _on_revoked(self, places: frozenset[TopicPartition]) -> None:
         """Waits for the tasks to commit and stop. If the user's code is too slow for that, their work is dropped."""
         if self._is_closing:
             return
@@ -190,7 +190,7 @@ class Group(Assignor):
             return
         self._on_lost(places)
 
-    def _on_lost(self, places: frozenset[Place]) -> None:
+    def _on_lost(self, places: frozenset[TopicPartition]) -> None:
         self._owned -= places
         self.has_lost_tasks = True
         self._changed()

@@ -9,8 +9,9 @@ import trio
 
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
-from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.retries import next_round
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.runtime.waiting import Wakeup, is_passing, log
 from barnabas.streams.steps.batch import RawColumns
 
@@ -31,16 +32,16 @@ class Intake:
     def __init__(self, consumer: Consumer, wakeup: Wakeup) -> None:
         self._consumer: Final = consumer
         self._wakeup: Final = wakeup
-        self._resumed: Set[Place] = frozenset()
+        self._resumed: Set[TopicPartition] = frozenset()
         self._is_reading = self._has_read = False
-        self._last_progress: Mapping[Place, object] = {}
+        self._last_progress: Mapping[TopicPartition, object] = {}
 
-    def begin(self, starts: Mapping[Place, OffsetAndMetadata]) -> None:
+    def begin(self, starts: Mapping[TopicPartition, OffsetAndMetadata]) -> None:
         """A task starts at these offsets."""
         for place in sorted(starts.keys() & self._consumer.assignment):
             self._consumer.seek(*place, starts[place].offset)
 
-    async def read(self, places: Set[Place], seconds: float) -> list[RawColumns]:
+    async def read(self, places: Set[TopicPartition], seconds: float) -> list[RawColumns]:
         """What has arrived for these partitions. Waits at most this long for records, `progress` or the wakeup."""
         self.steer(places)
         before, until = self._last_progress, trio.current_time() + seconds
@@ -55,11 +56,11 @@ class Intake:
             self._is_reading, self._has_read = False, True
         return found
 
-    def progress(self) -> dict[Place, tuple[int | None, int | None]]:
+    def progress(self) -> dict[TopicPartition, tuple[int | None, int | None]]:
         """The lag and the position in each partition, as far as the fetches have shown them."""
         return self._consumer._lags_and_positions()
 
-    def steer(self, places: Set[Place]) -> None:
+    def steer(self, places: Set[TopicPartition]) -> None:
         """Read these partitions, and no others."""
         if places != self._resumed:
             assigned = self._consumer.assignment

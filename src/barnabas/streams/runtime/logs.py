@@ -15,13 +15,13 @@ import trio
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import ListedOffset, OffsetSpec, list_offsets
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.protocol import Span
 
 _LEADERS_PATIENCE: Final = 2.0
 
 
-async def log_spans(cluster: Cluster, places: Sequence[Place]) -> dict[Place, Span]:
+async def log_spans(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[TopicPartition, Span]:
     """Raises the ClientError of the first partition that fails."""
     spans = {}
     for place, found in (await _ask(cluster, places, inf)).items():
@@ -31,7 +31,7 @@ async def log_spans(cluster: Cluster, places: Sequence[Place]) -> dict[Place, Sp
     return spans
 
 
-async def log_ends(cluster: Cluster, places: Sequence[Place]) -> dict[Place, int]:
+async def log_ends(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
     """Raises the ClientError of the first partition that fails."""
     ends = {}
     for place, found in (await list_offsets(cluster, dict.fromkeys(places, "latest"))).items():
@@ -41,7 +41,7 @@ async def log_ends(cluster: Cluster, places: Sequence[Place]) -> dict[Place, int
     return ends
 
 
-async def known_spans(cluster: Cluster, places: Sequence[Place]) -> dict[Place, Span]:
+async def known_spans(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[TopicPartition, Span]:
     """Those that can be had in a short time."""
     with trio.move_on_after(3 * _LEADERS_PATIENCE):
         answers = await _ask(cluster, places, _LEADERS_PATIENCE)
@@ -49,14 +49,16 @@ async def known_spans(cluster: Cluster, places: Sequence[Place]) -> dict[Place, 
     return {}
 
 
-async def known_ends(cluster: Cluster, places: Sequence[Place]) -> dict[Place, int]:
+async def known_ends(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
     """Those of the partitions whose leaders answer."""
     answers = await list_offsets(cluster, dict.fromkeys(places, "latest"), patience=_LEADERS_PATIENCE)
     return {place: found.offset for place, found in answers.items() if not isinstance(found, ClientError)}
 
 
-async def _ask(cluster: Cluster, places: Sequence[Place], patience: float) -> dict[Place, Span | ClientError]:
-    async def at(point: OffsetSpec) -> dict[Place, ListedOffset | ClientError]:
+async def _ask(
+    cluster: Cluster, places: Sequence[TopicPartition], patience: float
+) -> dict[TopicPartition, Span | ClientError]:
+    async def at(point: OffsetSpec) -> dict[TopicPartition, ListedOffset | ClientError]:
         return await list_offsets(cluster, dict.fromkeys(places, point), patience=patience)
 
     starts, ends = await at("earliest"), await at("latest")

@@ -11,7 +11,7 @@ import trio
 
 from barnabas.client.admin import Admin
 from barnabas.client.background import Background
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.plan import TaskId
 from barnabas.streams.runtime.calls import outcome_of
 from barnabas.streams.runtime.context import Context
@@ -48,8 +48,8 @@ class Processor(Waiter):
         self._cycle = self._new_cycle()
         self._turn_ended = context.clock()
         self._answers: list[Answered] = []
-        self._ends: dict[Place, tuple[int, float]] = {}
-        self._asking: Final[set[Place]] = set()
+        self._ends: dict[TopicPartition, tuple[int, float]] = {}
+        self._asking: Final[set[TopicPartition]] = set()
         program = context.program
         is_exact = program.settings.guarantee == "exactly_once"
         self.old_results: Final = OldResults(
@@ -73,7 +73,7 @@ class Processor(Waiter):
         self._stopped: list[Task] = []
         self._known_topics: Final = set(context.topics.counts)
         self.is_stopping = False
-        self.committed: Final[dict[Place, int]] = {}
+        self.committed: Final[dict[TopicPartition, int]] = {}
         """The offsets of this instance's commits."""
 
     @property
@@ -186,7 +186,7 @@ class Processor(Waiter):
             self._looking.discard(name)
         self._context.wakeup.set()
 
-    async def _ask_for_ends(self, places: list[Place]) -> None:
+    async def _ask_for_ends(self, places: list[TopicPartition]) -> None:
         asked_at = self._context.clock()
         try:
             ends = await known_ends(self._context.cluster, places)

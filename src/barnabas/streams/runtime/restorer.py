@@ -12,9 +12,9 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.columns import Columns
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import BrokerError, LogTruncated
-from barnabas.client.positions import Place
 from barnabas.client.statistics import PartitionStatistics
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.runtime.counts import Counts
 from barnabas.streams.runtime.group import FETCH_WAIT
 from barnabas.streams.runtime.settings import Settings
@@ -33,7 +33,7 @@ class Replica:
     """One partition that a store reads. Unless it `is_strict`, its end moves with the log's last stable offset."""
 
     def __init__(
-        self, store: str, place: Place, position: int, end: int, apply: Apply, *, is_strict: bool = False
+        self, store: str, place: TopicPartition, position: int, end: int, apply: Apply, *, is_strict: bool = False
     ) -> None:
         self.store: Final = store
         self.place: Final = place
@@ -89,7 +89,7 @@ class Restorer(Waiter):
             tracing=False,
         )
         self._consumer._rest_when_idle()
-        self._replicas: Final[dict[Place, Replica]] = {}
+        self._replicas: Final[dict[TopicPartition, Replica]] = {}
         self._changed: Final = Wakeup()
 
     @contextmanager

@@ -17,7 +17,8 @@ from typing import Any, Final
 
 import trio
 
-from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.positions import OffsetAndMetadata
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.plan import TaskId
 from barnabas.streams.assignment.protocol import Span
 from barnabas.streams.runtime.context import Context
@@ -47,7 +48,7 @@ class Job(Waiter):
         self.role: Role = role
         self.stores: dict[str, Store[Any, Any]] = {}
         self.replicas: list[Replica] = []
-        self.starts: dict[Place, OffsetAndMetadata] = {}
+        self.starts: dict[TopicPartition, OffsetAndMetadata] = {}
         self.is_prepared = False
         self.running: Running | None = None
         self.scope: Final = trio.CancelScope()
@@ -70,7 +71,7 @@ class Roster:
         self._parts: Final = {part.name: part for part in context.program.topology.sub_topologies}
         self._nursery: trio.Nursery
         self.jobs: Final[dict[TaskId, Job]] = {}
-        self._rebuilt: Final[dict[Place, TimedStore[Any, Any]]] = {}
+        self._rebuilt: Final[dict[TopicPartition, TimedStore[Any, Any]]] = {}
         """The stores that began empty, with a changelog whose first records were gone."""
 
     @property
@@ -184,7 +185,7 @@ class Roster:
         topic = status_topic(self._context.program.topology.application)
         await self._context.producer.send(topic, FENCE, key=FENCE_KEY)
 
-    async def _starts(self, job: Job) -> dict[Place, OffsetAndMetadata]:
+    async def _starts(self, job: Job) -> dict[TopicPartition, OffsetAndMetadata]:
         consumer, places = self._context.group.consumer, self._context.topics.layout.inputs(job.id)
         committed = await consumer.committed(places)
         new, ask = [place for place in places if place not in committed], self._context.program.first_offsets
@@ -205,7 +206,7 @@ class Roster:
         job.replicas = [await self._open_store(job, name, place, spans[place]) for name, place in places.items()]
         return job.replicas
 
-    async def _open_store(self, job: Job, name: str, place: Place, span: Span) -> Replica:
+    async def _open_store(self, job: Job, name: str, place: TopicPartition, span: Span) -> Replica:
         context, spec = self._context, job.part.stores[name]
         topic_id = context.topics.ids[place[0]]
         store = await context.worker.run(partial(context.stores.open, spec, job.partition, topic_id, span))

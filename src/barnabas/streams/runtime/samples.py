@@ -10,8 +10,8 @@ import trio
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
-from barnabas.client.positions import Place
 from barnabas.client.retries import next_round
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.runtime.checks.continuity import offsets_of
 from barnabas.streams.runtime.context import Context
 from barnabas.streams.runtime.environment import Worker
@@ -25,7 +25,7 @@ _FIRST_PAUSE, _LONGEST_PAUSE = 2.0, 30.0
 async def take_samples(context: Context, census: Census) -> None:
     """Once, and then only while keys are not where murmur2 puts them. Raises MisplacedKeys."""
     program, pause, told = context.program, _FIRST_PAUSE, ""
-    unseen: dict[Place, int] | None = None
+    unseen: dict[TopicPartition, int] | None = None
     while True:
         try:
             await trio.sleep_until(next_round(trio.current_time(), pause))
@@ -49,7 +49,7 @@ async def take_samples(context: Context, census: Census) -> None:
             log.warning("the keys of other instances were not checked this time: %s", error)
 
 
-async def show(cluster: Cluster, worker: Worker, census: Census, place: Place, start: int, end: int) -> None:
+async def show(cluster: Cluster, worker: Worker, census: Census, place: TopicPartition, start: int, end: int) -> None:
     """Raises MisplacedKeys and ClientError."""
     async with Consumer[bytes | None, bytes | None](
         cluster, auto_offset_reset="earliest", isolation_level="read_committed", tracing=False

@@ -11,8 +11,8 @@ import trio
 from barnabas.client.admin import Admin
 from barnabas.client.background import Background
 from barnabas.client.errors import ClientError
-from barnabas.client.positions import Place
 from barnabas.client.retries import next_round
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.errors import MisplacedKeys, RecordError
 from barnabas.streams.runtime.context import Context
 from barnabas.streams.runtime.global_tables import GlobalTables
@@ -66,7 +66,7 @@ class Session:
             finally:
                 context.group.close()
 
-    def _note_missed(self, place: Place, start: int, end: int) -> None:
+    def _note_missed(self, place: TopicPartition, start: int, end: int) -> None:
         """Not in a repartition topic, which a task's next owner may have read and trimmed."""
         program = self.context.program
         step = next(node.name for node in program.topology.nodes if node.source and node.source.topic == place[0])

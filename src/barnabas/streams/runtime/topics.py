@@ -14,10 +14,10 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.metadata import TopicView
-from barnabas.client.positions import Place
 from barnabas.client.producer.producer import Producer
 from barnabas.client.retries import next_round
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.protocol import Layout, Part
 from barnabas.streams.errors import MisplacedKeys, RecordError, TopologyError
 from barnabas.streams.policies import Policies
@@ -51,7 +51,7 @@ class Program(msgspec.Struct, frozen=True):
     policies: Policies
     retired: Collection[str]
     settings: Settings
-    first_offsets: Callable[[], Awaitable[Mapping[Place, int]]] | None = None
+    first_offsets: Callable[[], Awaitable[Mapping[TopicPartition, int]]] | None = None
     """Asked when a task finds no committed offset. What it leaves out begins where `auto_offset_reset` says."""
     on_refused: Callable[[ClientError], None] | None = None
     """If given, a result that its topic refuses is left out and reported here. Internal topics never lose a record."""

@@ -13,7 +13,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import ClientError
 from barnabas.client.groups.committed import fetch_committed
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.errors import StreamsError
 from barnabas.streams.runtime.logs import log_ends
 from barnabas.streams.runtime.waiting import LONG_WAIT, Waiter
@@ -74,7 +74,7 @@ class Lookout:
         coordinator = self._coordinators.setdefault(application, new)
         return await fetch_committed(coordinator, application, None, require_stable=False)
 
-    async def ends(self, places: Sequence[Place]) -> dict[Place, int]:
+    async def ends(self, places: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
         return await log_ends(self._cluster, places)
 
     async def _named_writers(self, topics: Collection[str]) -> list[Writer]:
@@ -194,12 +194,12 @@ class Watermarks(Waiter):
             self._survey = None
         return found
 
-    async def _cut(self, places: Sequence[Place]) -> dict[Place, int]:
+    async def _cut(self, places: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
         if self._part.timing.mixed:
             return await self._lookout.ends(places)
         known = {(topic, number): end for number, need in self._served.items() for topic, end in need.cut.items()}
         return dict.fromkeys(places, 0) | known
 
 
-def _places(topics: Collection[str], counts: Mapping[str, int]) -> list[Place]:
+def _places(topics: Collection[str], counts: Mapping[str, int]) -> list[TopicPartition]:
     return [(topic, number) for topic in topics for number in range(counts[topic])]

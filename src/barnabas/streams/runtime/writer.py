@@ -11,11 +11,11 @@ import trio
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.groups.committed import CommitFailed
-from barnabas.client.positions import Place
 from barnabas.client.producer.column_receipts import ColumnsReceipt
 from barnabas.client.producer.producer import Producer, SupervisedProducer
 from barnabas.client.producer.transactions import TransactionAborted
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.runtime.cycle import Commit
 from barnabas.streams.runtime.group import Group
 from barnabas.streams.runtime.refusals import culprits, explained, remove
@@ -57,7 +57,7 @@ class Writer:
         self._group: Final = group
         self._is_transactional: Final = is_transactional
 
-    async def write(self, commit: Commit) -> dict[Place, int]:
+    async def write(self, commit: Commit) -> dict[TopicPartition, int]:
         """Returns the offset after the last record in each changelog. Raises CommitLost, or a lasting error."""
         try:
             return await (self._exactly_once(commit) if self._is_transactional else self._at_least_once(commit))
@@ -66,7 +66,7 @@ class Writer:
                 raise CommitLost(str(error)) from error
             raise
 
-    async def _exactly_once(self, commit: Commit) -> dict[Place, int]:
+    async def _exactly_once(self, commit: Commit) -> dict[TopicPartition, int]:
         """A rebalance may begin a new generation while the offsets are on their way. The tasks stay here until this
         commit has ended, so it is written again, and the user's code need not run twice.
         """
@@ -90,7 +90,7 @@ class Writer:
             else:
                 return ends
 
-    async def _at_least_once(self, commit: Commit) -> dict[Place, int]:
+    async def _at_least_once(self, commit: Commit) -> dict[TopicPartition, int]:
         self._check_owner()
         ends = await self._send_records(commit)
         while True:
@@ -109,7 +109,7 @@ class Writer:
         if self._group.has_lost_tasks:
             raise CommitLost("the group has taken the tasks away")
 
-    async def _send_records(self, commit: Commit) -> dict[Place, int]:
+    async def _send_records(self, commit: Commit) -> dict[TopicPartition, int]:
         """Returns when all are acknowledged."""
         send = self._producer.send_columns_soon
         outputs = [(output, await self._send_output(output)) for output in commit.outputs if output.keys]

@@ -19,8 +19,8 @@ from typing import Final, NoReturn, TypeAlias, cast
 from zlib import crc32
 
 from barnabas.client.partitioner import BY_NAME
-from barnabas.client.positions import Place
 from barnabas.protocol.records.loops import murmur2
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.errors import MisplacedKeys
 from barnabas.streams.steps.batch import RawColumns
 from barnabas.streams.topology.topology import Meeting, Topology
@@ -84,8 +84,8 @@ class _Group:
         self.strays: Final = {topic: {name: set[bytes]() for name in self._tests} for topic in meeting.topics}
         self._bits: Final = dict.fromkeys(meeting.topics, 0.0)
         """How unlikely it is that a partitioner explains a topic's keys by chance."""
-        self._known: Final = defaultdict[Place, set[bytes]](set)
-        self._homes: dict[bytes, Place] = {}
+        self._known: Final = defaultdict[TopicPartition, set[bytes]](set)
+        self._homes: dict[bytes, TopicPartition] = {}
 
     def follows(self, *partitioners: str) -> bool:
         """Whether one of them explains all keys."""
@@ -96,7 +96,7 @@ class _Group:
     def is_explained(self) -> bool:
         return self.follows(*self._tests)
 
-    def see(self, place: Place, column: list[bytes | None]) -> None:
+    def see(self, place: TopicPartition, column: list[bytes | None]) -> None:
         (topic, number), keys = place, cast("set[bytes]", set(column) - self._known[place])
         keys.difference_update((None, b""))  # producers spread these
         if not keys:
@@ -118,7 +118,7 @@ class _Group:
         has_enough = len(self._homes) >= _REMEMBERED and self._bits[topic] >= _CONVINCING_BITS
         return has_enough and self.is_explained
 
-    def _remember(self, place: Place, keys: set[bytes]) -> None:
+    def _remember(self, place: TopicPartition, keys: set[bytes]) -> None:
         homes = self._homes
         if others := [homes[key] for key in homes.keys() & keys if homes[key][1] != place[1]]:
             places = "{}-{} and {}-{}".format(*min(others), *place)

@@ -13,7 +13,8 @@ from collections import defaultdict
 from collections.abc import Mapping
 from typing import Final, NamedTuple, TypeAlias
 
-from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.positions import OffsetAndMetadata
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.state.timed import FOREVER
 from barnabas.streams.task.checkpoint import ALL_STEPS, Checkpoint
 from barnabas.streams.task.quiet import Quiet
@@ -21,7 +22,7 @@ from barnabas.streams.task.watermark import Watermark
 from barnabas.streams.topology.topology import SubTopology
 from barnabas.streams.watermark.writers import Route, Writer, shuffled_on, sources_on
 
-Offsets: TypeAlias = Mapping[Place, OffsetAndMetadata]
+Offsets: TypeAlias = Mapping[TopicPartition, OffsetAndMetadata]
 
 _KEPT_FRONTS: Final = 32
 
@@ -40,7 +41,7 @@ class _Front(NamedTuple):
     """A topic's records up to this time are before these ends."""
 
     bound: _Bound
-    ends: Mapping[Place, int]
+    ends: Mapping[TopicPartition, int]
 
 
 class Survey:
@@ -55,7 +56,7 @@ class Survey:
         part: SubTopology,
         route: Route,
         counts: Mapping[str, int],
-        cut: Mapping[Place, int],
+        cut: Mapping[TopicPartition, int],
         wanted: Mapping[int, int],
         clock: int,
         quiet: Quiet,
@@ -93,7 +94,7 @@ class Survey:
     def look(
         self,
         offsets: Mapping[str, Offsets],
-        ends: Mapping[Place, int],
+        ends: Mapping[TopicPartition, int],
         latest: int,
         wanted: Mapping[int, int],
         now: float,
@@ -171,7 +172,7 @@ class Survey:
                             awake.append(_Bound(time, "the partition {}-{}".format(*place)))
         return newest, min(awake, default=_FREE)
 
-    def _fallen_behind(self, offsets: Mapping[str, Offsets], ends: Mapping[Place, int]) -> int:
+    def _fallen_behind(self, offsets: Mapping[str, Offsets], ends: Mapping[TopicPartition, int]) -> int:
         """The time of the tasks that had passed all on, and have more now. A join's other side may be far ahead."""
         times = [FOREVER]
         for writer in self.route:
@@ -181,7 +182,7 @@ class Survey:
                     times.append(Checkpoint.of(at.metadata).watermarks.get(writer.topic, 0) - 1)
         return min(times)
 
-    def _of_task(self, ends: Mapping[Place, int], number: int) -> dict[str, int]:
+    def _of_task(self, ends: Mapping[TopicPartition, int], number: int) -> dict[str, int]:
         return {topic: ends[topic, number] for topic in self._part.sources if (topic, number) in ends}
 
     def _note(self, topic: str, front: _Front) -> None:
@@ -215,14 +216,14 @@ class Survey:
                 passed = min(passed, _Bound(held.oldest - 1, why))
         return passed, min((_Bound(held.oldest, why) for held, why in holding), default=_FREE)
 
-    def _read_up_to(self, place: Place, offset: int, task: str) -> _Bound:
+    def _read_up_to(self, place: TopicPartition, offset: int, task: str) -> _Bound:
         fronts = self._fronts[place[0]]
         front = next((it for it in reversed(fronts) if offset >= it.ends[place]), None)
         if front is fronts[-1]:
             return fronts[-1].bound
         return _Bound(-1 if front is None else front.bound.time, task)
 
-    def _name(self, writer: Writer, place: Place) -> str:
+    def _name(self, writer: Writer, place: TopicPartition) -> str:
         task = "the task of {}-{}".format(*place)
         return task if writer.application == self._application else f"{task} in {writer.application}"
 

@@ -24,7 +24,6 @@ from barnabas.client.admin_types import (
     SetAsideLog,
 )
 from barnabas.client.metadata import NO_LEADER, Node, PartitionView
-from barnabas.client.offsets import Place
 from barnabas.operations.doctor import certificates, nodes, partitions, placement, quorum, security, settings
 from barnabas.operations.doctor.causes import causes
 from barnabas.operations.doctor.diagnosis import judge
@@ -32,6 +31,7 @@ from barnabas.operations.doctor.finding import CertificateEnd, Examination, Find
 from barnabas.operations.share_groups import ShareGroupProgress
 from barnabas.operations.snapshot import Snapshot
 from barnabas.operations.wording import listed
+from barnabas.protocol.types import TopicPartition
 from tests.support.cli.command_harness import partition
 
 GOOD = {"min.insync.replicas": "2", "unclean.leader.election.enable": "false"}
@@ -97,8 +97,10 @@ def test_no_more_replicas_are_asked_for_than_there_are() -> None:
     assert found.check == "under-min-isr"
 
 
-def looks(before: Mapping[Place, int], now: Mapping[Place, int], ends: tuple[int, int]) -> Examination:
-    def look(taken: float, committed: Mapping[Place, int], end: int) -> Snapshot:
+def looks(
+    before: Mapping[TopicPartition, int], now: Mapping[TopicPartition, int], ends: tuple[int, int]
+) -> Examination:
+    def look(taken: float, committed: Mapping[TopicPartition, int], end: int) -> Snapshot:
         return Snapshot(taken, brokers(), (), {("t", 0): end, ("t", 1): 50}, {"g": committed})
 
     return Examination(look(7.0, now, ends[1]), look(2.0, before, ends[0]))

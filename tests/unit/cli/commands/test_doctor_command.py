@@ -21,12 +21,13 @@ from barnabas.client.admin import (
 from barnabas.client.errors import BrokerError, ClientError, NoBrokersAvailable
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.metadata import NO_LEADER, Node
-from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.client.offsets import ListedOffset, OffsetSpec
 from barnabas.operations.doctor import partitions, quorum
 from barnabas.operations.doctor.controllers import ask_controllers
 from barnabas.operations.doctor.examine import examine
 from barnabas.operations.doctor.finding import ControllerDoor
 from barnabas.protocol.errors import ErrorCode
+from barnabas.protocol.types import TopicPartition
 from tests.support.cli.command_harness import FakeAdmin, Run, partition
 
 
@@ -57,17 +58,17 @@ class FakeCluster(FakeAdmin):
             raise self.groups_error
         return [GroupListing("g", "classic", "Stable", "consumer"), GroupListing("s", "share", "Stable", "share")]
 
-    async def group_offsets(self, group: str) -> dict[Place, OffsetAndMetadata]:
+    async def group_offsets(self, group: str) -> dict[TopicPartition, OffsetAndMetadata]:
         assert group == "g"
         return {("t", 0): OffsetAndMetadata(10), ("deleted", 0): OffsetAndMetadata(5)}
 
-    async def share_group_offsets(self, group: str) -> dict[Place, ShareOffset]:
+    async def share_group_offsets(self, group: str) -> dict[TopicPartition, ShareOffset]:
         assert group == "s"
         return {("deleted", 0): ShareOffset(5, None)}
 
     async def list_offsets(
-        self, points: Mapping[Place, OffsetSpec], patience: float = 0
-    ) -> dict[Place, ListedOffset | ClientError]:
+        self, points: Mapping[TopicPartition, OffsetSpec], patience: float = 0
+    ) -> dict[TopicPartition, ListedOffset | ClientError]:
         refused = {place: self.refusals[place[0]] for place in points if place[0] in self.refusals}
         return {place: ListedOffset(self.end if point == "latest" else 0) for place, point in points.items()} | refused
 

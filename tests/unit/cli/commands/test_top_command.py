@@ -14,11 +14,12 @@ from barnabas.client.admin import BrokerDescription, ClusterDescription, GroupLi
 from barnabas.client.errors import NoBrokersAvailable
 from barnabas.client.groups.committed import OffsetAndMetadata
 from barnabas.client.metadata import NO_LEADER, Node
-from barnabas.client.offsets import ListedOffset, OffsetSpec, Place
+from barnabas.client.offsets import ListedOffset, OffsetSpec
 from barnabas.operations.doctor.health import Health, not_checked
 from barnabas.operations.share_groups import ShareGroupProgress
 from barnabas.operations.snapshot import Snapshot
 from barnabas.protocol.lag import Unread
+from barnabas.protocol.types import TopicPartition
 from tests.support.cli.command_harness import FakeAdmin, Run, partition
 
 BROKERS = ClusterDescription(
@@ -38,7 +39,7 @@ TOPICS = (
 
 def look(taken: float, *ends: int, committed: Mapping[str, int] | None = None) -> Snapshot:
     """Ends of busy-0, busy-1 and quiet-0; what groups have committed of busy-0."""
-    places: list[Place] = [("busy", 0), ("busy", 1), ("quiet", 0)]
+    places: list[TopicPartition] = [("busy", 0), ("busy", 1), ("quiet", 0)]
     groups = {group: {("busy", 0): offset, ("busy", 1): ends[1]} for group, offset in (committed or {}).items()}
     found = Snapshot(taken, BROKERS, TOPICS, dict(zip(places, ends, strict=False)), groups)
     spans = [span for group in groups for span in found.spans(group).values()]
@@ -137,10 +138,12 @@ class FakeTop(FakeAdmin):
     async def list_groups(self) -> list[GroupListing]:
         return [GroupListing("g", "classic", "Stable", "consumer")]
 
-    async def group_offsets(self, group: str) -> dict[Place, OffsetAndMetadata]:
+    async def group_offsets(self, group: str) -> dict[TopicPartition, OffsetAndMetadata]:
         return {("t", 0): OffsetAndMetadata(5)}
 
-    async def list_offsets(self, points: Mapping[Place, OffsetSpec], patience: float = 0) -> dict[Place, ListedOffset]:
+    async def list_offsets(
+        self, points: Mapping[TopicPartition, OffsetSpec], patience: float = 0
+    ) -> dict[TopicPartition, ListedOffset]:
         if "earliest" in points.values():
             return dict.fromkeys(points, ListedOffset(0))
         self.end += 10

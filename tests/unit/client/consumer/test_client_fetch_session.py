@@ -8,7 +8,7 @@ from trio.testing import MockClock
 
 from barnabas.client import Consumer
 from barnabas.client.cluster import Cluster
-from barnabas.client.consumer.fetch_session import FetchPlan, FetchSession, PartitionKey, Wanted
+from barnabas.client.consumer.fetch_session import FetchPlan, FetchSession, SessionPartitionKey, Wanted
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.fetch import FetchRequest
@@ -19,14 +19,14 @@ A, B, C = (("t", b"t" * 16, n) for n in range(3))
 AT_0, AT_5 = Wanted(0, 1), Wanted(5, 1)
 
 
-def begun(*keys: PartitionKey) -> FetchSession:
+def begun(*keys: SessionPartitionKey) -> FetchSession:
     session = FetchSession()
     session.plan(dict.fromkeys(keys, AT_0), by_id=True)
     session.answered(7)
     return session
 
 
-def plan(session: FetchSession, wanted: dict[PartitionKey, Wanted]) -> FetchPlan:
+def plan(session: FetchSession, wanted: dict[SessionPartitionKey, Wanted]) -> FetchPlan:
     return session.plan(wanted, by_id=True)
 
 

@@ -9,10 +9,10 @@ from trio.testing import MockClock
 from barnabas.client import Consumer
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.group_membership import GroupProtocol
-from barnabas.client.groups.assignors import Place
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.records.builder import build_batch
+from barnabas.protocol.types import TopicPartition
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup
 
@@ -23,12 +23,12 @@ HEARTBEAT = 3.0
 async def test_who_is_removed_meanwhile_does_not_hear_of_them(
     nursery: trio.Nursery, protocol: GroupProtocol, autojump_clock: MockClock
 ) -> None:
-    told: list[tuple[str, frozenset[Place]]] = []
+    told: list[tuple[str, frozenset[TopicPartition]]] = []
 
-    async def assigned(places: frozenset[Place]) -> None:
+    async def assigned(places: frozenset[TopicPartition]) -> None:
         told.append(("assigned", places))
 
-    async def lost(places: frozenset[Place]) -> None:
+    async def lost(places: frozenset[TopicPartition]) -> None:
         told.append(("lost", places))
 
     brokers = FakeCluster(nursery, brokers=2)

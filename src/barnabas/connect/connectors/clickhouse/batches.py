@@ -24,7 +24,7 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
-from barnabas.connect.api import Place
+from barnabas.connect.api import TopicPartition
 from barnabas.connect.connectors.clickhouse.statements import Insert, TableName
 from barnabas.connect.data import SinkRecord
 
@@ -64,7 +64,7 @@ class Row(Struct, gc=False):
     data: bytes
 
     @property
-    def place(self) -> Place:
+    def place(self) -> TopicPartition:
         return self.record.original_topic, self.record.original_partition
 
 
@@ -79,10 +79,10 @@ class Batch(Struct):
 class Batches:
     def __init__(self, tokens: Iterator[str]) -> None:
         self._tokens: Final = tokens
-        self.marks: Final[dict[Place, Mark]] = {}
+        self.marks: Final[dict[TopicPartition, Mark]] = {}
         self.planned: Final[list[Batch]] = []
-        self._changed: Final[set[Place]] = set()
-        self._confirmed: Final[dict[Place, int]] = {}
+        self._changed: Final[set[TopicPartition]] = set()
+        self._confirmed: Final[dict[TopicPartition, int]] = {}
         self._queues: Final[dict[TableName, list[Row]]] = {}
         """A planned batch is the beginning of its queue."""
         self._limits: Final[dict[TableName, int]] = {}
@@ -92,13 +92,13 @@ class Batches:
     def __len__(self) -> int:
         return sum(map(len, self._queues.values()))
 
-    def open(self, place: Place, mark: Mark) -> None:
+    def open(self, place: TopicPartition, mark: Mark) -> None:
         """The batches that the mark names must be settled."""
         mark.version += _OWNER - mark.version % _OWNER
         self.marks[place] = mark
         self._changed.add(place)
 
-    def close(self, places: Collection[Place]) -> None:
+    def close(self, places: Collection[TopicPartition]) -> None:
         for place in places:
             self.marks.pop(place, None)
             self._confirmed.pop(place, None)
@@ -106,18 +106,18 @@ class Batches:
         for queue in self._queues.values():
             queue[:] = [row for row in queue if row.place not in places]
 
-    def read_from(self, place: Place, offset: int) -> None:
+    def read_from(self, place: TopicPartition, offset: int) -> None:
         if offset < (mark := self.marks[place]).committed:
             mark.committed, mark.tables = 0, {}
 
-    def confirm(self, place: Place, offset: int) -> None:
+    def confirm(self, place: TopicPartition, offset: int) -> None:
         """Kafka has this committed offset."""
         if place in self.marks and self._confirmed.get(place) != offset:
             self.read_from(place, offset)  # transforms may have dropped all records since a reset
             self._confirmed[place] = self.marks[place].committed = offset
             self._changed.add(place)
 
-    def progress(self, place: Place, table: TableName) -> Progress:
+    def progress(self, place: TopicPartition, table: TableName) -> Progress:
         return self.marks[place].tables.setdefault(table.sql, Progress())
 
     def add(self, table: TableName, rows: list[Row]) -> None:
@@ -127,9 +127,9 @@ class Batches:
     def discard(self, table: TableName) -> None:
         self._queues.pop(table, None)
 
-    def unwritten(self) -> dict[Place, int]:
+    def unwritten(self) -> dict[TopicPartition, int]:
         """The first offset of each partition that must not be committed."""
-        first: dict[Place, int] = {}
+        first: dict[TopicPartition, int] = {}
         for queue in self._queues.values():
             for row in queue:
                 first[row.place] = min(row.record.offset, first.get(row.place, row.record.offset))

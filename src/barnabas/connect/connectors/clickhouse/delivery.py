@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final, Protocol
 
-from barnabas.connect.api import ConnectError, Place
+from barnabas.connect.api import ConnectError, TopicPartition
 from barnabas.connect.connectors.clickhouse.batches import Batch, Batches, Mark, Outcome
 from barnabas.connect.data import DataError, SinkRecord
 
@@ -34,7 +34,7 @@ class Delivery:
         self._is_plan_stored = False
         self._outcomes: Final[dict[str, Outcome]] = {}
 
-    async def open(self, names: Mapping[Place, str]) -> None:
+    async def open(self, names: Mapping[TopicPartition, str]) -> None:
         await self.save()
         stored = await self._store.marks(names.values())
         for progress in (each for mark in stored.values() for each in mark.tables.values() if each.token):
@@ -73,7 +73,7 @@ class Delivery:
             self.batches.marks_stored()
             self._outcomes.clear()
 
-    def give_up(self) -> dict[Place, int]:
+    def give_up(self) -> dict[TopicPartition, int]:
         """Forget all rows and marks. Returns the offsets from which to read again, after `open`."""
         unwritten = self.batches.unwritten()
         for record, _ in self.refused:

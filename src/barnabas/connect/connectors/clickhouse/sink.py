@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import msgspec
 
-from barnabas.connect.api import Place, RetriableError, SettingError, Sink
+from barnabas.connect.api import RetriableError, SettingError, Sink, TopicPartition
 from barnabas.connect.api.tables import TableState
 from barnabas.connect.changes.copies import is_empty_snapshot
 from barnabas.connect.changes.events import is_change_event
@@ -116,12 +116,12 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
     def hold(self, topic: str, state: TableState | None) -> None:
         self._states.hold(topic, state)
 
-    async def open(self, partitions: Sequence[Place]) -> None:
+    async def open(self, partitions: Sequence[TopicPartition]) -> None:
         await self._delivery.open({place: self._mark_name(place) for place in partitions})
         for topic in {topic for topic, _ in partitions} if self.settings.mirrors else ():
             await self._resume(topic, self.settings.table_of(topic))
 
-    def _mark_name(self, place: Place) -> str:
+    def _mark_name(self, place: TopicPartition) -> str:
         return f"partition/{place[0]}/{place[1]}/{self.context.topic_id(place[0]).hex()}"
 
     async def put(self, records: Sequence[SinkRecord]) -> None:
@@ -151,7 +151,9 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
                 self._mirrors[name] = Mirror(target, self._server, self._state, self.settings, self._warn)
         return self._targets[name]
 
-    async def _take(self, place: Place, target: TargetTable, records: list[SinkRecord], first: SinkRecord) -> bool:
+    async def _take(
+        self, place: TopicPartition, target: TargetTable, records: list[SinkRecord], first: SinkRecord
+    ) -> bool:
         """Returns whether the records after these are wanted."""
         target.recheck()
         try:
@@ -189,7 +191,7 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
                 self._warn(UNREGISTERED, str(target.name))
             self._registered.add(target.name)
 
-    def _give_up(self, record: SinkRecord, error: DataError, place: Place, *, is_first: bool) -> bool:
+    def _give_up(self, record: SinkRecord, error: DataError, place: TopicPartition, *, is_first: bool) -> bool:
         """If the record stops its topic, those before it are committed first, so that a user can skip it alone."""
         stops_table = isinstance(error, CannotFollow) or (isinstance(error, MissingKey) and record.header(COPY.key))
         if self.context.tolerant and not stops_table:
@@ -249,7 +251,7 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
         elif self.now() - self._flushed_at >= self.settings.buffer_flush_time / 1000:
             self.context.request_commit()
 
-    async def flush(self, offsets: Mapping[Place, int]) -> Mapping[Place, int]:
+    async def flush(self, offsets: Mapping[TopicPartition, int]) -> Mapping[TopicPartition, int]:
         delivery = self._delivery
         if not self._batches.planned:
             self._confirm()
@@ -268,7 +270,7 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
         self._flushed_at = self.now()
         return {place: min(offset, unwritten.get(place, offset)) for place, offset in offsets.items()}
 
-    async def close(self, partitions: Sequence[Place]) -> None:
+    async def close(self, partitions: Sequence[TopicPartition]) -> None:
         if self._batches.planned or self._delivery.refused:
             self._start_over()  # the new owner may or may not find the plan, so only the state table can decide
         else:

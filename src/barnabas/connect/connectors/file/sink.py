@@ -15,7 +15,7 @@ from typing import Any, Final
 import msgspec
 
 from barnabas import system
-from barnabas.connect.api import ConnectError, Place, Sink
+from barnabas.connect.api import ConnectError, Sink, TopicPartition
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import OR_ROUND, known_schema, may_round
 from barnabas.connect.connectors.file.settings import FileSinkSettings
@@ -65,7 +65,7 @@ class FileSink(Sink[FileSinkSettings]):
         while data:
             data = data[os.write(file, data) :]
 
-    def flush(self, offsets: Mapping[Place, int]) -> None:
+    def flush(self, offsets: Mapping[TopicPartition, int]) -> None:
         if self._file is not None and not self._is_synced and stat.S_ISREG(os.fstat(self._file).st_mode):
             system.sync_file(self._file)
             self._is_synced = True

@@ -12,7 +12,7 @@ from urllib.parse import quote
 import msgspec
 import trio
 
-from barnabas.connect.api import ConnectError, Place, RetriableError
+from barnabas.connect.api import ConnectError, RetriableError, TopicPartition
 from barnabas.connect.api.reporting import Outcome, ReportingSink
 from barnabas.connect.connectors.http.endpoint import Endpoint
 from barnabas.connect.connectors.http.sink_settings import PLACEHOLDER, HttpSinkSettings
@@ -45,7 +45,7 @@ class HttpSink(ReportingSink[HttpSinkSettings]):
         self._values = TextValues(
             self.context.connector, self.settings.round_fields, is_readable=self.settings.readable_values
         )
-        self._unsent: dict[Place, deque[list[_Item]]] = {}
+        self._unsent: dict[TopicPartition, deque[list[_Item]]] = {}
         """The rest of a `put` that was held back. The worker offers all of its records again."""
         self._retries = 0
         self._reported = self.settings.report_topics(self.context.connector)
@@ -54,7 +54,7 @@ class HttpSink(ReportingSink[HttpSinkSettings]):
         if self._endpoint is not None:
             await self._endpoint.close()
 
-    async def close(self, partitions: Sequence[Place]) -> None:
+    async def close(self, partitions: Sequence[TopicPartition]) -> None:
         for place in partitions:
             self._unsent.pop(place, None)
 

@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 from pyiceberg.exceptions import CommitFailedException
 from pyiceberg.table import Table
 
-from barnabas.connect.api import ConnectError, FatalError, Place
+from barnabas.connect.api import ConnectError, FatalError, TopicPartition
 from barnabas.connect.connectors.iceberg.locations import with_short_folders
 from barnabas.connect.connectors.iceberg.properties import TableForWriting
 
@@ -34,7 +34,7 @@ class Position(NamedTuple):
         return f"{self.offset},{self.newest_ms}"
 
 
-def key_of(connector: str, place: Place) -> str:
+def key_of(connector: str, place: TopicPartition) -> str:
     return f"barnabas.connect.offset:{connector}:{place[0]}:{place[1]}"
 
 

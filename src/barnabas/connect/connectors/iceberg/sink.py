@@ -17,7 +17,7 @@ from pyiceberg.schema import Schema as TableSchema
 from pyiceberg.table import Table
 from sqlalchemy.exc import IntegrityError
 
-from barnabas.connect.api import ConnectError, Place, Sink
+from barnabas.connect.api import ConnectError, Sink, TopicPartition
 from barnabas.connect.api.tables import TableState
 from barnabas.connect.changes.copies import is_empty_snapshot
 from barnabas.connect.changes.decoder import field_at
@@ -88,7 +88,7 @@ class IcebergSink(Sink[IcebergSettings]):
     def now(self) -> float:
         return time.monotonic()
 
-    def check_offsets(self, offsets: Mapping[Place, int | None]) -> None:
+    def check_offsets(self, offsets: Mapping[TopicPartition, int | None]) -> None:
         """A task skips what a table's offsets say that it has, so those must follow."""
         if self.settings.dynamic:
             raise ValueError("the offsets of dynamic tables cannot be changed; create a connector with a new name")
@@ -116,8 +116,8 @@ class IcebergSink(Sink[IcebergSettings]):
         """By topic: whether it has no other way to delete a row."""
         self._commit_at: float = inf
         """Never, while no rows wait."""
-        self._taken: dict[Place, int] = {}
-        self._written: dict[Place, int] = {}
+        self._taken: dict[TopicPartition, int] = {}
+        self._written: dict[TopicPartition, int] = {}
         """What was taken up to the tables' last commit. The group's offsets follow it, also while newer rows wait."""
         with asking_the_catalog():
             self._catalog = open_catalog(self.settings, self.context.allowed_path)
@@ -128,13 +128,13 @@ class IcebergSink(Sink[IcebergSettings]):
                 target.close()
             self._catalog.close()
 
-    def _drop(self, place: Place) -> None:
+    def _drop(self, place: TopicPartition) -> None:
         self._taken.pop(place, None)
         self._written.pop(place, None)
         for target in self._targets.values():
             target.drop(place)
 
-    def close(self, partitions: Sequence[Place]) -> None:
+    def close(self, partitions: Sequence[TopicPartition]) -> None:
         for place in partitions:
             self._drop(place)
         self._states.keep_only(topic for topic, _ in self.context.assignment.difference(partitions))
@@ -226,7 +226,9 @@ class IcebergSink(Sink[IcebergSettings]):
             raise DataError(f"{text[:80]!r} is not of the form namespace.table")
         return [text.lower()]
 
-    def _prepare(self, name: str, place: Place, records: list[SinkRecord], rejected: Rejected) -> list[SinkRecord]:
+    def _prepare(
+        self, name: str, place: TopicPartition, records: list[SinkRecord], rejected: Rejected
+    ) -> list[SinkRecord]:
         """Make the table ready, and return the records that it is to get."""
         while name not in self._targets and records:
             try:
@@ -301,7 +303,7 @@ class IcebergSink(Sink[IcebergSettings]):
                 if copied := target.copied:
                     self._states.set(name, copied)
 
-    def flush(self, offsets: Mapping[Place, int]) -> Mapping[Place, int]:
+    def flush(self, offsets: Mapping[TopicPartition, int]) -> Mapping[TopicPartition, int]:
         with asking_the_catalog():
             self._commit_if_due()
         self._tend()

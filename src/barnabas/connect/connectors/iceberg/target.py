@@ -13,7 +13,7 @@ from pyiceberg.exceptions import CommitFailedException
 from pyiceberg.table import Table
 from pyiceberg.types import NestedField, StructType
 
-from barnabas.connect.api import ConnectError, FatalError, Place
+from barnabas.connect.api import ConnectError, FatalError, TopicPartition
 from barnabas.connect.changes.copies import Copied
 from barnabas.connect.changes.headers import COLUMNS, Copy
 from barnabas.connect.connectors.arrow_rows import ArrowRows, Rejected
@@ -87,7 +87,7 @@ class Target:
         self._table: Final = TableForWriting(table, settings.write_properties)
         self._last_snapshot_id: int | None = None
         self._connector: Final = settings.name
-        self._stretches: Final[dict[Place, _Stretch]] = {}
+        self._stretches: Final[dict[TopicPartition, _Stretch]] = {}
         self._fitting: Final[set[Schema]] = set()
         self._refused_types: Final[dict[NestedField, str]] = {}
         self._units: Final[dict[str, str]] = {}
@@ -115,7 +115,7 @@ class Target:
     def size(self) -> int:
         return sum(stretch.rows.size for stretch in self._stretches.values() if stretch.rows is not None)
 
-    def unwritten(self, place: Place, topic_id: str, records: Sequence[SinkRecord]) -> list[SinkRecord]:
+    def unwritten(self, place: TopicPartition, topic_id: str, records: Sequence[SinkRecord]) -> list[SinkRecord]:
         """Those of the records that the table does not have yet."""
         if is_first := place not in self._stretches:
             if self._successors(self._table.refresh()):  # the partition's last task has changed a type
@@ -143,7 +143,7 @@ class Target:
         stretch.newest_ms = max(stretch.newest_ms, *(record.timestamp or UNKNOWN for record in records))
         return [record for record in records if record.offset >= offset]
 
-    def drop(self, place: Place) -> None:
+    def drop(self, place: TopicPartition) -> None:
         self._stretches.pop(place, None)
 
     @property
@@ -283,7 +283,7 @@ class Target:
             raise DataError(f"the table cannot get the record's columns: {error}") from None
         self._read_columns()
 
-    def add(self, place: Place, records: Sequence[SinkRecord]) -> Rejected:
+    def add(self, place: TopicPartition, records: Sequence[SinkRecord]) -> Rejected:
         """Keep the records that fit the columns, and return the others."""
         rows: list[tuple[SinkRecord, dict[str, Any]]] = []
         rejected = []
@@ -296,7 +296,7 @@ class Target:
             rejected += self._waiting(place, records[-1]).add(rows)
         return rejected
 
-    def _waiting(self, place: Place, last: SinkRecord) -> ArrowRows:
+    def _waiting(self, place: TopicPartition, last: SinkRecord) -> ArrowRows:
         """The partition's rows, which are to get those up to this record."""
         stretch = self._stretches[place]
         stretch.rows = stretch.rows or ArrowRows(self._arrow_schema)

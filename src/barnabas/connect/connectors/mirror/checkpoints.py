@@ -15,7 +15,7 @@ from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.errors import ClientError
 from barnabas.client.groups.committed import CommitFailed, commit
 from barnabas.client.positions import OffsetAndMetadata
-from barnabas.connect.api import Offsets, Place
+from barnabas.connect.api import Offsets, TopicPartition
 from barnabas.connect.clients.settings import ConsumerSettings
 from barnabas.connect.connectors.mirror.base import MirrorConnector, create_own_topic, log, topic_ids
 from barnabas.connect.connectors.mirror.formats import COPY, Checkpoint, OffsetSync, is_replaced
@@ -40,8 +40,8 @@ class MirrorCheckpoints(MirrorConnector[MirrorCheckpointSettings]):
         self._chosen_groups: Final = settings.chosen_groups()
         self._translator: Final = Translator()
         self._groups: list[str] = []
-        self._latest: Final[dict[str, dict[Place, Checkpoint]]] = {}
-        self._unwritten: dict[tuple[str, Place], Checkpoint] = {}
+        self._latest: Final[dict[str, dict[TopicPartition, Checkpoint]]] = {}
+        self._unwritten: dict[tuple[str, TopicPartition], Checkpoint] = {}
 
     def split(self, max_tasks: int) -> Sequence[int]:
         settings = self.settings
@@ -134,7 +134,7 @@ class MirrorCheckpoints(MirrorConnector[MirrorCheckpointSettings]):
             if ahead:
                 await self._commit(group, ahead)
 
-    async def _commit(self, group: str, offsets: dict[Place, OffsetAndMetadata]) -> None:
+    async def _commit(self, group: str, offsets: dict[TopicPartition, OffsetAndMetadata]) -> None:
         coordinator = Coordinator(self._target.cluster, CoordinatorKind.GROUP, group, shares_connection=True)
         try:
             errors: list[ClientError] = [*(await commit(coordinator, group, offsets)).values()]

@@ -8,7 +8,7 @@ from typing import Any, Final, Self
 
 from msgspec import Struct
 
-from barnabas.connect.api import Place
+from barnabas.connect.api import TopicPartition
 
 _VERSION: Final = 0
 _RUN: Final = "barnabas.run"
@@ -20,7 +20,7 @@ COPY: Final = "barnabas.copy"
 class OffsetSync(Struct, frozen=True):
     """The source's record at `upstream` is the target's at `downstream`."""
 
-    place: Place
+    place: TopicPartition
     upstream: int
     downstream: int
     length: int = 1
@@ -52,7 +52,7 @@ class Checkpoint(Struct, frozen=True):
     """A group that has committed `upstream` in the source goes on at `downstream` in `place`, which is the copy."""
 
     group: str
-    place: Place
+    place: TopicPartition
     upstream: int
     downstream: int
     metadata: str = ""

@@ -13,7 +13,7 @@ from barnabas.client.cluster import Cluster
 from barnabas.client.columns import Columns
 from barnabas.client.consumer.consumer import Consumer, Start
 from barnabas.client.producer.producer import Producer
-from barnabas.connect.api import Json, Offsets, Place
+from barnabas.connect.api import Json, Offsets, TopicPartition
 from barnabas.connect.clients.settings import ConsumerSettings, ProducerSettings
 from barnabas.connect.connectors.mirror.base import MirrorConnector, create_own_topic, log, topic_ids
 from barnabas.connect.connectors.mirror.formats import is_replaced
@@ -48,7 +48,7 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
         self._syncs: Producer | None = None
         self._recognised: dict[str, bool] = {}
         self._closed: Final[set[str]] = set()
-        self._wanted: set[Place] = set()
+        self._wanted: set[TopicPartition] = set()
         self._found_ids: dict[str, str] = {}
         """The ids of the target's topics at the last refresh."""
         self._copy_ids: dict[str, str] = {}
@@ -154,7 +154,7 @@ class MirrorSource(MirrorConnector[MirrorSourceSettings]):
             retry = _RETRY_SECONDS if is_well else retry * 2
             has_worked = await self.attempt("look for new topics", self._refresh)
 
-    def _start_of(self, place: Place) -> Start:
+    def _start_of(self, place: TopicPartition) -> Start:
         stored, copy = self._stored.get(self._source_partition(*place)), self._policy.remote(place[0])
         first: Start = "latest" if self._reading.auto_offset_reset == "latest" else "earliest"
         if stored is not None and is_replaced(stored.get("copy_id"), self._copy_ids.get(copy)):

@@ -10,7 +10,7 @@ from barnabas.client.admin.admin import Admin
 from barnabas.client.admin_types import ConfigValue, NewTopic
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError
-from barnabas.connect.api import FatalError, Place
+from barnabas.connect.api import FatalError, TopicPartition
 from barnabas.connect.connectors.mirror.settings import MirrorSourceSettings
 from barnabas.protocol.acls import Acl, AclFilter, AclOperation, AclPattern, AclPermission, AclResource
 from barnabas.protocol.errors import ErrorCode
@@ -36,7 +36,7 @@ class Topics:
         self._policy: Final = settings.policy
         self._chosen: Final = settings.chosen_topics()
         self._chosen_configs: Final = settings.chosen_configs()
-        self.ready: set[Place] = set()
+        self.ready: set[TopicPartition] = set()
         """The source's partitions whose copies exist."""
         self.is_complete = False
         """Whether these are all that were wanted."""

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from operator import attrgetter
 from typing import Final
 
-from barnabas.connect.api import Place
+from barnabas.connect.api import TopicPartition
 from barnabas.connect.connectors.mirror.formats import OffsetSync, is_replaced
 
 _FIRST: Final = attrgetter("first")
@@ -27,12 +27,12 @@ class Landings:
     def __init__(self, max_lag: int) -> None:
         """`max_lag`: a run that has ended is published if it ends this far after the last one that was."""
         self._max_lag: Final = max_lag
-        self._open: Final[dict[Place, OffsetSync]] = {}
-        self._published: Final[dict[Place, OffsetSync]] = {}
+        self._open: Final[dict[TopicPartition, OffsetSync]] = {}
+        self._published: Final[dict[TopicPartition, OffsetSync]] = {}
         self._ended: list[OffsetSync] = []
 
     def note(
-        self, place: Place, upstream: Sequence[int], downstream: Sequence[int], copy_id: str | None = None
+        self, place: TopicPartition, upstream: Sequence[int], downstream: Sequence[int], copy_id: str | None = None
     ) -> None:
         """The records at these offsets of the source, in order, now have those offsets in the target."""
         for run in _runs(place, upstream, downstream, copy_id):
@@ -62,7 +62,7 @@ class Landings:
 
 
 def _runs(
-    place: Place, upstream: Sequence[int], downstream: Sequence[int], copy_id: str | None
+    place: TopicPartition, upstream: Sequence[int], downstream: Sequence[int], copy_id: str | None
 ) -> Iterator[OffsetSync]:
     count, start = len(upstream), 0
     is_one_run = upstream[-1] - upstream[0] == downstream[-1] - downstream[0] == count - 1
@@ -77,7 +77,7 @@ class Translator:
     """Remembers syncs in bounded memory. The older they are, the fewer it keeps."""
 
     def __init__(self) -> None:
-        self._runs: Final[dict[Place, list[OffsetSync]]] = {}
+        self._runs: Final[dict[TopicPartition, list[OffsetSync]]] = {}
 
     def add(self, sync: OffsetSync) -> None:
         runs = self._runs.setdefault(sync.place, [])
@@ -88,12 +88,12 @@ class Translator:
         if len(runs) > _KEPT:
             del runs[_least_missed(runs)]
 
-    def copy_id(self, place: Place) -> str | None:
+    def copy_id(self, place: TopicPartition) -> str | None:
         """The id of the topic in which this partition's translations hold."""
         runs = self._runs.get(place)
         return runs[-1].copy_id if runs else None
 
-    def translate(self, place: Place, committed: int) -> int | None:
+    def translate(self, place: TopicPartition, committed: int) -> int | None:
         """Where a group goes on in the copy. None if no sync is old enough to tell."""
         runs = self._runs.get(place, [])
         if not (count := bisect_right(runs, committed, key=_FIRST)):

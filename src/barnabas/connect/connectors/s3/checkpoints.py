@@ -23,7 +23,7 @@ from typing import Final
 
 import msgspec
 
-from barnabas.connect.api import ConnectError, FatalError, Place
+from barnabas.connect.api import ConnectError, FatalError, TopicPartition
 from barnabas.connect.connectors.s3.layout import escaped
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.bucket import Bucket, all_objects
@@ -56,7 +56,7 @@ class _InMemory:
 class Checkpoints:
     """One owner's view of one partition. After a BucketError, the same call may be made again."""
 
-    def __init__(self, bucket: Bucket, connector: str, place: Place, part_size: int) -> None:
+    def __init__(self, bucket: Bucket, connector: str, place: TopicPartition, part_size: int) -> None:
         self.current = Checkpoint()
         self.topic_id = ""
         """For the next commit."""

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Final
 
-from barnabas.connect.api import ConnectError, FatalError, Place, RetriableError, SettingError, Sink
+from barnabas.connect.api import ConnectError, FatalError, RetriableError, SettingError, Sink, TopicPartition
 from barnabas.connect.changes.headers import COLUMNS
 from barnabas.connect.connectors.cautions import NO_ZONE, once_a_field
 from barnabas.connect.connectors.exact import with_true_row
@@ -60,7 +60,7 @@ class S3Sink(Sink[S3Settings]):
         except BucketError as error:
             raise SettingError("s3.bucket.name", str(error)) from None
 
-    def check_offsets(self, offsets: Mapping[Place, int | None]) -> None:
+    def check_offsets(self, offsets: Mapping[TopicPartition, int | None]) -> None:
         """A task starts from the checkpoints, so they must follow."""
         bucket = self.open_bucket()
         try:
@@ -81,9 +81,9 @@ class S3Sink(Sink[S3Settings]):
         self._warn = once_a_field(settings.name)
         self._last_columns: object = None
         self._layout = Layout(self.settings)
-        self._partitions: dict[Place, _Partition] = {}
+        self._partitions: dict[TopicPartition, _Partition] = {}
 
-    def open(self, partitions: Sequence[Place]) -> None:
+    def open(self, partitions: Sequence[TopicPartition]) -> None:
         for place in partitions:
             topic_id = self.context.topic_id(place[0]).hex()
             if place not in self._partitions:
@@ -94,13 +94,13 @@ class S3Sink(Sink[S3Settings]):
             if current.offset is not None and topic_id in ("", current.topic_id):
                 self.context.rewind({place: current.offset})
 
-    def _take_over(self, bucket: Bucket, place: Place, topic_id: str = "") -> Checkpoints:
+    def _take_over(self, bucket: Bucket, place: TopicPartition, topic_id: str = "") -> Checkpoints:
         checkpoints = Checkpoints(bucket, self.settings.name, place, self.settings.s3_part_size)
         checkpoints.topic_id = topic_id
         checkpoints.take_over()
         return checkpoints
 
-    def close(self, partitions: Sequence[Place]) -> None:
+    def close(self, partitions: Sequence[TopicPartition]) -> None:
         for place in partitions:
             self._partitions.pop(place, None)
 
@@ -190,7 +190,7 @@ class S3Sink(Sink[S3Settings]):
             partition.growing = None
             self.context.request_commit()
 
-    def flush(self, offsets: Mapping[Place, int]) -> dict[Place, int]:
+    def flush(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, int]:
         self._commit_ended()
         safe = {}
         for place, partition in self._partitions.items():

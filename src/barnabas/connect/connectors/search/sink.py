@@ -15,7 +15,7 @@ from urllib.parse import quote
 
 import msgspec
 
-from barnabas.connect.api import ConnectError, FatalError, Place, RetriableError, SettingError, Sink
+from barnabas.connect.api import ConnectError, FatalError, RetriableError, SettingError, Sink, TopicPartition
 from barnabas.connect.changes.headers import COLUMNS
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import SAMPLE, UNIT_ASSUMED, known_schema, unit_shown, values_at
@@ -128,7 +128,7 @@ class SearchSink(Sink[SearchSettings]):
             await self._send(self._next_bulk())
         self._offered, self._failures = None, 0
 
-    async def flush(self, offsets: Mapping[Place, int]) -> None:
+    async def flush(self, offsets: Mapping[TopicPartition, int]) -> None:
         """A mapping has no conditional write, so two tasks can each believe that their unit was the first."""
         for path, own in list(self._units.items()):
             response = await self._request("GET", f"{path}/_mapping", b"")

@@ -20,7 +20,7 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from barnabas.connect.api import Place
+from barnabas.connect.api import TopicPartition
 from barnabas.connect.data import DataError, SinkRecord
 
 _RECORD_BYTES: Final = 500
@@ -42,7 +42,7 @@ class Event(Struct):
 
 
 class Batch(Struct, eq=False):
-    place: Place
+    place: TopicPartition
     events: list[Event]
     timeouts: int = 0
     channel: str | None = None
@@ -95,7 +95,7 @@ class Outbox:
         """Whether a batch has timed out twice."""
         return any(batch.timeouts > 1 for batch in self._unconfirmed)
 
-    def add(self, place: Place, events: Iterable[Event]) -> None:
+    def add(self, place: TopicPartition, events: Iterable[Event]) -> None:
         by_target = defaultdict[Target, list[Event]](list)
         for event in events:
             by_target[event.target].append(event)
@@ -154,7 +154,7 @@ class Outbox:
     def is_overdue(self, now: float) -> bool:
         return any(now >= batch.sent_at + self._limits.timeout for batch in self._unconfirmed)
 
-    def safe(self, offsets: Mapping[Place, int]) -> dict[Place, int]:
+    def safe(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, int]:
         held = [(batch.place, batch.events[0].record.offset) for batch in (*self._unsent, *self._unconfirmed)]
         safe = dict(offsets)
         for place, offset in (*held, *((_place_of(record), record.offset) for record, _ in self.bad)):
@@ -162,7 +162,7 @@ class Outbox:
                 safe[place] = min(safe[place], offset)
         return safe
 
-    def drop(self, places: Collection[Place]) -> None:
+    def drop(self, places: Collection[TopicPartition]) -> None:
         self._count([event for batch in self._unsent if batch.place in places for event in batch.events], -1)
         self._unsent = deque(batch for batch in self._unsent if batch.place not in places)
         self.bad[:] = [each for each in self.bad if _place_of(each[0]) not in places]
@@ -209,5 +209,5 @@ class Outbox:
         self._bytes += sign * sum([len(event.data) for event in events])
 
 
-def _place_of(record: SinkRecord) -> Place:
+def _place_of(record: SinkRecord) -> TopicPartition:
     return record.original_topic, record.original_partition

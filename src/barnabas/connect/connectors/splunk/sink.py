@@ -8,7 +8,7 @@ from typing import Final
 
 import trio
 
-from barnabas.connect.api import Place, RetriableError, Sink
+from barnabas.connect.api import RetriableError, Sink, TopicPartition
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.splunk.collector import Collector
 from barnabas.connect.connectors.splunk.events import Events
@@ -55,7 +55,7 @@ class SplunkSink(Sink[SplunkSettings]):
         self._events = Events(settings, self.context.connector)
         self._warn = once_a_field(self.context.connector)
         self._collector = Collector(settings, self.now)
-        self._held: Place | None = None
+        self._held: TopicPartition | None = None
         """The outbox has the records of this partition's last `put`, which the worker will offer again."""
         self._poll_at = self.now() + settings.splunk_hec_ack_poll_interval
         self._is_stuck = False
@@ -71,7 +71,7 @@ class SplunkSink(Sink[SplunkSettings]):
     def now(self) -> float:
         return time.monotonic()
 
-    async def close(self, partitions: Sequence[Place]) -> None:
+    async def close(self, partitions: Sequence[TopicPartition]) -> None:
         self._outbox.drop(partitions)
         self._held = None if self._held in partitions else self._held
         self._may_fail = self._may_fail and bool(self._outbox.bad)
@@ -96,7 +96,7 @@ class SplunkSink(Sink[SplunkSettings]):
         if self._is_stuck:
             raise RetriableError(_STUCK, after=self.settings.splunk_hec_ack_poll_interval)
 
-    async def flush(self, offsets: Mapping[Place, int]) -> Mapping[Place, int]:
+    async def flush(self, offsets: Mapping[TopicPartition, int]) -> Mapping[TopicPartition, int]:
         await self._poll()
         deadline = trio.current_time() + _LAST_WAIT
         while self.context.stopping and self._outbox.awaited() and trio.current_time() < deadline:
@@ -105,7 +105,7 @@ class SplunkSink(Sink[SplunkSettings]):
         self._may_fail = bool(self._outbox.bad) and not self._outbox.count
         return self._outbox.safe(offsets)
 
-    def _add(self, place: Place, records: Sequence[SinkRecord]) -> None:
+    def _add(self, place: TopicPartition, records: Sequence[SinkRecord]) -> None:
         events, event_of = [], self._events.of
         for record in records:
             if record.value in (None, "", b""):

@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 import sqlalchemy as sql
 from sqlalchemy import exc
 
-from barnabas.connect.api import ConnectError, Place, RetriableError, Sink
+from barnabas.connect.api import ConnectError, RetriableError, Sink, TopicPartition
 from barnabas.connect.api.tables import TableState
 from barnabas.connect.changes.copies import Copied, Key, is_empty_snapshot
 from barnabas.connect.changes.epochs import Epochs
@@ -123,7 +123,7 @@ class SqlSink(Sink[SinkSettings]):
         assert self._copies is not None
         self._copies.states.learn(topic, state, whole)
 
-    def close(self, partitions: Sequence[Place]) -> None:
+    def close(self, partitions: Sequence[TopicPartition]) -> None:
         assert self._copies is not None
         self._last_route, self._topics = ("", ""), set()
         self._copies.states.keep_only(topic for topic, _ in self.context.assignment.difference(partitions))

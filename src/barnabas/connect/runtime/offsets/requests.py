@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from barnabas.connect.api import PRIVATE, Json, Offsets, Place
+from barnabas.connect.api import PRIVATE, Json, Offsets, TopicPartition
 from barnabas.connect.api.context import LASTING
 from barnabas.connect.runtime.offsets.table import check_flat
 
@@ -19,7 +19,7 @@ def listed_source_offsets(offsets: Offsets) -> list[dict[str, Any]]:
     return [{"partition": partition, "offset": offset} for partition, offset in offsets if PRIVATE not in partition]
 
 
-def listed_sink_offsets(offsets: Mapping[Place, int]) -> list[dict[str, Any]]:
+def listed_sink_offsets(offsets: Mapping[TopicPartition, int]) -> list[dict[str, Any]]:
     return [
         {"partition": {"kafka_partition": number, "kafka_topic": topic}, "offset": {"kafka_offset": offset}}
         for (topic, number), offset in sorted(offsets.items())
@@ -41,8 +41,8 @@ def reset_of(stored: Offsets) -> Offsets:
     return offsets
 
 
-def sink_offsets(listed: Listed) -> dict[Place, int | None]:
-    offsets: dict[Place, int | None] = {}
+def sink_offsets(listed: Listed) -> dict[TopicPartition, int | None]:
+    offsets: dict[TopicPartition, int | None] = {}
     for partition, offset in _pairs(listed):
         if not isinstance(topic := partition.get("kafka_topic"), str) or "kafka_partition" not in partition:
             raise ValueError(

@@ -12,7 +12,7 @@ from barnabas.client.admin.admin import Admin
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.consumer import Consumer
 from barnabas.client.errors import ClientError
-from barnabas.connect.api import Place
+from barnabas.connect.api import TopicPartition
 from barnabas.connect.api.comparison import Incomparable
 from barnabas.connect.runtime.common_settings import SinkSettings
 from barnabas.connect.runtime.offsets.table import OffsetStore
@@ -70,7 +70,7 @@ class Verification:
             finally:
                 await thread.finish(ends.close)
 
-    async def _first_offsets(self, cluster: Cluster, thread: Runner) -> dict[Place, int]:
+    async def _first_offsets(self, cluster: Cluster, thread: Runner) -> dict[TopicPartition, int]:
         """Of the partitions that the sink reads. A pattern matches only the topics that its owner may read."""
         admin, sink = Admin(cluster), self._sink
         every = await admin.list_topics()
@@ -97,7 +97,7 @@ class Verification:
                 await trio.sleep(_LOOK_SECONDS)
 
     async def _excuse(
-        self, comparison: Comparison, cluster: Cluster, thread: Runner, starts: dict[Place, int], tell: Tell
+        self, comparison: Comparison, cluster: Cluster, thread: Runner, starts: dict[TopicPartition, int], tell: Tell
     ) -> None:
         """It reads uncommitted records too, because another source's open transaction would hide later ones."""
         places = dict.fromkeys(await self._first_offsets(cluster, thread), 0)

@@ -32,7 +32,7 @@ class Committed(msgspec.Struct, frozen=True, gc=False):
     log_offset: int
 
 
-PartitionKey: TypeAlias = tuple[str, str, int]
+GroupTopicPartition: TypeAlias = tuple[str, str, int]
 """Group, topic, partition."""
 
 
@@ -87,7 +87,7 @@ class Offsets:
     def __init__(self) -> None:
         self._groups: dict[str, GroupOffsets] = {}
         self._groups_by_topic: dict[str, set[str]] = {}
-        self._transactions: dict[int, dict[PartitionKey, Committed]] = {}
+        self._transactions: dict[int, dict[GroupTopicPartition, Committed]] = {}
 
     def __len__(self) -> int:
         """The number of committed offsets, counted one by one."""
@@ -109,7 +109,7 @@ class Offsets:
         group = self._groups.get(group_id)
         return group is not None and (topic, partition) in group.pending
 
-    def pending(self) -> Iterator[tuple[int, PartitionKey, Committed]]:
+    def pending(self) -> Iterator[tuple[int, GroupTopicPartition, Committed]]:
         """The pending offsets: producer id, partition, offset."""
         for producer_id, partitions in self._transactions.items():
             for key, committed in partitions.items():

@@ -14,8 +14,9 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Mapping, Sequence
 
+from barnabas.protocol.types import TopicIdPartition
 from barnabas.replicated.groups.assignors.spec import Assignment, MemberSpec, Partitions
-from barnabas.replicated.groups.share.group import Place, partitions_of, places_of
+from barnabas.replicated.groups.share.group import partitions_of, places_of
 
 
 def assign(members: Mapping[str, MemberSpec], assignable: Partitions, min_readers: int) -> Assignment:
@@ -25,7 +26,7 @@ def assign(members: Mapping[str, MemberSpec], assignable: Partitions, min_reader
     for topic in sorted(assignable):
         if subscribers := tuple(each for each in member_ids if topic in members[each].topics):
             by_subscribers.setdefault(subscribers, {})[topic] = assignable[topic]
-    result: dict[str, list[Place]] = {member_id: [] for member_id in members}
+    result: dict[str, list[TopicIdPartition]] = {member_id: [] for member_id in members}
     for subscribers, partitions in by_subscribers.items():
         before = {each: _among(members[each].target, partitions) for each in subscribers}
         # A larger share is best given to a member of a crowded partition, which can take a seat in another one.
@@ -37,22 +38,22 @@ def assign(members: Mapping[str, MemberSpec], assignable: Partitions, min_reader
     return {member_id: partitions_of(places) for member_id, places in result.items()}
 
 
-def _among(target: Partitions, partitions: Partitions) -> list[Place]:
+def _among(target: Partitions, partitions: Partitions) -> list[TopicIdPartition]:
     return places_of({topic: indexes & partitions[topic] for topic, indexes in target.items() if topic in partitions})
 
 
 class _Sharing:
     """Shares out partitions among members that may all read them. The first members get the larger shares."""
 
-    def __init__(self, members: Sequence[str], places: Sequence[Place], min_readers: int) -> None:
+    def __init__(self, members: Sequence[str], places: Sequence[TopicIdPartition], min_readers: int) -> None:
         readers = max(-(-len(members) // len(places)), min(min_readers, len(members)))
         share, larger = divmod(readers * len(places), len(members))
         self._quota = {member: share + (rank < larger) for rank, member in enumerate(members)}
-        self._held: dict[str, set[Place]] = {member: set() for member in members}
+        self._held: dict[str, set[TopicIdPartition]] = {member: set() for member in members}
         self._seats = Counter(dict.fromkeys(places, readers))
         """How many more members each partition takes."""
 
-    def share_out(self, before: Mapping[str, Sequence[Place]]) -> Mapping[str, set[Place]]:
+    def share_out(self, before: Mapping[str, Sequence[TopicIdPartition]]) -> Mapping[str, set[TopicIdPartition]]:
         # Every member keeps one partition before any keeps a second, so that few members lose all that they had.
         for most in (1, len(self._seats)):
             for member, held in self._held.items():
@@ -69,7 +70,7 @@ class _Sharing:
                 hungry.append(member)
         return self._held
 
-    def _seat(self, member: str, place: Place) -> None:
+    def _seat(self, member: str, place: TopicIdPartition) -> None:
         """If the member reads this partition already, another member takes the seat and gives it one of its own."""
         held = self._held[member]
         if place not in held:

@@ -8,19 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from math import inf
-from typing import Final, NoReturn, TypeAlias
+from typing import Final, NoReturn
 
 import msgspec
 
 from barnabas.protocol.errors import ErrorCode, WireError
+from barnabas.protocol.types import TopicIdPartition
 from barnabas.replicated.groups.assignors.spec import Partitions
 from barnabas.replicated.groups.group import SHARE
 from barnabas.replicated.groups.share import records
 from barnabas.replicated.records import Record
 
 FIRST_EPOCH: Final = 1
-Place: TypeAlias = tuple[bytes, int]
-"""A topic's id and a partition."""
 
 
 class ShareMember(msgspec.Struct, frozen=True, kw_only=True):
@@ -132,12 +131,12 @@ def subscribed_names(members: Iterable[ShareMember]) -> frozenset[str]:
     return frozenset[str]().union(*{member.topic_names for member in members})
 
 
-def places_of(partitions: Partitions) -> list[Place]:
+def places_of(partitions: Partitions) -> list[TopicIdPartition]:
     """The partitions one by one, in order."""
     return [(topic, index) for topic in sorted(partitions) for index in sorted(partitions[topic])]
 
 
-def partitions_of(places: Iterable[Place]) -> Mapping[bytes, frozenset[int]]:
+def partitions_of(places: Iterable[TopicIdPartition]) -> Mapping[bytes, frozenset[int]]:
     """The partitions by topic."""
     found: dict[bytes, set[int]] = {}
     for topic, index in places:

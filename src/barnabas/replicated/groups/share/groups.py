@@ -16,6 +16,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.share_group_describe import ShareGroupDescribeResponse
 from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse
 from barnabas.protocol.messages.share_group_member_metadata_key import ShareGroupMemberMetadataKey
+from barnabas.protocol.types import TopicIdPartition
 from barnabas.replicated.groups.config import SHARE_ASSIGNOR, ShareConfig
 from barnabas.replicated.groups.consumer.context import MEMBER_SESSION, DeadlineKey
 from barnabas.replicated.groups.deadlines import Deadlines
@@ -23,7 +24,7 @@ from barnabas.replicated.groups.draft import Draft
 from barnabas.replicated.groups.events import MemberExpired
 from barnabas.replicated.groups.group import Caller, Group
 from barnabas.replicated.groups.share import state_changes
-from barnabas.replicated.groups.share.group import Place, ShareGroup, ShareMember, places_of
+from barnabas.replicated.groups.share.group import ShareGroup, ShareMember, places_of
 from barnabas.replicated.groups.share.heartbeat import JOIN_EPOCH, LEAVE_EPOCH, Heartbeats
 from barnabas.replicated.groups.share.replay import replay
 from barnabas.replicated.groups.share.state_changes import StateChange
@@ -115,12 +116,12 @@ class ShareGroups:
 
     # State in the share coordinator (see `state_changes`)
 
-    def initialized(self, group_id: str) -> list[Place]:
+    def initialized(self, group_id: str) -> list[TopicIdPartition]:
         """The partitions that have state. There are none if this is no share group."""
         group = self._groups.get(group_id)
         return places_of(group.stored.initialized) if isinstance(group, ShareGroup) else []
 
-    def handle_check(self, group_id: str, draft: Draft) -> list[Place]:
+    def handle_check(self, group_id: str, draft: Draft) -> list[TopicIdPartition]:
         """The partitions whose state the broker should look for now.
 
         A power cut can take a new state from its log, while the group's record of it survives in another log.
@@ -131,11 +132,11 @@ class ShareGroups:
         group.check_at = draft.now + _CHECK_SECONDS
         return places_of(group.stored.initialized)
 
-    def handle_initialize(self, group_id: str, lost: Collection[Place], draft: Draft) -> StateChange:
+    def handle_initialize(self, group_id: str, lost: Collection[TopicIdPartition], draft: Draft) -> StateChange:
         """Begin to give state to the subscribed partitions that have none, and to those that have lost it."""
         return state_changes.begin_initialize(self._group(group_id), lost, self._image(), draft)
 
-    def handle_alter(self, group_id: str, offsets: Mapping[Place, int], draft: Draft) -> StateChange:
+    def handle_alter(self, group_id: str, offsets: Mapping[TopicIdPartition, int], draft: Draft) -> StateChange:
         """Begin to set start offsets. This creates the group if there is none."""
         return state_changes.begin_alter(self._group(group_id, create=True), offsets, self._image(), draft)
 
@@ -143,7 +144,7 @@ class ShareGroups:
         """Begin to delete the state of these topics, or of all."""
         return state_changes.begin_delete(self._group(group_id), topics, self._image(), draft)
 
-    def handle_changed(self, change: StateChange, failed: Collection[Place], draft: Draft) -> None:
+    def handle_changed(self, change: StateChange, failed: Collection[TopicIdPartition], draft: Draft) -> None:
         """The share coordinators have made this change, except for the partitions in `failed`."""
         state_changes.finish(self._group(change.group_id), change, failed, self._image(), draft)
 

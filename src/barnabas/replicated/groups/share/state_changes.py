@@ -21,12 +21,12 @@ from typing import Final
 import msgspec
 
 from barnabas.metadata.image import MetadataImage
+from barnabas.protocol.types import TopicIdPartition
 from barnabas.replicated.groups.assignors.spec import Partitions
 from barnabas.replicated.groups.consumer.subscription import SubscribedTopics
 from barnabas.replicated.groups.draft import Draft
 from barnabas.replicated.groups.share import records
 from barnabas.replicated.groups.share.group import (
-    Place,
     ShareGroup,
     StoredPartitions,
     partitions_of,
@@ -46,8 +46,8 @@ class StateChange(msgspec.Struct, frozen=True, kw_only=True):
 
     group_id: str
     state_epoch: int = 0
-    initialize: Mapping[Place, int] = {}
-    delete: Sequence[Place] = ()
+    initialize: Mapping[TopicIdPartition, int] = {}
+    delete: Sequence[TopicIdPartition] = ()
     by_topic: bool = True
 
 
@@ -61,7 +61,9 @@ def without_state(group: ShareGroup, names: frozenset[str], image: MetadataImage
     }
 
 
-def begin_initialize(group: ShareGroup, lost: Collection[Place], image: MetadataImage, draft: Draft) -> StateChange:
+def begin_initialize(
+    group: ShareGroup, lost: Collection[TopicIdPartition], image: MetadataImage, draft: Draft
+) -> StateChange:
     """Give state to all subscribed partitions that have none.
 
     In a new topic the leaders apply `share.auto.offset.reset`. A partition that was added to a topic of the group is
@@ -74,14 +76,16 @@ def begin_initialize(group: ShareGroup, lost: Collection[Place], image: Metadata
     return StateChange(group_id=group.id, state_epoch=_begin(group, offsets, image, draft), initialize=offsets)
 
 
-def begin_alter(group: ShareGroup, offsets: Mapping[Place, int], image: MetadataImage, draft: Draft) -> StateChange:
+def begin_alter(
+    group: ShareGroup, offsets: Mapping[TopicIdPartition, int], image: MetadataImage, draft: Draft
+) -> StateChange:
     """Let a group without members start over at these offsets. Raises `WireError`."""
     group.check_empty()
     epoch = _begin(group, offsets, image, draft)
     return StateChange(group_id=group.id, state_epoch=epoch, initialize=offsets, by_topic=False)
 
 
-def _begin(group: ShareGroup, places: Collection[Place], image: MetadataImage, draft: Draft) -> int:
+def _begin(group: ShareGroup, places: Collection[TopicIdPartition], image: MetadataImage, draft: Draft) -> int:
     """Returns the epoch for the new state."""
     if not places:
         return group.epoch
@@ -117,7 +121,7 @@ def begin_delete(group: ShareGroup, topics: Iterable[bytes] | None, image: Metad
 
 
 def finish(
-    group: ShareGroup, change: StateChange, failed: Collection[Place], image: MetadataImage, draft: Draft
+    group: ShareGroup, change: StateChange, failed: Collection[TopicIdPartition], image: MetadataImage, draft: Draft
 ) -> None:
     """The share coordinators have answered."""
     failed_topics = {topic for topic, _ in failed} if change.by_topic else set()

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 import trio
 
 from barnabas.client.errors import ClientError
-from barnabas.client.positions import Place
+from barnabas.protocol.types import TopicPartition
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.owners import OwnerRights, Owners
 from barnabas.service.access.permissions import AccessError
@@ -225,7 +225,7 @@ class Supervisor:
         instance.address = self.address
         return instance
 
-    async def _first_offsets(self, query: Persistent) -> Mapping[Place, int]:
+    async def _first_offsets(self, query: Persistent) -> Mapping[TopicPartition, int]:
         """The group may also lack offsets because another server has cleaned up after a TERMINATE that this one has
         not seen yet. To begin again would then repeat all results.
         """

@@ -8,8 +8,8 @@ from typing import Any
 
 from barnabas.client.errors import ClientError
 from barnabas.client.offsets import OffsetSpec
-from barnabas.client.positions import Place
 from barnabas.protocol.acls import AclOperation
+from barnabas.protocol.types import TopicPartition
 from barnabas.sql.catalog import Source
 from barnabas.sql.engine.commands.state import Persistent
 from barnabas.sql.engine.context import Request
@@ -173,7 +173,7 @@ async def _offsets(request: Request, query: Persistent) -> Json:
     admin, group = request.context.own.admin, query.launch.application
     committed = await admin.group_offsets(group)
 
-    async def listed(point: OffsetSpec) -> dict[Place, int]:
+    async def listed(point: OffsetSpec) -> dict[TopicPartition, int]:
         found = await admin.list_offsets(dict.fromkeys(committed, point))
         return {place: -1 if isinstance(each, ClientError) else each.offset for place, each in found.items()}
 

@@ -14,7 +14,8 @@ import msgspec
 
 from barnabas.client.columns import Columns
 from barnabas.client.partitioner import partition_for_key
-from barnabas.client.positions import OffsetAndMetadata, Place
+from barnabas.client.positions import OffsetAndMetadata
+from barnabas.protocol.types import TopicPartition
 from barnabas.streams.losses import losses_of
 from barnabas.streams.policies import Policies
 from barnabas.streams.state import Backend, Store
@@ -36,9 +37,9 @@ class News(msgspec.Struct):
     """`lags` has the records that the brokers still have, where that is known. `answered` are calls that have ended."""
 
     records: list[RawColumns]
-    lags: Mapping[Place, int | None]
+    lags: Mapping[TopicPartition, int | None]
     answered: list[tuple[Task, Call]]
-    positions: Mapping[Place, int | None] = {}
+    positions: Mapping[TopicPartition, int | None] = {}
     watermarks: dict[str, dict[int, Watermark]] = {}
     """By sub-topology and partition."""
 
@@ -96,7 +97,7 @@ class Pipeline:
                 )
         self._readers: Final = {(topic, task.partition): task for task in self._tasks for topic in task.topics}
         self.ends: Final = {place: 0 for place in self._readers if place[0] in self._internal}
-        self.offsets: Final[dict[Place, OffsetAndMetadata]] = {}
+        self.offsets: Final[dict[TopicPartition, OffsetAndMetadata]] = {}
         """What the tasks would commit."""
         self._is_governed: Final = any(it.timing.gated or it.timing.paced or it.timing.following for it in self._tasks)
 
@@ -109,7 +110,7 @@ class Pipeline:
             it.for_sql("run the query again from 'earliest'") for it in losses_of(task.counters for task in self._tasks)
         ]
 
-    def hungry(self) -> set[Place]:
+    def hungry(self) -> set[TopicPartition]:
         """While a task is behind on a repartition topic, only its own inputs can help it on."""
         full = {place for place, task in self._readers.items() if task.queued(place[0]) >= _ENOUGH_BUFFERED}
         behind = {self._readers[place] for place in full if place[0] in self._internal}

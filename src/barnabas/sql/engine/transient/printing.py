@@ -10,8 +10,8 @@ from typing import Final
 
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
-from barnabas.client.positions import Place
 from barnabas.protocol.acls import AclOperation
+from barnabas.protocol.types import TopicPartition
 from barnabas.sql.engine.context import Request
 from barnabas.sql.engine.facts import check_open, describe, places_of
 from barnabas.sql.engine.results import LIMIT_REACHED, Row, Rows
@@ -61,7 +61,7 @@ class _Printer:
         self._gaps: list[str] = []
         consumer._report_resets(self._note_missed)
 
-    def _note_missed(self, place: Place, start: int, end: int) -> None:
+    def _note_missed(self, place: TopicPartition, start: int, end: int) -> None:
         if end > start:
             gap = f"offsets {start} to {end - 1} of partition {place[1]}"
             self._gaps.append(f"Warning: {gap} were deleted before they were read.")

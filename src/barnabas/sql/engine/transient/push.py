@@ -15,7 +15,8 @@ from msgspec.structs import replace
 
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
-from barnabas.client.positions import ConsumerRecord, Place
+from barnabas.client.positions import ConsumerRecord
+from barnabas.protocol.types import TopicPartition
 from barnabas.sql.engine.cautions import about_limits, cautions
 from barnabas.sql.engine.commands.state import Origin
 from barnabas.sql.engine.context import Context, Request
@@ -90,7 +91,7 @@ class _Lookout(Lookout):
     async def offsets(self, application: str) -> Offsets:
         return self._pipeline.offsets if application == self.application else await super().offsets(application)
 
-    async def ends(self, places: Sequence[Place]) -> dict[Place, int]:
+    async def ends(self, places: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
         internal = self._pipeline.ends
         return await super().ends([place for place in places if place not in internal]) | internal
 
@@ -116,8 +117,8 @@ class _Push:
         self._pipeline: Pipeline
         self._watch: TopicWatch
         self._watermarks: dict[str, Watermarks] = {}
-        self._ends: dict[Place, int] = {}
-        self._resumed: set[Place] = set()
+        self._ends: dict[TopicPartition, int] = {}
+        self._resumed: set[TopicPartition] = set()
         self._delivered: list[Row] = []
         self._last = Turn(has_worked=True)
         self._trimmed: Final[set[str]] = set()
@@ -171,7 +172,7 @@ class _Push:
         quiet, waits = properties["barnabas.sql.quiet.after.ms"], properties["barnabas.sql.wait.for.backlog"]
         return topology.timing_of(part, counts, quiet, waits_for_backlog=waits)
 
-    def _note_missed(self, place: Place, start: int, end: int) -> None:
+    def _note_missed(self, place: TopicPartition, start: int, end: int) -> None:
         if end > start and (topic := place[0]) not in self._trimmed:
             self._trimmed.add(topic)
             self.rows.doubts.append(lambda: f"Records of {topic} {MISSED}")
@@ -233,7 +234,7 @@ class _Push:
         await self._watch.check()
         return found
 
-    def _lags(self) -> dict[Place, int | None]:
+    def _lags(self) -> dict[TopicPartition, int | None]:
         figures = self._consumer.statistics().partitions
         if not self._query.stops_at_end:
             return {place: each.lag for place, each in figures.items()}

@@ -15,8 +15,7 @@ from barnabas.client.consumer import Consumer
 from barnabas.client.coordinator import Coordinator, CoordinatorKind
 from barnabas.client.groups.committed import fetch_committed
 from barnabas.client.metadata import TopicView
-from barnabas.client.positions import Place
-from barnabas.protocol.types import ZERO_UUID
+from barnabas.protocol.types import ZERO_UUID, TopicPartition
 from barnabas.streams.status import Deployment, status_topic
 
 _INVENTED: Final = "invented-"
@@ -64,7 +63,7 @@ async def losses(
     if lost := sorted(replaced.intersection(repartitions)):
         return [lost_repartition(name, application) for name in lost]
 
-    def places(topics: Collection[str | None]) -> list[Place]:
+    def places(topics: Collection[str | None]) -> list[TopicPartition]:
         return [(name, number) for name, view in known.items() if name in topics for number in view.partitions]
 
     async def has_offsets() -> bool:
@@ -81,13 +80,15 @@ async def losses(
     ]
 
 
-async def offsets_of(cluster: Cluster, application: str, places: Collection[Place]) -> dict[Place, int]:
+async def offsets_of(
+    cluster: Cluster, application: str, places: Collection[TopicPartition]
+) -> dict[TopicPartition, int]:
     """Those that its group has committed."""
     found = await fetch_committed(Coordinator(cluster, CoordinatorKind.GROUP, application), application, places)
     return {place: at.offset for place, at in found.items()}
 
 
-async def has_records(cluster: Cluster, places: Collection[Place] | Mapping[Place, int]) -> bool:
+async def has_records(cluster: Cluster, places: Collection[TopicPartition] | Mapping[TopicPartition, int]) -> bool:
     """Whether there are committed records, from the start or from the given offsets on."""
     async with Consumer(cluster, auto_offset_reset="earliest", isolation_level="read_committed", tracing=False) as it:
         await it.assign(places, stop_at_end=True)

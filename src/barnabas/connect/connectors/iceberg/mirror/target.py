@@ -15,7 +15,7 @@ from pyiceberg.schema import Schema as TableSchema
 from pyiceberg.table import Table
 from pyiceberg.types import NestedField, StructType
 
-from barnabas.connect.api import ConnectError, FatalError, Place
+from barnabas.connect.api import ConnectError, FatalError, TopicPartition
 from barnabas.connect.changes.copies import Copied, Key, Rules
 from barnabas.connect.changes.decoder import Pattern, field_at
 from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, Copy
@@ -239,7 +239,7 @@ class Mirror(Target):
     def _key_names(self) -> str:
         return ", ".join(self._names[id] for id in self._key)
 
-    def add(self, place: Place, records: Sequence[SinkRecord]) -> Rejected:
+    def add(self, place: TopicPartition, records: Sequence[SinkRecord]) -> Rejected:
         rejected: Rejected = []
         single: list[SinkRecord] = []
         for _, group in groupby(records, lambda it: it.offset in self._followers and id(self._prepared[it.offset])):
