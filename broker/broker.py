@@ -44,7 +44,7 @@ from barnabas.server.dashboards.names import KAFKA_NAMES
 from barnabas.server.startup.voter_checks import missing_role
 
 if TYPE_CHECKING:
-    from barnabas.runtime.http.server import Answer, Handler, HttpRequest, HttpServer
+    from barnabas.runtime.http.server import Handler, HttpRequest, HttpResponse, HttpServer
 
 log = get_logger("barnabas.broker.broker")
 
@@ -84,7 +84,7 @@ class Broker:
         return self._parts.lifecycle.broker_epoch
 
     async def run(self, stop: StopRequest, task_status: trio.TaskStatus[BrokerHandle]) -> None:
-        """Run from the first listener to the last answer."""
+        """Run from the first listener to the last response."""
         server, status = self._listeners.server, self._status
         try:
             await self._listeners.bind()
@@ -125,7 +125,7 @@ class Broker:
             return {}
         made: list[Handler] = []
 
-        async def handle(request: HttpRequest) -> Answer:
+        async def handle(request: HttpRequest) -> HttpResponse:
             if not made:
                 from barnabas.broker.test_controls import TestControls  # noqa: PLC0415 - saves 20 ms at start
 

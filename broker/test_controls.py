@@ -29,7 +29,7 @@ from barnabas.client.service_topics import WAITING_PREFIX
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.kafka_releases import RELEASES
 from barnabas.protocol.messages.index import APIS
-from barnabas.runtime.http.server import Answer, HttpError, HttpRequest, json_answer, text_answer
+from barnabas.runtime.http.server import HttpError, HttpRequest, HttpResponse, json_answer, text_answer
 from barnabas.server.requests.dispatch import Features
 from barnabas.server.requests.injected_failures import ChosenFailure, ChosenFailures
 
@@ -103,7 +103,7 @@ class TestControls:
             "unused": self._check_unused,
         }
 
-    async def handle(self, request: HttpRequest) -> Answer:
+    async def handle(self, request: HttpRequest) -> HttpResponse:
         """Carry out one request below `PREFIX`."""
         action = self._actions.get(request.path.removeprefix(PREFIX))
         if action is None:

@@ -150,7 +150,7 @@ class Cluster(TrioClient):
         self.answered = False
         """Whether a broker has ever answered."""
         self.trouble: ConnectionLost | NoBrokersAvailable | None = None
-        """The reason why the last request got no answer. Cleared by the next answer."""
+        """The reason why the last request got no response. Cleared by the next response."""
         self._connecting: Final[dict[tuple[Address, str], trio.Lock]] = {}
         self._asking: Final[dict[str, trio.Lock]] = {}
         self._learnt_at: Final[dict[str, float]] = {}

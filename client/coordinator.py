@@ -81,7 +81,7 @@ class Coordinator:
         patience: float | None = None,
     ) -> M:
         """Ask once. `patience` is in seconds. Raises ConnectionLost, and forgets the coordinator, if there is no
-        answer. Raises BrokerError if the coordinator is not found in time or does not support the request.
+        response. Raises BrokerError if the coordinator is not found in time or does not support the request.
         """
         node = self._known() or await self.find()
         try:
@@ -106,7 +106,7 @@ class Coordinator:
     ) -> M:
         """Repeat the request until the coordinator answers, within the request timeout.
 
-        `error_of` returns the error code of the whole answer. If the coordinator has moved, is loading, is missing or
+        `error_of` returns the error code of the whole response. If the coordinator has moved, is loading, is missing or
         is not ready, the request is repeated. All other answers are returned. On timeout, this raises TimedOut and
         closes the connection. With `in_order` the connection stays open, because a later request on another connection
         could overtake this one.

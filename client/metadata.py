@@ -76,7 +76,7 @@ class ClusterView:
     topics: dict[str, TopicView] = field(default_factory=dict)
 
     def update(self, response: MetadataResponse, *, every_topic: bool = False) -> None:
-        """Apply an answer: it replaces all brokers, and the topics that it names. `every_topic`: there are no
+        """Apply a response: it replaces all brokers, and the topics that it names. `every_topic`: there are no
         others.
         """
         self.cluster_id = response.cluster_id
@@ -124,7 +124,7 @@ class ClusterView:
         self, topic: str, partition: int, leader: int, leader_epoch: int, nodes: Mapping[int, Node]
     ) -> bool:
         """A broker that does not lead the partition has named the leader (KIP-951). `nodes` has the brokers in its
-        answer.
+        response.
 
         Returns whether this is news: a later epoch, and a leader with a known address.
         """
@@ -144,7 +144,7 @@ class ClusterView:
 
 
 class NodeEndpoint(Protocol):
-    """A broker in an answer to Produce or Fetch."""
+    """A broker in a response to Produce or Fetch."""
 
     node_id: int
     host: str
@@ -153,7 +153,7 @@ class NodeEndpoint(Protocol):
 
 
 def nodes_of(endpoints: Iterable[NodeEndpoint]) -> dict[int, Node]:
-    """The brokers in an answer."""
+    """The brokers in a response."""
     return {each.node_id: Node(each.node_id, each.host, each.port, each.rack) for each in endpoints}
 
 

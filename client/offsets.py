@@ -67,15 +67,15 @@ async def list_offsets(
         pending: dict[TopicPartition, OffsetSpec] = {
             place: spec for place, spec in wanted.items() if place not in found
         }
-        answers = await ask_for_offsets(cluster, pending, read_committed=read_committed)
+        responses = await ask_for_offsets(cluster, pending, read_committed=read_committed)
         is_late = trio.current_time() >= known_by
         refused = {
-            place: answer
-            for place, answer in answers.items()
-            if isinstance(answer, ClientError) and answer.retriable
-            if not (_is_unknown(answer) and _is_missing(cluster.view, place, is_late))
+            place: response
+            for place, response in responses.items()
+            if isinstance(response, ClientError) and response.retriable
+            if not (_is_unknown(response) and _is_missing(cluster.view, place, is_late))
         }
-        found |= {place: answer for place, answer in answers.items() if place not in refused}
+        found |= {place: response for place, response in responses.items() if place not in refused}
         if not refused or trio.current_time() >= last_try:
             return found | refused
         try:
@@ -104,43 +104,43 @@ async def ask_for_offsets(
     gets an error.
     """
     view = cluster.view
-    answers: dict[TopicPartition, ListedOffset | ClientError] = {}
+    responses: dict[TopicPartition, ListedOffset | ClientError] = {}
     groups: dict[Node, dict[TopicPartition, OffsetSpec]] = {}
     if leaderless := {topic for topic, partition in wanted if view.leader(topic, partition) is None}:
         try:
             await cluster.refresh(leaderless)
         except ClientError as error:
-            answers = {place: error for place in wanted if view.leader(*place) is None}
+            responses = {place: error for place in wanted if view.leader(*place) is None}
     for place, spec in wanted.items():
         leader = view.leader(*place)
         if leader is not None:
             groups.setdefault(leader, {})[place] = spec
-        elif place not in answers:
-            answers[place] = _no_leader(cluster, place)
+        elif place not in responses:
+            responses[place] = _no_leader(cluster, place)
 
     async def ask(leader: Node, group: dict[TopicPartition, OffsetSpec]) -> None:
-        for place, answer in (await _ask_leader(cluster, leader, group, read_committed)).items():
-            if isinstance(answer, ClientError) and answer.retriable:
+        for place, response in (await _ask_leader(cluster, leader, group, read_committed)).items():
+            if isinstance(response, ClientError) and response.retriable:
                 view.forget_leader(*place)
-            answers[place] = answer
+            responses[place] = response
 
     with trio.move_on_after(patience):
         async with trio.open_nursery() as nursery:
             for leader, group in groups.items():
                 nursery.start_soon(ask, leader, group)
     for leader, group in groups.items():
-        for place in group.keys() - answers.keys():
-            answers[place] = TimedOut(f"{leader}: no answer within {patience:g} s")
-    return answers
+        for place in group.keys() - responses.keys():
+            responses[place] = TimedOut(f"{leader}: no answer within {patience:g} s")
+    return responses
 
 
 async def replica_offset(cluster: Cluster, broker: int, place: TopicPartition, spec: OffsetSpec) -> int:
     """Ask this broker about its own replica, whether it leads or not."""
     request = _request(cluster, {place: spec}, read_committed=False)
     request.replica_id, request.topics[0].partitions[0].current_leader_epoch = ANY_REPLICA, -1
-    [answer] = (await cluster.ask(request, ListOffsetsResponse, broker=broker)).topics[0].partitions
-    check(answer.error_code, f"broker {broker}")
-    return answer.offset
+    [response] = (await cluster.ask(request, ListOffsetsResponse, broker=broker)).topics[0].partitions
+    check(response.error_code, f"broker {broker}")
+    return response.offset
 
 
 def _no_leader(cluster: Cluster, place: TopicPartition) -> ClientError:
@@ -168,8 +168,8 @@ async def _ask_leader(
     except ClientError as error:
         return dict.fromkeys(wanted, error)
     missing = BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, str(leader), "It did not answer for the partition.")
-    answers = dict.fromkeys(wanted, missing) | dict(_answers(response))
-    return {place: answers[place] for place in wanted}
+    responses = dict.fromkeys(wanted, missing) | dict(_answers(response))
+    return {place: responses[place] for place in wanted}
 
 
 def _request(cluster: Cluster, wanted: Mapping[TopicPartition, OffsetSpec], read_committed: bool) -> ListOffsetsRequest:

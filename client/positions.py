@@ -148,7 +148,7 @@ class Position:
         self.topic_ids: tuple[bytes, ...] = ()
         """The ids of the topics with this name that were read. A slow broker may still report an earlier one."""
         self.log_offsets: tuple[int, int, int] = (-1, -1, -1)
-        """The log start offset, high watermark and last stable offset in the last answer, or -1."""
+        """The log start offset, high watermark and last stable offset in the last response, or -1."""
         self.go_to(offset, epoch)
         self.reset = offset == UNKNOWN
 

@@ -6,7 +6,7 @@ from barnabas.controller.controller import Controller, Decision
 from barnabas.controller.partitions.topics import described_configs
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
-from barnabas.metadata.forwarded_answers import TOKEN_WITHOUT_PASSWORD, without_password
+from barnabas.metadata.forwarded_responses import TOKEN_WITHOUT_PASSWORD, without_password
 from barnabas.metadata.records import NoOpRecord
 from barnabas.metadata.users import token_hmac
 from barnabas.protocol import codec
@@ -23,7 +23,7 @@ from barnabas.replicated.runtime import Result
 def handle_once(
     controller: Controller, request_id: bytes, request: RequestMessage, context: RequestContext, next_offset: int
 ) -> Decision:
-    """Like `Controller.handle`, but a request with a known id changes nothing and gets its first answer again.
+    """Like `Controller.handle`, but a request with a known id changes nothing and gets its first response again.
 
     A request without an id is always carried out.
     """
@@ -41,8 +41,8 @@ def handle_once(
     decision = controller.handle(request, context, next_offset)
     if not decision.records:
         return decision
-    answer = _encoded(decision.reply, context.version)
-    record = NoOpRecord(request_id=request_id, api_key=request.API_KEY, version=context.version, answer=answer)
+    response = _encoded(decision.reply, context.version)
+    record = NoOpRecord(request_id=request_id, api_key=request.API_KEY, version=context.version, answer=response)
     return Result([*decision.records, without_password(record)], decision.reply, atomic=decision.atomic)
 
 

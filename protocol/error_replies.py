@@ -152,7 +152,7 @@ def _fail_parts(
 
 def _fail_each(
     root: ResponseMessage,
-    answer: Struct,
+    response: Struct,
     asked: Any,
     levels: tuple[_Level, ...],
     version: int,
@@ -162,10 +162,10 @@ def _fail_each(
     level, deeper = levels[0], levels[1:]
     if not level.answered:
         for item in getattr(asked, level.asked) or ():
-            _fail_each(root, answer, item, deeper, version, code, message)
+            _fail_each(root, response, item, deeper, version, code, message)
         return
-    kind = getattr(root, _fields(answer, version)[level.answered].removeprefix("[]"))
-    answers = []
+    kind = getattr(root, _fields(response, version)[level.answered].removeprefix("[]"))
+    responses = []
     for item in getattr(asked, level.asked) or ():
         each = kind()
         for name, source in level.same:
@@ -175,19 +175,19 @@ def _fail_each(
             _fail_each(root, each, item, deeper, version, code, message)
         else:
             _fail(each, version, code, message)
-        answers.append(each)
-    setattr(answer, level.answered, [*getattr(answer, level.answered), *answers])
+        responses.append(each)
+    setattr(response, level.answered, [*getattr(response, level.answered), *responses])
 
 
-def _fail(answer: Struct, version: int, code: ErrorCode, message: str | None) -> None:
-    """Set the error code and message in `answer`, if it has fields for them."""
-    fields = _fields(answer, version)
+def _fail(response: Struct, version: int, code: ErrorCode, message: str | None) -> None:
+    """Set the error code and message in `response`, if it has fields for them."""
+    fields = _fields(response, version)
     values = {**dict.fromkeys(_CODES, code), **dict.fromkeys(_MESSAGES, message), **_UNKNOWN}
     for name in values.keys() & fields.keys():
-        setattr(answer, name, values[name])
-    for name, _, _, nullable, *_ in answer.FIELDS:
+        setattr(response, name, values[name])
+    for name, _, _, nullable, *_ in response.FIELDS:
         if name in _NOTHING and nullable is not None and nullable[0] <= version <= nullable[1]:
-            setattr(answer, name, None)
+            setattr(response, name, None)
 
 
 def _fields(struct: Struct, version: int) -> dict[str, str]:

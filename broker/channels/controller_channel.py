@@ -2,7 +2,7 @@
 
 The channel keeps one connection to the leader of the metadata quorum, and can send several requests at a time. If a
 request fails because the controller has moved, cannot be reached or is no longer active, it is sent again after a
-pause, until it gets a final answer or times out. So a caller gets the active controller's answer, or
+pause, until it gets a final answer or times out. So a caller gets the active controller's response, or
 `ControllerUnavailable`.
 
 A controller may therefore get a request twice. This is harmless for all requests that are sent here: AlterPartition
@@ -69,7 +69,7 @@ class ControllerChannel:
     ) -> None:
         """`nursery` runs the connection's reader. `is_hopeless` says whether clients had better ask another broker.
 
-        The timeouts, in seconds, limit the answer to one attempt, all attempts together, and one attempt to connect.
+        The timeouts, in seconds, limit the response to one attempt, all attempts together, and one attempt to connect.
         """
         self._network = network
         self._locate = locate
@@ -93,7 +93,7 @@ class ControllerChannel:
         is_final: Callable[[ResponseMessage], bool] = lambda response: True,
         patience: float | None = None,
     ) -> ResponseMessage:
-        """Send a request and return the active controller's answer. If `is_final` returns False for an answer, the
+        """Send a request and return the active controller's response. If `is_final` returns False for a response, the
         request is sent again.
 
         `patience`: a shorter limit, in seconds, for all attempts together.
@@ -162,5 +162,5 @@ class ControllerChannel:
 
 
 def _error(response: ResponseMessage) -> ErrorCode:
-    """The error code for the whole answer, if its API has one."""
+    """The error code for the whole response, if its API has one."""
     return ErrorCode.of(getattr(response, "error_code", 0))

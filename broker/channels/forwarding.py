@@ -1,11 +1,11 @@
 """Requests that only the active controller can decide, passed on in an Envelope (KIP-590).
 
-The envelope contains the client's whole request with its header, principal and address. The controller's answer comes
-back in the same way, and the client gets it with its own correlation id. If the envelope or the answer in it says
+The envelope contains the client's whole request with its header, principal and address. The controller's response comes
+back in the same way, and the client gets it with its own correlation id. If the envelope or the response in it says
 NOT_CONTROLLER, that controller is no longer active, and the request is sent again. Its id shows the controllers that it
 is the same request, so that it is carried out only once (`metadata.answered`).
 
-The answer waits until this broker has the change, so that the client finds it with its next request.
+The response waits until this broker has the change, so that the client finds it with its next request.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ class Forwarder:
         self._new_id = new_id
 
     async def forward(self, origin: Origin, message: RequestMessage, version: int) -> ResponseMessage:
-        """The controller's answer to a client's request. ControllerUnavailable if none came in time.
+        """The controller's response to a client's request. ControllerUnavailable if none came in time.
 
         UnsupportedByController if the active controller does not support this version.
         """
@@ -96,25 +96,25 @@ class Forwarder:
             client_host_address=address_bytes(origin.host),
             request_id=self._new_id(),
         )
-        answers: list[ResponseMessage] = []
+        responses: list[ResponseMessage] = []
 
         def is_final(response: ResponseMessage) -> bool:
             assert isinstance(response, EnvelopeResponse)
-            answers[:] = [_unwrap(response, message.API_KEY, version)] if response.error_code == 0 else []
-            return not answers or ErrorCode.NOT_CONTROLLER not in set(errors_of(answers[0]))
+            responses[:] = [_unwrap(response, message.API_KEY, version)] if response.error_code == 0 else []
+            return not responses or ErrorCode.NOT_CONTROLLER not in set(errors_of(responses[0]))
 
         patience = patience_of(message)
         channel = self._for_policy if _may_wait_for_policy(message) else self._channel
         response = await channel.send(envelope, is_final=is_final, patience=patience)
         assert isinstance(response, EnvelopeResponse)
-        if not answers:
+        if not responses:
             error = ErrorCode.of(response.error_code)
             if error is ErrorCode.UNSUPPORTED_VERSION:
                 raise UnsupportedByController(f"the controller does not serve {message.API_KEY.name} v{version}")
             raise ControllerUnavailable(f"the controller refused the forwarded request: {error.name}")
         with trio.move_on_after(min(_CATCHING_UP, patience / 2)):
             await self._wait_until(lambda image: image.offset >= response.metadata_offset)
-        return answers[0]
+        return responses[0]
 
 
 def _may_wait_for_policy(message: RequestMessage) -> bool:
@@ -124,7 +124,7 @@ def _may_wait_for_policy(message: RequestMessage) -> bool:
 
 
 def patience_of(message: RequestMessage) -> float:
-    """The number of seconds to try, so that the answer comes before the client gives up.
+    """The number of seconds to try, so that the response comes before the client gives up.
 
     Java's client and others send their timeout. librdkafka sends 0, and waits for a minute. The request may have been
     held for a while already (`broker/lifecycle/early_requests.py`).

@@ -48,7 +48,7 @@ class PeerChannels:
         self._attempts: dict[int, trio.CancelScope] = {}
 
     async def request(self, broker_id: int, message: RequestMessage, version: int | None = None) -> ResponseMessage:
-        """The broker's answer. Raises PeerUnavailable."""
+        """The broker's response. Raises PeerUnavailable."""
         try:
             connection = await self._connected(broker_id)
             return await connection.request(message, version)

@@ -28,7 +28,7 @@ class Peers(Protocol):
     """`PeerChannels`."""
 
     async def request(self, broker_id: int, message: RequestMessage, version: int | None = None) -> ResponseMessage:
-        """The broker's answer. Raises PeerUnavailable."""
+        """The broker's response. Raises PeerUnavailable."""
         ...
 
 
@@ -60,7 +60,7 @@ class QueuedRequests(Generic[Request, Response]):
         spawn: Callable[..., None],
         after_sending: Callable[[], None] = lambda: None,
     ) -> None:
-        """`ask_here` handles a request to this broker, and calls back with the answer. `spawn` runs an async function
+        """`ask_here` handles a request to this broker, and calls back with the response. `spawn` runs an async function
         in the background. `after_sending` is called each time that the queue was asked for requests.
         """
         self._broker_id: Final = broker_id

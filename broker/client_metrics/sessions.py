@@ -1,11 +1,11 @@
 """Decides who may ask for subscriptions and push metrics, as Apache Kafka does. A core; times are in seconds.
 
-A client's first GetTelemetrySubscriptions gives it an id. The answer also has a subscription id. That is derived from
+A client's first GetTelemetrySubscriptions gives it an id. The response also has a subscription id. That is derived from
 the metrics requested of this client, so it is the same on all brokers. A push (PushTelemetry) with another subscription
 id fails, and the client asks again. That is how it learns of changes.
 
-A client may ask or push once per interval. Its first push after an answer may come sooner, because clients spread these
-pushes. The terminating push is marked as such, and may come at any time.
+A client may ask or push once per interval. Its first push after a response may come sooner, because clients spread
+these pushes. The terminating push is marked as such, and may come at any time.
 """
 
 from __future__ import annotations

@@ -21,8 +21,8 @@ from barnabas.broker.partitions.purgatory import TimedPurgatory
 from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.records.compression import Compression
-from barnabas.replicated.answers import Decision
 from barnabas.replicated.records import RecordCodec
+from barnabas.replicated.responses import Decision
 from barnabas.replicated.stall_grace import CONTACT_SECONDS
 from barnabas.runtime.logging import get_logger
 

@@ -11,7 +11,7 @@ These rules hold:
 
 - The shard decides nothing before it knows every decision of earlier epochs.
 - It appends only in its own epoch. So a coordinator that does not know yet that it was replaced can do no harm.
-- Each waiter gets one answer. It is a success only if the decision's records are committed.
+- Each waiter gets one response. It is a success only if the decision's records are committed.
 
 Some details:
 
@@ -23,7 +23,7 @@ Some details:
 - Any exception other than `WireError` is a broken invariant. It is logged, the shard closes, and its owner loads a new
   one. The broker goes on.
 
-A call may lead to another call, because an answer may unblock another request. Only commits that happen during an
+A call may lead to another call, because a response may unblock another request. Only commits that happen during an
 append are delayed until its end.
 """
 
@@ -38,15 +38,15 @@ import msgspec
 
 from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode, WireError, without_frames
-from barnabas.replicated.answers import Decision, Waiter, as_coordinator_error
 from barnabas.replicated.records import CoordinatorRecord
+from barnabas.replicated.responses import Decision, Waiter, as_coordinator_error
 from barnabas.replicated.runtime import Log, Machine, Runtime
 from barnabas.runtime.logging import get_logger
 from barnabas.server.due_decisions import DueDecisions
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.purgatory import TimedPurgatory
-    from barnabas.replicated.answers import Answer
+    from barnabas.replicated.responses import PendingResponse
     from barnabas.server.timers import TimerSource
 
 log = get_logger("barnabas.broker.shards.shard")
@@ -185,7 +185,7 @@ class Shard(Generic[M]):
 
     @compiled
     def submit(self, decide: Callable[[M, float, int], Decision], waiter: Waiter | None = None) -> bool:
-        """Decide, append and replay. The answers are sent once everything is committed.
+        """Decide, append and replay. The responses are sent once everything is committed.
 
         `decide` gets the machine, the time in seconds, and the wall clock in ms. If it or the append raises a
         `WireError`, `waiter` gets it. The decision may answer `waiter`, or leave it waiting in the machine. Returns
@@ -224,7 +224,7 @@ class Shard(Generic[M]):
 
     @compiled
     def committed(self, high_watermark: int) -> None:
-        """The partition's high watermark has moved: send the answers that waited for it."""
+        """The partition's high watermark has moved: send the responses that waited for it."""
         self._high_watermark = high_watermark
         if not self._appending and self.state is ACTIVE:
             try:
@@ -279,14 +279,14 @@ class _Pending:
     @compiled
     def __init__(self, waiter: Waiter | None) -> None:
         self._waiter = waiter
-        self.answers: list[Answer] | None = None
+        self.answers: list[PendingResponse] | None = None
         """Set when the decision is made."""
         self.done = False
         self.failed = False
         self.deadline = 0.0
 
     @compiled
-    def finish(self, result: list[Answer] | WireError) -> None:
+    def finish(self, result: list[PendingResponse] | WireError) -> None:
         """The decision was committed, or was not made, or its commit will never be known."""
         if isinstance(result, WireError):
             self.fail(result if self.answers is None else as_coordinator_error(result))

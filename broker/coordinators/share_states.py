@@ -19,7 +19,7 @@ class ShareStates(Protocol):
 
     A call is repeated while its coordinator moves, loads or cannot be reached. If that lasts too long, the error is
     COORDINATOR_NOT_AVAILABLE. All other errors are final. After any error a change may have been made, by an attempt
-    whose answer was lost. Every call can get UNKNOWN_TOPIC_OR_PARTITION, and INVALID_REQUEST for a negative number.
+    whose response was lost. Every call can get UNKNOWN_TOPIC_OR_PARTITION, and INVALID_REQUEST for a negative number.
     """
 
     def initialize(

@@ -1,4 +1,4 @@
-"""One Fetch request, from its first check of the partitions to its answer.
+"""One Fetch request, from its first check of the partitions to its response.
 
 A fetch checks the changed partitions of its session, and finds the records of each (`_Look`). It does not read from
 the disk yet. It is answered at once if it may not wait, if there is enough to send, or if the client must know
@@ -14,7 +14,7 @@ as having nothing to send, so the fetch's other partitions never wait for them.
 
 A follower's fetch also reports the follower's position. This counts once, for the partitions that the request names. It
 may move a high watermark, and a client that waited for that may write to any partition at once. So partitions may
-change while a fetch checks them, and need another check before their answer is made.
+change while a fetch checks them, and need another check before their response is made.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ class _Look(msgspec.Struct, eq=False, gc=False):
 
 @compiled
 class PendingFetch:
-    """See the module's text. `reply` is called once, with an answer that has its records."""
+    """See the module's text. `reply` is called once, with a response that has its records."""
 
     __slots__ = (
         "_bytes",
@@ -181,7 +181,7 @@ class PendingFetch:
         self._answer(self._look())
 
     def _answer_or_await_downloads(self, looks: list[_Look]) -> None:
-        """An answer without any records waits for the bucket until `remote.fetch.max.wait.ms` have passed in all."""
+        """A response without any records waits for the bucket until `remote.fetch.max.wait.ms` have passed in all."""
         if self._downloads and not (self._bytes or self._urgent or self._overtime):
             left = remote_logs_or_error(self._host.remote).fetch_wait - max(self._params.max_wait, 0.0)
             if left > 0:
@@ -193,7 +193,7 @@ class PendingFetch:
         self._answer(looks)
 
     def _has_whole_segment(self, look: _Look) -> bool:
-        """An answer has the records of only one segment, so waiting adds none to those of a complete one."""
+        """A response has the records of only one segment, so waiting adds none to those of a complete one."""
         partition = look.partition
         if partition is None or look.records is None or partition.error:
             return False
@@ -428,7 +428,7 @@ class PendingFetch:
 
     @compiled
     def _describe(self, partition: Partition, look: _Look) -> PartitionData:
-        """The partition's answer, without its records."""
+        """The partition's response, without its records."""
         log, high_watermark = partition.log, (partition.leader or partition.follower).high_watermark
         data = PartitionData(
             partition_index=look.asked.index,
@@ -466,7 +466,7 @@ class PendingFetch:
 
     @compiled
     def _take(self, data: PartitionData, records: LogSlice) -> bool:
-        """Add the records to the answer if this does not have to wait for the disk. An error here is reported too."""
+        """Add the records to the response if this does not have to wait for the disk. An error here is reported too."""
         try:
             if records.size >= _SENDFILE_BYTES and records.fd >= 0:
                 # Sending must not wait for the disk either.

@@ -4,11 +4,11 @@ A client names its partitions once. After that it sends only its changes, and ge
 changed. Each incremental fetch must carry the next session epoch.
 
 A fetch checks only partitions that may have something new to report. This goes beyond the KIP. The roaring bitmap
-`news` has these partitions. A partition enters it when a request names it, or when it changes. It leaves when an answer
-has nothing more to report: no error, no records to send, and the high watermark is known to the client. From then on
-the partition reports its next change. A partition whose records were sent stays in, because the client may ask again
-from the same position. So thousands of idle partitions cost a fetch nothing, and the answer is the same as if all had
-been examined.
+`news` has these partitions. A partition enters it when a request names it, or when it changes. It leaves when a
+response has nothing more to report: no error, no records to send, and the high watermark is known to the client. From
+then on the partition reports its next change. A partition whose records were sent stays in, because the client may ask
+again from the same position. So thousands of idle partitions cost a fetch nothing, and the response is the same as if
+all had been examined.
 
 The bitmap has *places*, and iterates in their order. A partition whose records were sent gets a new place after all
 others. So if a fetch's size limit leaves partitions out, they come first next time.
@@ -79,7 +79,7 @@ class WantedPartition(Protocol):
 
 
 class Told(Protocol):
-    """The part of an answer for one partition (`FetchResponse.PartitionData`) that a session remembers."""
+    """The part of a response for one partition (`FetchResponse.PartitionData`) that a session remembers."""
 
     error_code: int
     high_watermark: int
@@ -88,7 +88,7 @@ class Told(Protocol):
 
 @compiled
 class SessionPartition(msgspec.Struct, eq=False):
-    """One partition of one session: what the client asked for, and the last answer."""
+    """One partition of one session: what the client asked for, and the last response."""
 
     session: FetchSession
     topic: TopicKey
@@ -112,7 +112,7 @@ class SessionPartition(msgspec.Struct, eq=False):
     def update(self, wanted: WantedPartition) -> None:
         """Adopt the request's parameters."""
         if self.session.privileged:
-            # A follower drops an answer that this request has overtaken, so it must hear the offsets again.
+            # A follower drops a response that this request has overtaken, so it must hear the offsets again.
             if wanted.fetch_offset == self.fetch_offset:
                 self.told_high_watermark = -1
             if 0 <= wanted.log_start_offset < self.told_log_start_offset:
@@ -141,7 +141,7 @@ class SessionPartition(msgspec.Struct, eq=False):
 
     @compiled
     def high_watermark_moved(self) -> None:
-        """Consumers wait for this. A follower does not: it learns the new high watermark with its next answer."""
+        """Consumers wait for this. A follower does not: it learns the new high watermark with its next response."""
         session = self.session
         self.has_changed = True
         session.news.add(self.place)
@@ -229,9 +229,9 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
         quiet: bool,
         incremental: bool = True,
     ) -> bool:
-        """Decide whether this partition belongs in the answer. In an `incremental` answer it may be left out.
+        """Decide whether this partition belongs in the response. In an `incremental` answer it may be left out.
 
-        `urgent`: it belongs in the answer in any case (a diverging epoch, a preferred read replica). `quiet`: nothing
+        `urgent`: it belongs in the response in any case (a diverging epoch, a preferred read replica). `quiet`: nothing
         is left to report until the partition changes. After an incremental answer with records the partition moves
         behind the others.
         """
@@ -244,7 +244,7 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
             or told.log_start_offset != partition.told_log_start_offset
             or not incremental
         )
-        # A fetcher ignores the offsets beside an error or a diverging epoch, so the next answer repeats them.
+        # A fetcher ignores the offsets beside an error or a diverging epoch, so the next response repeats them.
         partition.told_high_watermark = -1 if error or urgent else told.high_watermark
         partition.told_log_start_offset = told.log_start_offset
         if records_size > 0:
@@ -284,7 +284,7 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
         return place
 
     def _number_anew(self) -> None:
-        """Places have 32 bits, and each answer with records uses one.
+        """Places have 32 bits, and each response with records uses one.
 
         After a few billion they are renumbered, in the same order.
         """
@@ -302,26 +302,26 @@ class FetchSession(msgspec.Struct, eq=False, kw_only=True):
 
 @compiled
 class FetchContext(msgspec.Struct, eq=False):
-    """The session of one fetch request, and what its answer must say about the session."""
+    """The session of one fetch request, and what its response must say about the session."""
 
     cache: FetchSessionCache
     session: FetchSession
     request_epoch: int
     is_incremental: bool = False
-    """Whether partitions without changes are left out of the answer."""
+    """Whether partitions without changes are left out of the response."""
 
     @compiled
     def check_epoch(self) -> None:
         """INVALID_FETCH_SESSION_EPOCH if another fetch has used the session since.
 
-        Then that fetch gets the answer.
+        Then that fetch gets the response.
         """
         if self.is_incremental and self.session.epoch != next_epoch(self.request_epoch):
             raise WireError(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
 
     @compiled
     def finish(self, now: float) -> int:
-        """The answer is complete: keep the session if there is room. Returns the session id for the answer."""
+        """The response is complete: keep the session if there is room. Returns the session id for the response."""
         session = self.session
         if self.request_epoch == INITIAL_EPOCH:
             self.cache.maybe_keep(session, now)
@@ -368,7 +368,7 @@ class FetchSessionCache:
     ) -> FetchContext:
         """The context of a fetch request. WireError with the session's error code if that is impossible.
 
-        A session does not exist for anyone but its `owner`, because its answers name the owner's topics.
+        A session does not exist for anyone but its `owner`, because its responses name the owner's topics.
         """
         kept = self._sessions.get(session_id)
         if kept is not None and kept.owner != owner:

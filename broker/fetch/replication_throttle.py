@@ -29,7 +29,7 @@ _CREDIT_SECONDS: Final = 0.25
 _LONGEST_PAUSE: Final = 1.0
 """After this many seconds the limit is checked again, because it may have changed."""
 PORTION_SECONDS: Final = 1 / 64
-"""One answer carries as much data as the limit allows in this time. A larger answer would block both event loops, and
+"""One response carries as much data as the limit allows in this time. A larger answer would block both event loops, and
 with them the records of producers.
 """
 
@@ -83,7 +83,7 @@ class Throttle:
 
     @property
     def portion(self) -> int:
-        """The most bytes that one answer should have, for all partitions together."""
+        """The most bytes that one response should have, for all partitions together."""
         return max(1, int(PORTION_SECONDS * min(self.rate, 1 << 31)))
 
     def transferred(self, size: int, now: float) -> None:

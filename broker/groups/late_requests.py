@@ -16,8 +16,8 @@ from barnabas.protocol.api_keys import ApiKey
 
 if TYPE_CHECKING:
     from barnabas.broker.coordinators.coordinators import Coordinators
-    from barnabas.replicated.answers import Decision
     from barnabas.replicated.groups.machine import GroupCoordinator
+    from barnabas.replicated.responses import Decision
     from barnabas.server.requests.connection import Connection
     from barnabas.server.requests.dispatch import Request
 
@@ -35,7 +35,7 @@ class LateRequests:
         """The same handler, for requests from members of a group.
 
         If the client has already closed the connection, it does not become a member, because nobody would get the
-        answer.
+        response.
         """
 
         def noted(request: Request[Any]) -> None:

@@ -20,7 +20,7 @@ from barnabas.broker.groups.cut_offsets import CutOffsets, Position
 from barnabas.broker.groups.partition_ends import ends_of
 from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.replicated.answers import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.replicated.share_state.values import NO_COUNT, NO_START_OFFSET, ShareKey, StateSummary
 from barnabas.runtime.logging import get_logger
 
@@ -76,7 +76,7 @@ class ShareOffsets:
         self._initializing: Final[dict[str, trio.Event]] = {}
 
     async def decide(self, group_id: str, decide: Callable[[ShareGroups, Draft], T]) -> T:
-        """The answer of the group's coordinator, once its decision is committed."""
+        """The response of the group's coordinator, once its decision is committed."""
         return await _decided(self._groups.shard(group_id), decide)
 
     # Changes
@@ -220,24 +220,24 @@ async def _decided(shard: Shard[GroupCoordinator], decide: Callable[[ShareGroups
         waiter = OnceWaiter(then, then)
         shard.submit(lambda machine, now, now_ms: machine.handle_share(decide, waiter, now, now_ms), waiter)
 
-    answer: T | WireError = (await _gathered([None], ask))[None]
-    if isinstance(answer, WireError):
-        raise WireError(answer.code, answer.message)  # the same error would form a cycle with this frame
-    return answer
+    response: T | WireError = (await _gathered([None], ask))[None]
+    if isinstance(response, WireError):
+        raise WireError(response.code, response.message)  # the same error would form a cycle with this frame
+    return response
 
 
 async def _gathered(keys: Collection[K], ask: Callable[[K, Callable[[Any], None]], None]) -> dict[K, Any]:
     """Ask about all these distinct keys at once, and wait until each has called back."""
-    answers: dict[K, Any] = {}
+    responses: dict[K, Any] = {}
     complete = trio.Event()
 
-    def answered(key: K, answer: Any) -> None:
-        answers[key] = answer
-        if len(answers) == len(keys):
+    def answered(key: K, response: Any) -> None:
+        responses[key] = response
+        if len(responses) == len(keys):
             complete.set()
 
     for key in keys:
         ask(key, partial(answered, key))
     if keys:
         await complete.wait()
-    return answers
+    return responses

@@ -1,7 +1,7 @@
 """Requests that go to the active controller as they are: CreateTopics, DeleteTopics, CreatePartitions, ElectLeaders,
 AlterPartitionReassignments, ListPartitionReassignments, UpdateFeatures, UnregisterBroker, DescribeQuorum.
 
-The answer is passed on as it comes. If no controller answers in time, the client gets an error for everything that it
+The response is passed on as it comes. If no controller answers in time, the client gets an error for everything that it
 asked for, in the format of its API. NOT_CONTROLLER means that no controller can have received the request, so the
 client may ask another broker. Otherwise the error is REQUEST_TIMED_OUT.
 """
@@ -38,7 +38,7 @@ class ForwardHandler:
         request.reply(response)
 
     async def forward(self, origin: Origin, body: RequestMessage, version: int) -> ResponseMessage:
-        """The active controller's answer. Raises like `Forwarder.forward`."""
+        """The active controller's response. Raises like `Forwarder.forward`."""
         return await self._forwarder.forward(origin, body, version)
 
 

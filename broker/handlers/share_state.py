@@ -1,9 +1,9 @@
 """InitializeShareGroupState, ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and
 ReadShareGroupStateSummary: what brokers ask of a share coordinator.
 
-Each partition goes to its own shard, and the answer comes when all have theirs. As in Kafka, a request gets no results
-if its group id is empty, or if it names a topic without partitions and is no initialisation. If a partition is named
-twice, both entries are carried out, and the result is that of the second.
+Each partition goes to its own shard, and the response comes when all have theirs. As in Kafka, a request gets no
+results if its group id is empty, or if it names a topic without partitions and is no initialisation. If a partition is
+named twice, both entries are carried out, and the result is that of the second.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ import trio
 from msgspec.structs import replace
 
 from barnabas.broker.channels.controller_channel import Locate, NodeAddress
-from barnabas.broker.lifecycle.heartbeats import Beat, BeatAnswer, BrokerLifecycle, BrokerState, Register
+from barnabas.broker.lifecycle.heartbeats import Beat, BrokerLifecycle, BrokerState, HeartbeatResult, Register
 from barnabas.broker.lifecycle.witness import Peers
 from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost
 from barnabas.protocol.api_keys import ApiKey
@@ -124,7 +124,7 @@ class LifecycleDriver:
         self._in_request = False
         self._refusal = ErrorCode.NONE
         self._troubles: set[str] = set()
-        """The reasons why the controller has not answered since its last answer. Each is logged once."""
+        """The reasons why the controller has not answered since its last response. Each is logged once."""
 
     async def run(self) -> None:
         """Register, and send heartbeats until the core says that the broker should stop."""
@@ -146,7 +146,7 @@ class LifecycleDriver:
             nursery.cancel_scope.cancel()
 
     def troubles(self) -> str:
-        """Why the controller has not answered since its last answer. Empty if it has."""
+        """Why the controller has not answered since its last response. Empty if it has."""
         return "; ".join(sorted(self._troubles))
 
     async def wait_for_state(self, state: BrokerState) -> None:
@@ -297,12 +297,12 @@ class LifecycleDriver:
         connection = await self._connected(nursery)
         if isinstance(request, Register):
             message = self._identity.registration(request.previous_broker_epoch, self.core.offline_log_dirs)
-            answer = await connection.request(message)
-            assert isinstance(answer, BrokerRegistrationResponse)
-            error = ErrorCode.of(answer.error_code)
+            response = await connection.request(message)
+            assert isinstance(response, BrokerRegistrationResponse)
+            error = ErrorCode.of(response.error_code)
             self._check_controller(error)
             self._log_refusal(error)
-            self.core.handle_registration(error, answer.broker_epoch, trio.current_time())
+            self.core.handle_registration(error, response.broker_epoch, trio.current_time())
         else:
             versions = connection.versions_of(ApiKey.BROKER_HEARTBEAT)
             knows_cordoned = versions is not None and versions[1] >= _FIRST_VERSION_WITH_CORDONED
@@ -335,14 +335,14 @@ class LifecycleDriver:
             silent_peers=sorted(self._peers.silent),
         )
 
-    def _handle_beat(self, answer: object) -> None:
-        assert isinstance(answer, BrokerHeartbeatResponse)
-        self._load_from = answer.load_from
-        error = ErrorCode.of(answer.error_code)
+    def _handle_beat(self, response: object) -> None:
+        assert isinstance(response, BrokerHeartbeatResponse)
+        self._load_from = response.load_from
+        error = ErrorCode.of(response.error_code)
         self._check_controller(error)
         if error is not ErrorCode.NONE:
             log.info("heartbeat refused", error=error.name)
-        beat = BeatAnswer(error, answer.is_caught_up, answer.is_fenced, answer.should_shut_down)
+        beat = HeartbeatResult(error, response.is_caught_up, response.is_fenced, response.should_shut_down)
         self.core.handle_beat(beat, trio.current_time())
 
     def _check_controller(self, error: ErrorCode) -> None:

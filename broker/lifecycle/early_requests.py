@@ -64,7 +64,7 @@ class EarlyRequests:
         patience: float = PATIENCE,
         max_bytes: int = MAX_BYTES,
     ) -> None:
-        """`telling` are the APIs that list brokers in their answers and need no replicas."""
+        """`telling` are the APIs that list brokers in their responses and need no replicas."""
         self._table = table
         self._timers = timers
         self._patience = patience

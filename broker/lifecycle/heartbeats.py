@@ -20,7 +20,7 @@ Transitions:
     any                          -> SHUTTING_DOWN                begin_shutdown, a failure, the end of the above
 
 The driver owns the connection. It calls `next_request` when something has happened or `next_deadline` has come, sends
-the result, and passes back the answer or the failure.
+the result, and passes back the response or the failure.
 """
 
 from __future__ import annotations
@@ -85,8 +85,8 @@ class Beat(msgspec.Struct, frozen=True):
         return f"beat epoch={self.broker_epoch} want_fence={self.want_fence} want_shut_down={self.want_shut_down}"
 
 
-class BeatAnswer(msgspec.Struct, frozen=True):
-    """The answer to a BrokerHeartbeat."""
+class HeartbeatResult(msgspec.Struct, frozen=True):
+    """The response to a BrokerHeartbeat."""
 
     error: ErrorCode
     is_caught_up: bool = False
@@ -108,7 +108,7 @@ class BrokerLifecycle:
         self.state = BrokerState.NOT_RUNNING
         self.broker_epoch = -1
         self.fenced = True
-        """The state in the controller's last answer."""
+        """The state in the controller's last response."""
         self.failure: str | None = None
         """Why the broker stopped by itself, as a text for the operator."""
         self._heartbeat_interval = heartbeat_interval
@@ -226,7 +226,7 @@ class BrokerLifecycle:
         return min(deadlines, default=None)
 
     def next_request(self, now: float) -> Register | Beat | None:
-        """The next request, if there is one. There is no other until its answer or failure is passed back."""
+        """The next request, if there is one. There is no other until its response or failure is passed back."""
         self._expire(now)
         if self._in_flight is not None or self._next_send is None or now < self._next_send:
             return None
@@ -264,7 +264,7 @@ class BrokerLifecycle:
             self.broker_epoch = broker_epoch
             self._schedule(now)
 
-    def handle_beat(self, answer: BeatAnswer, now: float) -> None:
+    def handle_beat(self, answer: HeartbeatResult, now: float) -> None:
         beat, self._in_flight = self._in_flight, None
         self._last_answer = now
         if self.state is BrokerState.SHUTTING_DOWN:
@@ -287,7 +287,7 @@ class BrokerLifecycle:
             self._schedule(now + self._advance(answer))
 
     def handle_failure(self, now: float) -> None:
-        """There was no answer: the controller is unknown, cannot be reached, or took too long."""
+        """There was no response: the controller is unknown, cannot be reached, or took too long."""
         self._forget_request()
         if self.state is not BrokerState.SHUTTING_DOWN:
             self._retry(now)
@@ -308,19 +308,19 @@ class BrokerLifecycle:
         self._must_update |= self._registered and isinstance(self._in_flight, Register)
         self._in_flight = None
 
-    def _advance(self, answer: BeatAnswer) -> float:
-        """Change the state according to the controller's answer. Returns the pause before the next heartbeat."""
+    def _advance(self, response: HeartbeatResult) -> float:
+        """Change the state according to the controller's response. Returns the pause before the next heartbeat."""
         if self.state is BrokerState.STARTING:
-            if answer.is_caught_up:
+            if response.is_caught_up:
                 self._become(BrokerState.RECOVERY)
             return _CATCH_UP_INTERVAL
-        if self.state is BrokerState.RECOVERY and self._ready_to_unfence and not answer.is_fenced:
+        if self.state is BrokerState.RECOVERY and self._ready_to_unfence and not response.is_fenced:
             self._become(BrokerState.RUNNING)
         if self.state is BrokerState.PENDING_CONTROLLED_SHUTDOWN:
-            if answer.should_shut_down:
+            if response.should_shut_down:
                 self._become(BrokerState.SHUTTING_DOWN)
             return _SHUTDOWN_INTERVAL
-        if self._ready_to_unfence and answer.is_fenced:
+        if self._ready_to_unfence and response.is_fenced:
             return _FENCED_INTERVAL
         return self._heartbeat_interval
 
@@ -344,7 +344,7 @@ class BrokerLifecycle:
             self._send_again_at_once = self._in_flight is not None
 
     def _schedule(self, when: float) -> None:
-        """Schedule the request after an answer: at once if something has happened since the last one was sent."""
+        """Schedule the request after a response: at once if something has happened since the last one was sent."""
         if self.state is BrokerState.SHUTTING_DOWN:
             self._next_send = None
         elif not self._send_again_at_once:

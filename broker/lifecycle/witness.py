@@ -59,7 +59,7 @@ class Peers:
 
     def look(self, now: float) -> list[int]:
         """Call this at the `deadline`. Returns the peers to ask."""
-        if now - self.deadline > _OWN_STALL:  # their answers may be unread
+        if now - self.deadline > _OWN_STALL:  # their responses may be unread
             self._answered_at.update(dict.fromkeys(self.replicated_at, now))
         late_at = {peer: max(at, self._answered_at.get(peer, at)) + _LATE for peer, at in self.replicated_at.items()}
         self._asked_at = {peer: self._asked_at.get(peer, now) for peer, at in late_at.items() if at <= now}

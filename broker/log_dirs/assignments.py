@@ -35,7 +35,7 @@ Assignments: TypeAlias = dict[TopicIdPartition, bytes]
 
 
 class DirectoryAssignments:
-    """See the module. There is one request at a time: `take` its content, and then pass on the answer or the
+    """See the module. There is one request at a time: `take` its content, and then pass on the response or the
     failure.
     """
 
@@ -92,7 +92,7 @@ class DirectoryAssignments:
         return refused
 
     def handle_failure(self) -> None:
-        """The request was refused as a whole, or got no answer."""
+        """The request was refused as a whole, or got no response."""
         self._failures = min(self._failures + 1, 16)
         self._send_again(self._in_flight)
 

@@ -29,7 +29,7 @@ class MetadataView(Protocol):
 
 
 class LeaderHints:
-    """Collects the leaders that one answer names."""
+    """Collects the leaders that one response names."""
 
     def __init__(self, metadata: MetadataView, listener: str) -> None:
         self._topics = metadata.image.topics

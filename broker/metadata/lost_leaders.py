@@ -1,11 +1,11 @@
 """Leaders that this broker has just lost: most likely they died, and the controller is about to elect others.
 
 A client that loses its leader asks for metadata within milliseconds. librdkafka may not ask again for a second, whether
-the answer names the dead leader or no leader. So the answer waits briefly for the new leader. If the election takes
-longer, the answer is that there is no leader.
+the response names the dead leader or no leader. So the response waits briefly for the new leader. If the election takes
+longer, the response is that there is no leader.
 
-A lost leader stays in the list of brokers, even once it is fenced. If one answer both moves a partition and removes its
-old leader from that list, librdkafka may drop the new leader too, and wait for another second.
+A lost leader stays in the list of brokers, even once it is fenced. If one response both moves a partition and removes
+its old leader from that list, librdkafka may drop the new leader too, and wait for another second.
 
 A leader counts as lost when the connection for replication to it breaks. This ends when there is a new connection, when
 the broker has registered again after a restart, or after `patience`. By then the controller has fenced it, or it is

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 log = get_logger("barnabas.broker.metadata_relay")
 
 _PEER_SECONDS: Final = 2.0
-"""Seconds that another broker has for its answer."""
+"""Seconds that another broker has for its response."""
 _ASK_SECONDS: Final = 0.5
 _FAILURES: Final = 2
 """A broker counts as unreachable after this many failures in a row."""

@@ -106,13 +106,13 @@ class AlterPartitionSender:
         )
 
     def _tell(self, changes: list[IsrChange], response: AlterPartitionResponse) -> None:
-        answers = {
+        responses = {
             (topic.topic_id, partition.partition_index): partition
             for topic in response.topics
             for partition in topic.partitions
         }
         for change in changes:
-            answer = answers.get((change.topic_id, change.index))
+            answer = responses.get((change.topic_id, change.index))
             if answer is None:
                 self._receiver.isr_change_failed(change, ErrorCode.UNKNOWN_SERVER_ERROR)
             elif answer.error_code:

@@ -7,7 +7,7 @@ controller has committed, and the one that it has proposed, if a change is under
 - At most one change is under way. It names the partition epoch that it is based on, and the controller accepts it only
   if that epoch is still the latest.
 - A change counts only once it is committed. Until then the high watermark waits for the *maximal* ISR, which has the
-  members of both versions. So if the controller commits a new member but its answer is lost, the member already has
+  members of both versions. So if the controller commits a new member but its response is lost, the member already has
   everything below the high watermark.
 - If the result of a change is unknown, the proposal stands until the metadata log has a later partition epoch. This
   happens after an ambiguous error, or when the controller was replaced. The leader withdraws the proposal only if the

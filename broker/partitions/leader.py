@@ -14,7 +14,7 @@ effective `min.insync.replicas`, which is at most the number of replicas. If the
 epoch, so does this object (`lead`).
 
 The role does no I/O and has no clock. It returns changes for the controller as `IsrChange`. The caller must send them,
-and report the answer through `handle_alter_response` or `handle_alter_error`.
+and report the response through `handle_alter_response` or `handle_alter_error`.
 """
 
 from __future__ import annotations
@@ -182,7 +182,7 @@ class LeaderRole:
         }
         self.require_in_sync(self._min_insync_replicas)
         if state.partition_epoch > self.partition_epoch:
-            # If the epoch is the same, the controller's answer has already reported this, and a newer change may be
+            # If the epoch is the same, the controller's response has already reported this, and a newer change may be
             # under way. Forgetting that change would drop its new member from the maximal ISR while the controller may
             # be adding it.
             self._set_isr(Isr(frozenset(state.isr)))

@@ -1,7 +1,7 @@
 """The readers that wait for one partition. Each is called once, when the partition has changed since it last checked.
 
 A consumer sees the log up to the high watermark, and is called when that moves. A follower sees the whole log, and is
-called when it grows. It learns a new high watermark with its next answer. A reader that is still interested calls
+called when it grows. It learns a new high watermark with its next response. A reader that is still interested calls
 `watch` again, so readers that are gone cost nothing.
 """
 

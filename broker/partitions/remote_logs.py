@@ -1,7 +1,7 @@
 """How the rest of the broker reads the records that are only in the bucket. `broker/tiering/reading/` implements it.
 
-A log's offsets before its `local_start_offset` are remote. No method waits: each either has the answer in the cache, or
-starts the work and calls back.
+A log's offsets before its `local_start_offset` are remote. No method waits: each either has the response in the cache,
+or starts the work and calls back.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A produce that waits to be acknowledged. Its reply is sent when every partition has its answer.
+"""A produce that waits to be acknowledged. Its reply is sent when every partition has its response.
 
 Markers of transactions wait in the same way.
 
@@ -18,8 +18,8 @@ from barnabas.compiled import compiled
 from barnabas.protocol.errors import ErrorCode
 
 
-class PartAnswer(Protocol):
-    """The answer for one partition, in any kind of response."""
+class PartResponse(Protocol):
+    """The response for one partition, in any kind of response."""
 
     error_code: int
 
@@ -31,7 +31,7 @@ class AwaitedOffset:
     __slots__ = ("answer", "offset", "pending", "settled")
 
     @compiled
-    def __init__(self, pending: PendingProduce, offset: int, answer: PartAnswer) -> None:
+    def __init__(self, pending: PendingProduce, offset: int, answer: PartResponse) -> None:
         self.pending: Final = pending
         self.offset: Final = offset
         self.answer: Final = answer
@@ -59,7 +59,7 @@ def settle_reached(waiting: deque[AwaitedOffset], reached: int) -> bool:
 
 @compiled
 class PendingProduce:
-    """See the module's text. `finish` is called once, when every part has its answer."""
+    """See the module's text. `finish` is called once, when every part has its response."""
 
     __slots__ = ("_finish", "_parts", "_unsettled", "deadline", "done")
 
@@ -72,7 +72,7 @@ class PendingProduce:
         self.deadline = 0.0
 
     @compiled
-    def await_offset(self, offset: int, answer: PartAnswer) -> AwaitedOffset:
+    def await_offset(self, offset: int, answer: PartResponse) -> AwaitedOffset:
         """Add a part, which its partition will complete. All parts are added before the first can complete."""
         part = AwaitedOffset(self, offset, answer)
         self._parts.append(part)
@@ -86,7 +86,7 @@ class PendingProduce:
 
     @compiled
     def settled_one(self) -> None:
-        """One more part has its answer."""
+        """One more part has its response."""
         self._unsettled -= 1
         if self._unsettled == 0:
             self.close()

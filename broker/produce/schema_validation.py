@@ -1,7 +1,7 @@
 """Asks the schema registry about the schemas that produced records name, for topics with schema validation.
 
-A broker caches the answers, so it asks once for each schema of a topic. Batches that need an answer wait in lanes: one
-for each partition and connection, so that a producer's batches keep their order and other producers do not wait.
+A broker caches the responses, so it asks once for each schema of a topic. Batches that need a response wait in lanes:
+one for each partition and connection, so that a producer's batches keep their order and other producers do not wait.
 `schema_ids` decides.
 """
 

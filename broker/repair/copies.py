@@ -1,7 +1,7 @@
 """Both sides of ReadReplica, by which a broker reads another broker's log, whatever its role or its health.
 
-An answer concerns the offsets from the wanted one up to `next_offset`. Either it has all their records, which have just
-passed their check, or it says that they are missing. A log that cannot tell yet answers with an error.
+A response concerns the offsets from the wanted one up to `next_offset`. Either it has all their records, which have
+just passed their check, or it says that they are missing. A log that cannot tell yet answers with an error.
 """
 
 from __future__ import annotations
@@ -42,12 +42,12 @@ class Copies:
         request = ReadReplicaRequest(topic_id=key[0], partition=key[1], offset=offset, checks_only=checks_only)
         is_own = broker_id == self._context.broker_id
         try:
-            answer = cast(
+            response = cast(
                 ReadReplicaResponse, await (self.answer(request) if is_own else self._peers.request(broker_id, request))
             )
         except PeerUnavailable:
             return None
-        return None if answer.error_code else answer
+        return None if response.error_code else response
 
     async def answer(self, request: ReadReplicaRequest) -> ReadReplicaResponse:
         replicas, topic = self._context.replicas, self._context.image().topics.by_id.get(request.topic_id)
@@ -59,31 +59,35 @@ class Copies:
             or (log.findings.damage and not log.is_open)
         ):
             return ReadReplicaResponse(error_code=ErrorCode.REPLICA_NOT_AVAILABLE)
-        answer = ReadReplicaResponse(
+        response = ReadReplicaResponse(
             log_start_offset=log.certain_start if log.config.remote_storage_enable else log.log_start_offset,
             log_end_offset=log.log_end_offset,
             last_epoch=log.epochs.epoch_for_offset(log.log_end_offset - 1),
             removed_below=log.removed_below,
         )
         if (lost := self._ends.of((request.topic_id, request.partition))) is not None:
-            answer.reached, answer.is_exact, answer.waits_for = lost.reached, lost.is_exact, self._ends.obstacle(lost)
+            response.reached, response.is_exact, response.waits_for = (
+                lost.reached,
+                lost.is_exact,
+                self._ends.obstacle(lost),
+            )
         try:
-            await self._read(log, request, answer)
+            await self._read(log, request, response)
         except WireError as error:
-            answer.error_code = error.code
+            response.error_code = error.code
         except StorageError as error:
             replicas.storage_failed(error)
-            answer.error_code = ErrorCode.KAFKA_STORAGE_ERROR
-        return answer
+            response.error_code = ErrorCode.KAFKA_STORAGE_ERROR
+        return response
 
-    async def _read(self, log: PartitionLog, request: ReadReplicaRequest, answer: ReadReplicaResponse) -> None:
+    async def _read(self, log: PartitionLog, request: ReadReplicaRequest, response: ReadReplicaResponse) -> None:
         offset, generation, records = request.offset, log.generation, memoryview(b"")
-        answer.next_offset = next((each.base_offset for each in log.segments if each.base_offset > offset), NO_END)
+        response.next_offset = next((each.base_offset for each in log.segments if each.base_offset > offset), NO_END)
         if log.local_start_offset <= offset < log.log_end_offset:
             batches = log.checked_batches([each for each in log.segments if each.base_offset <= offset][-1], offset)
             if records := await self._context.threads(lambda: batches.read(_PORTION)):
-                answer.next_offset = batches.next_offset
+                response.next_offset = batches.next_offset
         if generation != log.generation or log.is_changing:
             raise WireError(ErrorCode.REPLICA_NOT_AVAILABLE)
-        answer.is_missing = not records and not any(gap.start <= offset < gap.end for gap in log.accepted_gaps or ())
-        answer.batches = b"" if request.checks_only else bytes(records)
+        response.is_missing = not records and not any(gap.start <= offset < gap.end for gap in log.accepted_gaps or ())
+        response.batches = b"" if request.checks_only else bytes(records)

@@ -175,13 +175,13 @@ class ReplicaRepair:
         }
         if self._bucket is not None:
             copies["the bucket"] = self._bucket
-        answers: dict[str, ReadReplicaResponse | None] = {}
+        responses: dict[str, ReadReplicaResponse | None] = {}
         for name, copy in copies.items():
-            answers[name] = answer = await self._read(copy, gap)
-            if answer is not None and not answer.is_missing:
+            responses[name] = response = await self._read(copy, gap)
+            if response is not None and not response.is_missing:
                 break
-        step = step_for(gap, answers, may_lose=self._log_dirs.ends.may_lose, is_forced=self.is_forced)
-        source = answers[step.who] if step.action is Action.COPY and not self.is_forced else None
+        step = step_for(gap, responses, may_lose=self._log_dirs.ends.may_lose, is_forced=self.is_forced)
+        source = responses[step.who] if step.action is Action.COPY and not self.is_forced else None
         if source is not None and not may_patch(self.log, source.removed_below, gap.start):
             step = Step(Action.WAIT, gap.end, "a leader and room to copy it whole, or a deleted key could return")
         if (self.log.config.compact or step.action in (Action.GIVE_UP, Action.WAIT)) and await self._begin_anew():
@@ -198,38 +198,38 @@ class ReplicaRepair:
         return False
 
     async def _read(self, copy: Copy, gap: Gap) -> ReadReplicaResponse | None:
-        """Two logs have the same record where they have the same leader epoch. The answer ends with the gap."""
-        answer = await copy(gap.start)
-        if answer is None:
+        """Two logs have the same record where they have the same leader epoch. The response ends with the gap."""
+        response = await copy(gap.start)
+        if response is None:
             return None
-        batches = [each for each in iter_batches(answer.batches) if each.base_offset < gap.end]
+        batches = [each for each in iter_batches(response.batches) if each.base_offset < gap.end]
         if not all(each.verify_crc() for each in batches):
             return None
         epoch_at = self.log.epochs.epoch_for_offset
         if any(epoch_at(each.last_offset) not in (-1, each.leader_epoch) for each in batches if each.leader_epoch >= 0):
             return ReadReplicaResponse(is_missing=True, next_offset=NO_END)
-        answer.batches = answer.batches[: sum(each.size for each in batches)]
-        answer.next_offset = min(answer.next_offset, gap.end)
-        return answer
+        response.batches = response.batches[: sum(each.size for each in batches)]
+        response.next_offset = min(response.next_offset, gap.end)
+        return response
 
     async def _copy(self, gap: Gap, name: str, copy: Copy) -> None:
         """One segment of it."""
         patch, offset = None, gap.start
         while offset < gap.end and (patch is None or patch.segment.size < min(self.log.config.segment_bytes, 1 << 30)):
-            answer = await self._read(copy, Gap(offset, gap.end))
-            if answer is None or answer.is_missing:
+            response = await self._read(copy, Gap(offset, gap.end))
+            if response is None or response.is_missing:
                 break
             if not self._replicas.disk_space.may_write(
-                self.log.disk, len(answer.batches), self._replicas.clock(), by_client=True
+                self.log.disk, len(response.batches), self._replicas.clock(), by_client=True
             ):
                 name = f"room in {self.log.disk.directory}"
                 break
-            batches = list(iter_batches(answer.batches))
+            batches = list(iter_batches(response.batches))
             if patch is None:
                 first = min([offset, *(each.base_offset for each in batches[:1])])  # the log may start within a batch
                 patch = await self._in_thread(partial(Patch, self.log, first))
             await self._in_thread(partial(patch.add, batches))
-            offset = answer.next_offset
+            offset = response.next_offset
         if patch is None:
             raise Waits(name)
         for work in partial(patch.skip_to, offset), patch.seal, patch.commit:
@@ -266,9 +266,9 @@ class ReplicaRepair:
             return False
         offset = max(extent.log_start_offset, min(self.log.local_start_offset, self.log.findings.gaps[0].start))
         while offset < extent.log_end_offset:
-            if (answer := await ask(offset)) is None or answer.is_missing:
+            if (response := await ask(offset)) is None or response.is_missing:
                 return False
-            offset = answer.next_offset
+            offset = response.next_offset
         if self.state().leader_epoch != state.leader_epoch:
             raise Waits("the new leader")
         await self._log_dirs.assignments.report([self.key], DIRECTORY_LOST)

@@ -47,15 +47,15 @@ class Step(NamedTuple):
 
 def step_for(gap: Gap, answers: Mapping[str, ReadReplicaResponse | None], *, may_lose: bool, is_forced: bool) -> Step:
     """`answers` are those of the other copies for the gap's first offset, the best copy first."""
-    heard = {name: answer for name, answer in answers.items() if answer is not None}
-    for name, answer in heard.items():
-        if answer.log_start_offset > gap.start:
-            return Step(Action.TRIM, min(answer.log_start_offset, gap.end))
-        if not answer.is_missing:
+    heard = {name: response for name, response in answers.items() if response is not None}
+    for name, response in heard.items():
+        if response.log_start_offset > gap.start:
+            return Step(Action.TRIM, min(response.log_start_offset, gap.end))
+        if not response.is_missing:
             return Step(Action.COPY, gap.end, name)
     if not is_forced and (len(heard) < len(answers) or not may_lose):
         return Step(Action.WAIT, gap.end, " and ".join(name for name in answers if name not in heard) or CONSENT)
-    return Step(Action.GIVE_UP, min([gap.end, *(answer.next_offset for answer in heard.values())]))
+    return Step(Action.GIVE_UP, min([gap.end, *(response.next_offset for response in heard.values())]))
 
 
 def others_by_rank(state: PartitionImage, me: int) -> list[int]:

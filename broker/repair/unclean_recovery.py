@@ -106,17 +106,17 @@ class UncleanRecovery:
         # Brokers of 0.5 break a tie by the lower id, and the replicas must agree. They also never stop waiting.
         is_upgraded = image.features.compares_logs
         min_isr = context.replicas.log_config(topic).min_insync_replicas if is_upgraded else 0
-        answers: dict[int, ReadReplicaResponse] = {}
+        responses: dict[int, ReadReplicaResponse] = {}
         for each in state.replicas if is_upgraded else sorted(state.replicas):
-            if each not in state.lost_replicas and (answer := await self._copies.ask(each, state.key)) is not None:
-                answers[each] = answer
-        obstacle = rules.obstacle(state, answers, min_isr, has_waited=has_waited, may_lose=self._ends.may_lose)
+            if each not in state.lost_replicas and (response := await self._copies.ask(each, state.key)) is not None:
+                responses[each] = response
+        obstacle = rules.obstacle(state, responses, min_isr, has_waited=has_waited, may_lose=self._ends.may_lose)
         partition.waits_for = "" if partition.is_forced else obstacle
         is_current = context.image().topics.partition(*state.key) is state
-        if is_current and answers and not partition.waits_for and rules.best_log(answers) == context.broker_id:
-            if absent := [each for each in state.replicas if each not in answers]:
+        if is_current and responses and not partition.waits_for and rules.best_log(responses) == context.broker_id:
+            if absent := [each for each in state.replicas if each not in responses]:
                 logger.warning("a replica leads without others", topic=topic, partition=state.index, absent=absent)
-            self._ends.add(rules.lost_end(state, answers, min_isr))
+            self._ends.add(rules.lost_end(state, responses, min_isr))
             won.append(state)
 
     async def _claim(self, won: list[PartitionImage]) -> None:

@@ -225,7 +225,7 @@ class ReplicaChanges:
             manager.flusher.sync_then(
                 partition, lambda: None
             )  # records that an earlier role left unsynced may count now
-        # If this includes the result of an ISR change, the controller's answer to it adds nothing.
+        # If this includes the result of an ISR change, the controller's response to it adds nothing.
         manager.recheck_expansion(partition)
         if new_epoch:
             log.info(
@@ -235,7 +235,7 @@ class ReplicaChanges:
 
     def _count_isr_change(self, partition: Partition, state: PartitionImage, earlier: MetadataImage) -> None:
         """Count the ISR changes that the controller made by itself, for example when a broker died. Those that this
-        leader asked for were counted with their answers.
+        leader asked for were counted with their responses.
         """
         role = partition.leader
         if role is not None:

@@ -59,8 +59,8 @@ _WRITE_INTERVAL: Final = 1.0
 _WARNING_INTERVAL: Final = 60.0
 _NAMED: Final = 3
 
-_Answers = dict[TopicIdPartition, dict[int, LogEnd | None]]
-"""The answers for each partition, by broker id, in the form that `judge` takes."""
+_LogEnds = dict[TopicIdPartition, dict[int, LogEnd | None]]
+"""The responses for each partition, by broker id, in the form that `judge` takes."""
 
 
 class RestoredMetadata:
@@ -242,10 +242,10 @@ class RestoredMetadata:
             if not seen.issuperset(doubtful):  # also when a disk comes back
                 seen, patient_until = set(doubtful), trio.current_time() + self._replicas.config.replica_lag_time_max
             is_patient = trio.current_time() < patient_until
-            answers = await self._ask_others(doubtful)
-            if await self._settle_some(doubtful, answers, is_patient):
+            responses = await self._ask_others(doubtful)
+            if await self._settle_some(doubtful, responses, is_patient):
                 continue
-            if not is_patient and trio.current_time() >= warn_at and (silent := self._silent(answers)):
+            if not is_patient and trio.current_time() >= warn_at and (silent := self._silent(responses)):
                 warn_at = trio.current_time() + _WARNING_INTERVAL
                 log.warning(
                     "partitions cannot be used until more of their replicas are online: the controllers were restored",
@@ -259,9 +259,9 @@ class RestoredMetadata:
             pause = min(2 * pause, _LONGEST_PAUSE)
         log.warning("all partitions have leaders with the best logs", seconds=round(trio.current_time() - began, 3))
 
-    def _silent(self, answers: _Answers) -> list[int]:
-        states = filter(None, (self._cache.image.topics.partition(*key) for key in answers))
-        silent = {each for state in states for each in state.replicas if each not in answers[state.key]}
+    def _silent(self, responses: _LogEnds) -> list[int]:
+        states = filter(None, (self._cache.image.topics.partition(*key) for key in responses))
+        silent = {each for state in states for each in state.replicas if each not in responses[state.key]}
         return sorted(silent - {self._broker_id})
 
     def _hold_back(self, keys: Iterable[TopicIdPartition]) -> bool:
@@ -269,14 +269,14 @@ class RestoredMetadata:
         self._in_doubt = self._replicas.held_back = self._replicas.held_back.intersection(keys)
         return bool(self._in_doubt)
 
-    async def _settle_some(self, doubtful: Sequence[Partition], answers: _Answers, is_patient: bool) -> bool:
+    async def _settle_some(self, doubtful: Sequence[Partition], responses: _LogEnds, is_patient: bool) -> bool:
         """One round. Returns whether it settled any replica."""
         image, believed, outdone, claims = self._cache.image, [], [], []
         for partition in doubtful:
             state = image.topics.partition(*partition.key)
             if state is None or partition.error:
                 continue
-            own_end, others = _end_of(partition), answers[partition.key]
+            own_end, others = _end_of(partition), responses[partition.key]
             verdict = judge(
                 state,
                 self._broker_id,
@@ -370,9 +370,9 @@ class RestoredMetadata:
 
     # The other replicas
 
-    async def _ask_others(self, doubtful: Sequence[Partition]) -> _Answers:
+    async def _ask_others(self, doubtful: Sequence[Partition]) -> _LogEnds:
         """Ask the other available replicas where their logs end."""
-        answers: _Answers = {partition.key: {} for partition in doubtful}
+        responses: _LogEnds = {partition.key: {} for partition in doubtful}
         by_broker: dict[int, list[Partition]] = defaultdict(list)
         for partition in doubtful:
             state = self._cache.image.topics.partition(*partition.key)
@@ -381,10 +381,10 @@ class RestoredMetadata:
                     by_broker[broker_id].append(partition)
         async with trio.open_nursery() as nursery:
             for broker_id, partitions in by_broker.items():
-                nursery.start_soon(self._ask, broker_id, partitions, answers)
-        return answers
+                nursery.start_soon(self._ask, broker_id, partitions, responses)
+        return responses
 
-    async def _ask(self, broker_id: int, partitions: Sequence[Partition], answers: _Answers) -> None:
+    async def _ask(self, broker_id: int, partitions: Sequence[Partition], responses: _LogEnds) -> None:
         """A replica in doubt has no leader epoch, and says so if a request names one."""
         try:
             by_epoch = await self._ends(broker_id, partitions, _FIRST_EPOCH)
@@ -396,9 +396,9 @@ class RestoredMetadata:
         for partition in partitions:
             first, end = by_epoch.get(partition.key), ends.get(partition.key)
             if isinstance(end, LogEnd):
-                answers[partition.key][broker_id] = end
+                responses[partition.key][broker_id] = end
             elif isinstance(first, LogEnd) or first is ErrorCode.FENCED_LEADER_EPOCH:
-                answers[partition.key][broker_id] = None
+                responses[partition.key][broker_id] = None
 
     async def _ends(
         self, broker_id: int, partitions: Sequence[Partition], leader_epoch: int

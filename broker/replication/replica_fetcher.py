@@ -1,16 +1,17 @@
-"""A follower's fetches from one leader, and its handling of the answers: replication's client side (KIP-227, KIP-595).
+"""A follower's fetches from one leader, and its handling of the responses: replication's client side (KIP-227,
+KIP-595).
 
 One `ReplicaFetcher` handles all partitions that this broker fetches from one leader. It only decides: the driver owns
-the connection and the logs. The driver gets a request from `next_fetch`, sends it, and passes the answer to
+the connection and the logs. The driver gets a request from `next_fetch`, sends it, and passes the response to
 `handle_response`. This returns a list of outcomes. The driver applies each one to the partition's log, in order, and
 reports the new position (`advanced`, `delay`, `remove`). Then the next fetch goes out at once. Its offsets tell the
 leader how far this broker's logs reach.
 
 These rules hold:
 
-- An answer about a partition counts only if the partition is still at the position that was asked for, in the same
-  leader epoch. If the partition was removed, truncated or has a new epoch, the answer is dropped.
-- Truncation comes before data. If an answer has a diverging epoch, its records are never appended, and its high
+- A response about a partition counts only if the partition is still at the position that was asked for, in the same
+  leader epoch. If the partition was removed, truncated or has a new epoch, the response is dropped.
+- Truncation comes before data. If a response has a diverging epoch, its records are never appended, and its high
   watermark is ignored.
 - A request names only the partitions that have changed, and the leader checks only partitions with something new. An
   idle partition costs nothing on either side.
@@ -135,7 +136,7 @@ class FetchedPartition:
 
     @compiled
     def is_answered_by(self, request_number: int) -> bool:
-        """Whether the answer to this request is about the current position.
+        """Whether the response to this request is about the current position.
 
         The request must include the position, which must not have moved since.
         """
@@ -231,7 +232,7 @@ class ReplicaFetcher:
             partition.log_start_offset,
         ):
             self._set_position(partition, offset, last_fetched_epoch, log_start_offset)
-            # Only the first batch of an answer may be larger than the limits. Without a session the leader does not
+            # Only the first batch of a response may be larger than the limits. Without a session the leader does not
             # rotate the partitions, so the others would never be first.
             self._partitions[key] = self._partitions.pop(key)
 
@@ -367,7 +368,7 @@ class ReplicaFetcher:
 
     @compiled
     def handle_response(self, response: FetchResponse, now: float) -> list[Outcome]:
-        """Handle the answer to the oldest request that is under way. Apply the outcomes in order."""
+        """Handle the response to the oldest request that is under way. Apply the outcomes in order."""
         request_number, request_epoch = self._in_flight.popleft()
         if response.error_code:
             close_old = response.error_code != ErrorCode.FETCH_SESSION_ID_NOT_FOUND
@@ -395,21 +396,21 @@ class ReplicaFetcher:
 
     @compiled
     def _outcome(
-        self, topic_id: bytes, answer: FetchResponse.PartitionData, request_number: int, now: float
+        self, topic_id: bytes, response: FetchResponse.PartitionData, request_number: int, now: float
     ) -> Outcome | None:
-        key = (topic_id, answer.partition_index)
+        key = (topic_id, response.partition_index)
         partition = self._partitions.get(key)
         if partition is None or not partition.is_answered_by(request_number) or partition.delayed_until is not None:
             return None
         # A leader of 0.4 may give its start only as an offer, and then has another error for an offset before it.
-        if not answer.error_code:
-            if answer.diverging_epoch.epoch != _UNKNOWN or answer.diverging_epoch.end_offset != _UNKNOWN:
-                return Diverged(key, answer.diverging_epoch.epoch, answer.diverging_epoch.end_offset)
-            records = answer.records if isinstance(answer.records, memoryview) else None
-            start = max(answer.log_start_offset, answer.offered_start)
-            return Fetched(key, records, answer.high_watermark, start, answer.removed_below)
-        error = ErrorCode.of(answer.error_code)
-        if error == ErrorCode.OFFSET_OUT_OF_RANGE or partition.offset < answer.offered_start:
+        if not response.error_code:
+            if response.diverging_epoch.epoch != _UNKNOWN or response.diverging_epoch.end_offset != _UNKNOWN:
+                return Diverged(key, response.diverging_epoch.epoch, response.diverging_epoch.end_offset)
+            records = response.records if isinstance(response.records, memoryview) else None
+            start = max(response.log_start_offset, response.offered_start)
+            return Fetched(key, records, response.high_watermark, start, response.removed_below)
+        error = ErrorCode.of(response.error_code)
+        if error == ErrorCode.OFFSET_OUT_OF_RANGE or partition.offset < response.offered_start:
             return OutOfRange(key, partition.leader_epoch)
         if error == ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE:
             self.pause(key, inf)

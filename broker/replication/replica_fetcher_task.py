@@ -3,11 +3,11 @@
 Replicas that are not in sync use a second task and connection, with small answers. They may have gigabytes to copy,
 while producers are waiting for the in-sync replicas.
 
-A `LeaderFetcher` drives a `ReplicaFetcher`. When an answer arrives, it applies the outcomes to the logs, and sends the
+A `LeaderFetcher` drives a `ReplicaFetcher`. When a response arrives, it applies the outcomes to the logs, and sends the
 next fetch at once. Its task wakes only for chores that must wait. With `flush.messages=1` one of them is to sync the
 new records, because the next fetch tells the leader that this broker has them.
 
-A fetcher without partitions does not wait long for its last answer. A leader whose host has vanished never closes the
+A fetcher without partitions does not wait long for its last response. A leader whose host has vanished never closes the
 connection. If it came back and led again, its followers would otherwise still be waiting there.
 """
 
@@ -68,7 +68,7 @@ _MAX_RECONNECT: Final = 1.0
 _LAST_ANSWER_SECONDS: Final = 1.0
 _OUT_OF_RANGE: Final = "out of the leader's range"
 _CATCH_UP_BYTES: Final = 1 << 20
-"""The size limit of an answer for replicas that are not in sync, unless its first batch is larger."""
+"""The size limit of a response for replicas that are not in sync, unless its first batch is larger."""
 
 
 class ReplicaFetchers:
@@ -163,7 +163,7 @@ class LeaderFetcher:
         self._connection: ClientConnection | None = None
         self._answers: deque[ResponseMessage | ConnectionLost] = deque()
         self._chores: deque[Callable[[], Awaitable[None]]] = deque()
-        """Until the task has done these, no answer is handled."""
+        """Until the task has done these, no response is handled."""
         self._failure: Exception | None = None
         self._changed = trio.Event()
         self._attempt = trio.CancelScope()
@@ -275,9 +275,9 @@ class LeaderFetcher:
         raise self._failure
 
     @compiled
-    def _answered(self, answer: ResponseMessage | ConnectionLost) -> None:
-        self._answers.append(answer)
-        if self._connection is not None and self._failure is None and not isinstance(answer, ConnectionLost):
+    def _answered(self, response: ResponseMessage | ConnectionLost) -> None:
+        self._answers.append(response)
+        if self._connection is not None and self._failure is None and not isinstance(response, ConnectionLost):
             try:
                 self._go_on(self._connection)
             except Exception as error:  # noqa: BLE001 - `_fetch` raises it
@@ -289,13 +289,13 @@ class LeaderFetcher:
 
     @compiled
     def _go_on(self, connection: ClientConnection) -> None:
-        """Handle the answers and send the next fetch, as far as that needs no waiting."""
+        """Handle the responses and send the next fetch, as far as that needs no waiting."""
         while self._answers and not self._chores:
-            answer = self._answers.popleft()
-            if isinstance(answer, ConnectionLost):
-                raise answer
-            assert isinstance(answer, FetchResponse)
-            self._handle(answer, connection)
+            response = self._answers.popleft()
+            if isinstance(response, ConnectionLost):
+                raise response
+            assert isinstance(response, FetchResponse)
+            self._handle(response, connection)
         if self._owes_nudge:
             self._nudge()
         if self._chores or self._core.in_flight or not self._partitions:
@@ -380,7 +380,7 @@ class LeaderFetcher:
         self._tell("partition cannot be fetched", NOT_A_NODE if is_refused else failed.error.name)
 
     def _tell(self, event: str, reason: str) -> None:
-        """Log a failure once, not for each partition and attempt. An answer without failures resets this."""
+        """Log a failure once, not for each partition and attempt. A response without failures resets this."""
         if (event, reason) not in self._troubles:
             self._troubles.add((event, reason))
             log.info(event, leader=self.leader_id, reason=reason)

@@ -14,7 +14,7 @@ These rules hold:
   backup. Only an operator gives a replica up, by unregistering its broker. The backup's
   `unclean.leader.election.enable` does not count, because it may be outdated too.
 - A replica that says that it is not in doubt does not say where its log ends. Perhaps its broker has not noticed the
-  restore yet. So its answer only counts after a long time.
+  restore yet. So its response only counts after a long time.
 - A replica that is empty, or whose broker knew nothing newer than the backup, does not overrule the metadata alone.
 - A replica that has lost its log claims only after an unclean election.
 - A claimed epoch is higher than all others by `LEAP`. A replica that starts later can tell from this that the partition

@@ -10,8 +10,8 @@ from barnabas.broker.coordinators.coordinators import CoordinatorKind, Coordinat
 from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.protocol.errors import WireError, without_frames
 from barnabas.protocol.records.compression import Compression
-from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.records import SHARE_STATES
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.replicated.share_state.values import ShareKey
 from barnabas.runtime.late_imports import import_late
 

@@ -117,7 +117,9 @@ class Ledger:
             self._load(each)
         self._move_start()
         self._is_ahead = self.start > start
-        """A write whose answer was lost has completed the first records. The stored start must follow, for the lag."""
+        """A write whose response was lost has completed the first records. The stored start must follow, for the
+        lag.
+        """
 
     def _load(self, stored: StateBatch) -> None:
         first, end, state = max(stored.first_offset, self.end), stored.last_offset + 1, State(stored.delivery_state)
@@ -251,7 +253,7 @@ class Ledger:
                 self._decide(self.spans.cut(span, span.first, offset), State.ARCHIVED)
 
     def acknowledge(self, owner: Hashable, acknowledgements: Sequence[Acknowledgement], now: float) -> bool:
-        """Take all acknowledgements, or none with a WireError. Returns whether the answer must wait for a write."""
+        """Take all acknowledgements, or none with a WireError. Returns whether the response must wait for a write."""
         floor = previous = max(self.start, self._deleted)
         for first, end, kind in acknowledgements:
             if end > floor:

@@ -1,8 +1,8 @@
-"""One ShareFetch, from the moment at which its acknowledgements are settled until its answer.
+"""One ShareFetch, from the moment at which its acknowledgements are settled until its response.
 
-Records are acquired only when the answer is made, so a fetch that waits holds nothing. It waits in the queue of each of
-its share partitions, which serve their fetches in the order of arrival. A partition that has given records moves to the
-end of the session, so that a busy partition does not starve the others.
+Records are acquired only when the response is made, so a fetch that waits holds nothing. It waits in the queue of each
+of its share partitions, which serve their fetches in the order of arrival. A partition that has given records moves to
+the end of the session, so that a busy partition does not starve the others.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.types import TopicIdPartition
 
 PartitionData = ShareFetchResponse.PartitionData
-Answers = dict[tuple[bytes, int], PartitionData]
+PartitionResponses = dict[tuple[bytes, int], PartitionData]
 
 RECORD_LIMIT: Final = 1
 """The acquire mode in which `max_records` is exact."""
@@ -41,7 +41,7 @@ class PendingShareFetch:
         max_bytes: int,
         check_topic: Callable[[bytes], None],
         quota: Callable[[], int | None] | None,
-        reply: Callable[[Answers], None],
+        reply: Callable[[PartitionResponses], None],
     ) -> None:
         """`check_topic` raises WireError unless the member may read the topic. `quota` is as for Fetch."""
         self._shares: Final = shares
@@ -56,7 +56,7 @@ class PendingShareFetch:
         self._is_due = False
         self._is_abandoned = False
         self._arrived = shares.replicas.clock()
-        self.answers: Final[Answers] = {}
+        self.answers: Final[PartitionResponses] = {}
         self.done = False
         self.deadline = 0.0
         if session.fetch is not None:
@@ -190,7 +190,7 @@ class PendingShareFetch:
                 wanted.told = ErrorCode.NONE
 
     def answer_for(self, key: TopicIdPartition) -> PartitionData:
-        """The partition's part of the answer."""
+        """The partition's part of the response."""
         data = self.answers.get(key)
         if data is None:
             data = self.answers[key] = PartitionData(partition_index=key[1])
@@ -229,7 +229,7 @@ class PendingShareFetch:
 
 
 def _attach(data: PartitionData, slices: list[LogSlice]) -> bool:
-    """Add the records to the answer, unless that would wait for the disk."""
+    """Add the records to the response, unless that would wait for the disk."""
     first = slices[0]
     if len(slices) == 1 and first.size >= _SENDFILE_BYTES and first.fd >= 0:
         if not first.is_cached():

@@ -32,7 +32,7 @@ class Member(NamedTuple):
 
 
 class OpenFetch(Protocol):
-    """A ShareFetch that has no answer yet."""
+    """A ShareFetch that has no response yet."""
 
     def abandon(self) -> None:
         """Answer as soon as possible, and acquire nothing."""

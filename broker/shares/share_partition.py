@@ -349,7 +349,7 @@ class SharePartition:
             self._host.states.write(self.key, write, self._chose)
 
     def _chose(self, error: WireError | None) -> None:
-        """Read the state again, because an earlier choice whose answer was lost may have come first."""
+        """Read the state again, because an earlier choice whose response was lost may have come first."""
         self._is_calling, self._wants_check = False, True
         if error is None:
             self.wake()

@@ -70,5 +70,5 @@ async def _ask(
         response = await resources.peers.request(broker_id, ListOffsetsRequest(replica_id=ANY_REPLICA, topics=topics))
     except PeerUnavailable:
         return None
-    answers = (each for topic in cast(ListOffsetsResponse, response).topics for each in topic.partitions)
-    return next((each for each in answers if not each.error_code), None)
+    responses = (each for topic in cast(ListOffsetsResponse, response).topics for each in topic.partitions)
+    return next((each for each in responses if not each.error_code), None)

@@ -84,7 +84,7 @@ class AutoTopicCreation:
         await self._cache.wait_until(lambda image: _has_leaders(image, name))
 
     async def _create(self, creation: _Creation, origin: Origin) -> None:
-        creation.refused.update(creation.names)  # until the answer says otherwise
+        creation.refused.update(creation.names)  # until the response says otherwise
         try:
             reasons = await self.send([self._creatable(name) for name in creation.names], origin)
             creation.refused = set(reasons)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.channels.queued_requests import QueuedRequests
 from barnabas.protocol.errors import WireError
-from barnabas.replicated.answers import OnceWaiter, Waiter
+from barnabas.replicated.responses import OnceWaiter, Waiter
 from barnabas.replicated.transactions.marker_queue import LeaderOf, MarkerQueue
 from barnabas.runtime.logging import get_logger
 

@@ -2,15 +2,15 @@
 
 Before transactional records are written, `is_needed` says whether to ask. Usually it is not needed, because the
 transaction is already open in the partition. Otherwise `verify` asks once for all batches of the producer that arrive
-meanwhile, and then lets them proceed in order. If a marker arrives between the answer and the write, the answer is void
-(`storage/producers/verification.py`).
+meanwhile, and then lets them proceed in order. If a marker arrives between the response and the write, the response is
+void (`storage/producers/verification.py`).
 
 The question depends on the request's version (`Operation`). Older clients add partitions themselves, and the
 coordinator only confirms that the partition is in the transaction. For newer clients it adds the partition. It may
 still be ending the previous transaction then, so it is asked again for a moment, and the client does not have to retry.
 
 A void answer says nothing about the transaction, so it never leads to a final error. The client is told to try again,
-and the coordinator's next answer counts.
+and the coordinator's next response counts.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class Coordinators(Protocol):
     """Asks the coordinators (`TransactionQuestions`)."""
 
     def ask(self, question: Question, then: Callable[[ErrorCode], None]) -> None:
-        """Ask. `then` gets the answer, perhaps at once. Answers from one node come in the order of the questions."""
+        """Ask. `then` gets the response, perhaps at once. Answers from one node come in the order of the questions."""
         ...
 
 
@@ -104,7 +104,7 @@ class TransactionVerification:
 
     @property
     def waiting(self) -> int:
-        """The number of batches that wait for an answer."""
+        """The number of batches that wait for a response."""
         return sum(map(len, self._waiting.values()))
 
     def is_needed(self, partition: Partition, producer_id: int, epoch: int, operation: Operation) -> bool:
@@ -203,7 +203,7 @@ _TRY_AGAIN: Final = frozenset(
 
 
 def as_leader_error(error: ErrorCode, operation: Operation) -> ErrorCode:
-    """The error for a writer to a partition, from the coordinator's answer."""
+    """The error for a writer to a partition, from the coordinator's response."""
     if error is ErrorCode.PRODUCER_FENCED:
         return ErrorCode.INVALID_PRODUCER_EPOCH
     if error is ErrorCode.TRANSACTION_ABORTABLE and operation is Operation.VERIFY:

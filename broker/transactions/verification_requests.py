@@ -59,11 +59,11 @@ class QuestionQueue:
         return requests
 
     def answered(self, broker_id: int, response: AddPartitionsToTxnResponse) -> None:
-        """A broker has answered. Pass on the answers in the order of the questions."""
+        """A broker has answered. Pass on the responses in the order of the questions."""
         error = ErrorCode.of(response.error_code)
         if error is ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
             error = ErrorCode.INVALID_TXN_STATE
-        answers = {
+        responses = {
             (result.transactional_id, topic.name, partition.partition_index): ErrorCode.of(
                 partition.partition_error_code
             )
@@ -74,7 +74,7 @@ class QuestionQueue:
         for asked in self._in_flight.pop(broker_id, {}).values():
             for question, then in asked:
                 place = (question.transactional_id, question.topic, question.index)
-                then(error or answers.get(place, ErrorCode.NETWORK_EXCEPTION))
+                then(error or responses.get(place, ErrorCode.NETWORK_EXCEPTION))
 
     def failed(self, broker_id: int) -> None:
         """A broker did not answer."""

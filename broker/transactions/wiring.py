@@ -29,9 +29,9 @@ from barnabas.server.configs.reconfiguration import VERIFICATION, named
 if TYPE_CHECKING:
     from barnabas.metadata.delta import MetadataDelta
     from barnabas.metadata.image import MetadataImage
-    from barnabas.replicated.answers import Waiter
     from barnabas.replicated.groups.machine import GroupCoordinator
     from barnabas.replicated.records import TransactionEnd
+    from barnabas.replicated.responses import Waiter
     from barnabas.replicated.transactions.machine import TransactionCoordinator
     from barnabas.replicated.transactions.marker_order import MarkerOrder
 

@@ -135,7 +135,7 @@ async def unregister_broker(cluster: Cluster, broker: int) -> None:
 async def describe_topic_partitions(
     cluster: Cluster, names: Iterable[str], page: int
 ) -> dict[str, dict[int, PartitionReplicas] | BrokerError]:
-    """Ask for one page after another, so that no answer is large, however many partitions there are (KIP-966)."""
+    """Ask for one page after another, so that no response is large, however many partitions there are (KIP-966)."""
     new = DescribeTopicPartitionsRequest
     topics = [new.TopicRequest(name=name) for name in sorted(set(names))]
     found: dict[str, dict[int, PartitionReplicas] | BrokerError] = {}

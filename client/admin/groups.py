@@ -104,7 +104,7 @@ async def _describe_consumers(coordinator: Coordinator, group: str) -> GroupDesc
 
 def _classic(group: str, node: Node, known: DescribeGroupsResponse.DescribedGroup) -> GroupDescription:
     check(known.error_code, f"group {group}", known.error_message)
-    if known.group_state == "Dead":  # the answer of brokers before KIP-1043 for an unknown group
+    if known.group_state == "Dead":  # the response of brokers before KIP-1043 for an unknown group
         raise BrokerError(ErrorCode.GROUP_ID_NOT_FOUND, f"group {group}")
     readable = known.protocol_type in _CONSUMERS
     members = [_classic_member(group, member, readable=readable) for member in known.members]

@@ -33,30 +33,30 @@ async def describe_log_dirs(
 
     async def ask(broker: int) -> BrokerDisks:
         before = wall_clock()
-        answer = await cluster.ask(DescribeLogDirsRequest(topics=None), DescribeLogDirsResponse, broker=broker)
+        response = await cluster.ask(DescribeLogDirsRequest(topics=None), DescribeLogDirsResponse, broker=broker)
         after = wall_clock()
-        check(answer.error_code, f"the log directories of broker {broker}")
+        check(response.error_code, f"the log directories of broker {broker}")
         clock = None
-        if answer.now_ms >= 0:
-            clock = ClockReading(answer.now_ms / 1000 - after, answer.now_ms / 1000 - before)
-        set_aside = [SetAsideLog(each.log_dir, each.folder, each.size) for each in answer.set_aside]
-        rooms = {result.log_dir: room for result, room in zip(answer.results, answer.rooms, strict=False)}
+        if response.now_ms >= 0:
+            clock = ClockReading(response.now_ms / 1000 - after, response.now_ms / 1000 - before)
+        set_aside = [SetAsideLog(each.log_dir, each.folder, each.size) for each in response.set_aside]
+        rooms = {result.log_dir: room for result, room in zip(response.results, response.rooms, strict=False)}
         return BrokerDisks(
-            [_described(result) for result in answer.results],
+            [_described(result) for result in response.results],
             set_aside,
             clock,
-            tuple(answer.almost_full),
+            tuple(response.almost_full),
             rooms or None,
-            {(each.topic, each.partition): _tiers(each) for each in answer.tiers},
-            tuple(answer.failing_apis),
-            tuple(answer.damaged),
-            tuple(answer.disputed_starts),
-            tuple(Refusal(it.topic, it.partition, ErrorCode.of(it.code).name, it.reason) for it in answer.refusals),
-            tuple(ReplicaRepair(it.topic, it.partition, it.problem, it.waits_for) for it in answer.repairs),
+            {(each.topic, each.partition): _tiers(each) for each in response.tiers},
+            tuple(response.failing_apis),
+            tuple(response.damaged),
+            tuple(response.disputed_starts),
+            tuple(Refusal(it.topic, it.partition, ErrorCode.of(it.code).name, it.reason) for it in response.refusals),
+            tuple(ReplicaRepair(it.topic, it.partition, it.problem, it.waits_for) for it in response.repairs),
             tuple(
-                LostRecords(it.topic, it.partition, it.start, it.end, it.is_exact, it.time_ms) for it in answer.losses
+                LostRecords(it.topic, it.partition, it.start, it.end, it.is_exact, it.time_ms) for it in response.losses
             ),
-            tuple(answer.audit_errors),
+            tuple(response.audit_errors),
         )
 
     return await for_each(brokers, ask)
@@ -112,7 +112,7 @@ async def move_replicas(
             for (path, topic), partitions in topics.items()
         ]
     )
-    answer = await cluster.ask(message, AlterReplicaLogDirsResponse, broker=broker)
+    response = await cluster.ask(message, AlterReplicaLogDirsResponse, broker=broker)
     return {
         (topic.topic_name, p.partition_index): BrokerError(
             p.error_code,
@@ -121,6 +121,6 @@ async def move_replicas(
         )
         if p.error_code
         else None
-        for topic in answer.results
+        for topic in response.results
         for p in topic.partitions
     }

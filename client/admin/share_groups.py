@@ -90,10 +90,10 @@ async def alter_share_group_offsets(
         new(group_id=group, topics=list(topics.values())), AlterShareGroupOffsetsResponse, lambda r: r.error_code
     )
     check(response.error_code, what, response.error_message)
-    answers = {(t.topic_name, p.partition_index): p for t in response.responses for p in t.partitions}
+    responses = {(t.topic_name, p.partition_index): p for t in response.responses for p in t.partitions}
     results: dict[TopicPartition, BrokerError | None] = {}
     for place in offsets:
-        where, answer = f"{place[0]}-{place[1]} of {what}", answers.get(place)
+        where, answer = f"{place[0]}-{place[1]} of {what}", responses.get(place)
         results[place] = _left_out(where) if answer is None else _error(answer.error_code, where, answer.error_message)
     return results
 
@@ -109,10 +109,10 @@ async def delete_share_group_offsets(
         lambda r: r.error_code,
     )
     check(response.error_code, what, response.error_message)
-    answers = {topic.topic_name: topic for topic in response.responses}
+    responses = {topic.topic_name: topic for topic in response.responses}
     results: dict[str, BrokerError | None] = {}
     for name in names:
-        where, answer = f"topic {name} of {what}", answers.get(name)
+        where, answer = f"topic {name} of {what}", responses.get(name)
         results[name] = _left_out(where) if answer is None else _error(answer.error_code, where, answer.error_message)
     return results
 

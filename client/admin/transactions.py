@@ -115,12 +115,12 @@ async def _ask_leaders(
     for leader, places in (await _by_leader(cluster, pending, found)).items():
         for first in range(0, len(places), _PLACES_A_REQUEST):
             part = places[first : first + _PLACES_A_REQUEST]
-            for place, answer in (await _ask_leader(cluster, leader, part)).items():
-                if isinstance(answer, ClientError) and answer.retriable:
+            for place, response in (await _ask_leader(cluster, leader, part)).items():
+                if isinstance(response, ClientError) and response.retriable:
                     cluster.view.forget_leader(*place)
-                    refused[place] = answer
+                    refused[place] = response
                 else:
-                    found[place] = answer
+                    found[place] = response
     return refused
 
 

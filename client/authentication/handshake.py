@@ -84,19 +84,19 @@ async def _converse(address: str, ask: Ask, credentials: Credentials, token: str
         if said.error_code:
             why = said.error_message or ErrorCode.of(said.error_code).text
             raise AuthenticationFailed(f"{address}: {why} ({credentials})")
-        answer = await _step(credentials, partial(conversation.answer, said.auth_bytes))
-        if answer is None:
+        response = await _step(credentials, partial(conversation.answer, said.auth_bytes))
+        if response is None:
             return said.session_lifetime_ms
-        message = answer
+        message = response
 
 
 async def _agree(address: str, ask: Ask, mechanism: str) -> None:
-    answer = cast(SaslHandshakeResponse, await ask(SaslHandshakeRequest(mechanism=mechanism)))
-    match answer.error_code:
+    response = cast(SaslHandshakeResponse, await ask(SaslHandshakeRequest(mechanism=mechanism)))
+    match response.error_code:
         case ErrorCode.NONE:
             return
         case ErrorCode.UNSUPPORTED_SASL_MECHANISM:
-            offered = ", ".join(answer.mechanisms) or "none"
+            offered = ", ".join(response.mechanisms) or "none"
             raise AuthenticationFailed(f"{address}: it does not support {mechanism}; sasl_mechanism can be {offered}")
         case ErrorCode.ILLEGAL_SASL_STATE:
             raise AuthenticationFailed(f"{address}: {_WANTS_NONE}")

@@ -37,7 +37,7 @@ _MAX_BYTES: Final = 1 << 20
 
 @dataclass(frozen=True, slots=True)
 class Timeouts:
-    """The seconds for connecting, and for the answer. Without them, both together may take ten."""
+    """The seconds for connecting, and for the response. Without them, both together may take ten."""
 
     connect: float | None = None
     read: float | None = None
@@ -100,10 +100,10 @@ async def _fetch(
     authority = parts.netloc.rpartition("@")[2]
     host = authority if authority.isascii() else authority.encode("idna").decode()
     with closing(await _connect(parts, tls, timeouts.connect or _SECONDS)) as transport:
-        answer = await exchange(transport, host, request, patience=timeouts.read or _SECONDS)
-    if answer.status != 200:
-        raise OSError(f"answers {answer.status} {answer.reason}")
-    return answer.body
+        response = await exchange(transport, host, request, patience=timeouts.read or _SECONDS)
+    if response.status != 200:
+        raise OSError(f"answers {response.status} {response.reason}")
+    return response.body
 
 
 async def _connect(parts: SplitResult, tls: ssl.SSLContext | None, seconds: float) -> Transport:

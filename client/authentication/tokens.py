@@ -136,9 +136,9 @@ class TokenEndpoint:
             "Authorization": f"Basic {self._authorization}",
             "Content-Type": "application/x-www-form-urlencoded",
         }
-        answer = await fetch(self._address, body=self._body, headers=headers, tls=self._tls, timeouts=self._timeouts)
+        response = await fetch(self._address, body=self._body, headers=headers, tls=self._tls, timeouts=self._timeouts)
         try:
-            found = json.loads(answer)
+            found = json.loads(response)
             return str(found["access_token"]), float(found.get("expires_in", 0))
         except (ValueError, TypeError, KeyError):
             raise OSError(f"{self._address}: the answer has no access_token") from None

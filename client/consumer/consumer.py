@@ -149,11 +149,11 @@ class Consumer(TrioClient, Generic[K, V]):
             iteration raises UndecodableRecord, which has the record. Iterate again to continue after it.
         isolation_level: "read_committed" leaves out records of open and aborted transactions.
         fetch_min_bytes, fetch_max_wait: a broker answers when it has this many bytes, or after this time.
-        fetch_max_bytes, max_partition_fetch_bytes: the most in one answer, and for one partition in it. A single larger
-            batch is still sent.
+        fetch_max_bytes, max_partition_fetch_bytes: the most in one response, and for one partition in it. A single
+            larger batch is still sent.
         max_buffered: bytes to fetch ahead. If one topic's backlog fills them, the other topics get as many again.
         check_crcs: whether the checksum of each batch is verified.
-        request_timeout: how long a broker has for an answer.
+        request_timeout: how long a broker has for a response.
         client_rack: where this consumer runs. Leaders may then name a closer replica to read from (KIP-392).
         tracing: whether `traced` makes OpenTelemetry spans. By default it does if the program has set a tracer provider
             when it opens the consumer.

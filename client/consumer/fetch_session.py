@@ -1,14 +1,14 @@
 """A consumer's fetch session with one broker (KIP-227). A core.
 
 The first fetch names all partitions, and the broker gives the session an id. After that a fetch names only changes:
-partitions that are new, have another position, or are no longer needed. The answer has only partitions with news. So
+partitions that are new, have another position, or are no longer needed. The response has only partitions with news. So
 idle partitions cost nothing.
 
     BEGIN (epoch 0) -> 1 -> 2 -> ... -> BEGIN
 
     BEGIN    the fetch is full; if the broker gives no session, it answers with id 0, and the next fetch is full again
-    1, 2 ... the fetch is incremental; each answer raises the epoch; after an error of the session, or without an
-             answer, it is unknown what the broker has, and the session starts again with BEGIN
+    1, 2 ... the fetch is incremental; each response raises the epoch; after an error of the session, or without a
+             response, it is unknown what the broker has, and the session starts again with BEGIN
 
 The session only saves bytes. The caller names all its partitions for each fetch, and they are compared with the
 session.
@@ -35,7 +35,7 @@ SESSION_ERRORS: Final = frozenset(
         ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR,
     }
 )
-"""These errors of a whole answer concern only the session. The same fetch can be sent again at once, with all
+"""These errors of a whole response concern only the session. The same fetch can be sent again at once, with all
 partitions.
 """
 
@@ -60,7 +60,7 @@ class FetchPlan(msgspec.Struct, frozen=True):
 
     @property
     def full(self) -> bool:
-        """Whether the answer has every wanted partition."""
+        """Whether the response has every wanted partition."""
         return self.session_epoch == _BEGIN
 
 
@@ -91,7 +91,7 @@ class FetchSession:
         return FetchPlan(self._id, self._epoch, named, tuple(key for key in known if key not in wanted))
 
     def answered(self, session_id: int) -> None:
-        """The answer had no error. It has the session's id, or 0 if there is no session (any more)."""
+        """The response had no error. It has the session's id, or 0 if there is no session (any more)."""
         if session_id == _NO_SESSION or (self._epoch != _BEGIN and session_id != self._id):
             self._id, self._epoch = _NO_SESSION, _BEGIN
             return
@@ -99,13 +99,13 @@ class FetchSession:
         self._epoch = 1 if self._epoch == _MAX_EPOCH else self._epoch + 1
 
     def refused(self, code: int) -> None:
-        """The whole answer was an error. The full fetch that follows ends the old session."""
+        """The whole response was an error. The full fetch that follows ends the old session."""
         self._epoch = _BEGIN
         if code == ErrorCode.FETCH_SESSION_ID_NOT_FOUND:
             self._id = _NO_SESSION
 
     def lost(self) -> None:
-        """There was no answer. The broker may have received the fetch or not."""
+        """There was no response. The broker may have received the fetch or not."""
         self._epoch = _BEGIN
 
     def end(self) -> FetchPlan | None:

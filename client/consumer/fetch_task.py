@@ -101,7 +101,7 @@ class FetchTask:
     async def _fetch(self, node: Node, positions: list[Position], is_poll: bool) -> None:
         session = self._sessions.setdefault(node.id, FetchSession())
         try:
-            answers, response = await self._ask(node, session, positions, is_poll)
+            responses, response = await self._ask(node, session, positions, is_poll)
         except ConnectionLost:
             session.lost()
             view = self._cluster.view
@@ -111,10 +111,10 @@ class FetchTask:
             session.lost()
             self._fetching.failed(node, positions, trio.current_time(), error)
         else:
-            redirected = self._learn_leaders(answers, response)
+            redirected = self._learn_leaders(responses, response)
             now = trio.current_time()
-            self._forget_leaders(self._fetching.fetched(node, positions, answers, now, redirected=redirected))
-            unheard = (answers.get(it.place) for it in positions if it.log_offsets[1] < 0)
+            self._forget_leaders(self._fetching.fetched(node, positions, responses, now, redirected=redirected))
+            unheard = (responses.get(it.place) for it in positions if it.log_offsets[1] < 0)
             if any(it is not None and not it.error_code and it.high_watermark < 0 for it in unheard):
                 session.lost()  # a session does not repeat the end of a partition that was assigned anew
         self._progress()
@@ -122,7 +122,7 @@ class FetchTask:
     async def _ask(
         self, node: Node, session: FetchSession, positions: list[Position], is_poll: bool
     ) -> tuple[dict[TopicPartition, FetchResponse.PartitionData], FetchResponse]:
-        """The broker's answer for each partition. Asks again if only the session was refused."""
+        """The broker's response for each partition. Asks again if only the session was refused."""
         wanted = self._wanted(positions)
         by_id = all(topic_id != ZERO_UUID for _, topic_id, _ in wanted)
         connection = await self._cluster.to(node, purpose=self._purpose)
@@ -165,7 +165,7 @@ class FetchTask:
         finally:
             self._resting.pop(node.id, None)
         has_records = any(p.records for topic in response.responses for p in topic.partitions)
-        if not is_poll:  # a poll leaves out the busy topics, so its empty answer says nothing about them
+        if not is_poll:  # a poll leaves out the busy topics, so its empty response says nothing about them
             self._cluster.silence.fetched(connection, has_records=has_records)
         if self.wait_at_rest and request.min_bytes <= 1:  # otherwise a longer wait would delay records
             self._empty[node.id] = set(positions), 0 if has_records else count + 1
@@ -225,14 +225,14 @@ class FetchTask:
             connection.retire()
 
     def _learn_leaders(
-        self, answers: Mapping[TopicPartition, FetchResponse.PartitionData], response: FetchResponse
+        self, responses: Mapping[TopicPartition, FetchResponse.PartitionData], response: FetchResponse
     ) -> set[TopicPartition]:
         """The partitions for which the broker names another leader, or itself in a later epoch (KIP-951)."""
         nodes = nodes_of(response.node_endpoints)
         learn = self._cluster.view.learn_leader
         return {
             (topic, number)
-            for (topic, number), answer in answers.items()
+            for (topic, number), answer in responses.items()
             if answer.error_code
             and learn(topic, number, answer.current_leader.leader_id, answer.current_leader.leader_epoch, nodes)
         }
@@ -326,13 +326,13 @@ class FetchTask:
 def _answers(
     plan: FetchPlan, wanted: Mapping[SessionPartitionKey, Wanted], response: FetchResponse
 ) -> dict[TopicPartition, FetchResponse.PartitionData]:
-    """The answers by partition. In an incremental answer, missing partitions have no news."""
+    """The responses by partition. In an incremental answer, missing partitions have no news."""
     new = FetchResponse.PartitionData
     if response.error_code != ErrorCode.NONE:
         return {(topic, number): new(error_code=response.error_code) for topic, _, number in wanted}
     names = {topic_id: topic for topic, topic_id, _ in wanted}
-    answers = {} if plan.full else {(topic, number): new(high_watermark=-1) for topic, _, number in wanted}
+    responses = {} if plan.full else {(topic, number): new(high_watermark=-1) for topic, _, number in wanted}
     for topic in response.responses:
         name = topic.topic or names.get(topic.topic_id, "")
-        answers.update(((name, p.partition_index), p) for p in topic.partitions)
-    return answers
+        responses.update(((name, p.partition_index), p) for p in topic.partitions)
+    return responses

@@ -10,13 +10,13 @@ These rules hold:
   replica is used while it serves the partition, and at most for `replica_lease`. Then the leader is asked again.
 - While `max_buffered` bytes are waiting for the user, only topics without waiting records are fetched, twice a second.
   That stops too when `max_buffered` bytes are waiting beside the largest backlog. Each limit may be exceeded
-  by one answer from each broker, and the records already fetched for paused partitions do not count.
-- If the partitions are assigned again during a fetch, its answer is dropped.
+  by one response from each broker, and the records already fetched for paused partitions do not count.
+- If the partitions are assigned again during a fetch, its response is dropped.
 - If a partition gets a leader of a later epoch, that leader is first asked whether it has the records that were read.
   If an unclean election lost some of them, reading resumes where the logs diverge (KIP-320).
 - If a topic is deleted and created again, the new one is read from its first record.
 - If an offset is out of range, the new position is looked up after the user has received all fetched records. A
-  partition without a leader, or without an answer, does not delay the others.
+  partition without a leader, or without a response, does not delay the others.
 
 The driver carries out the `Work` that `drain` returns, and reports it with `fetched`, `failed`, `leaders_found`,
 `reset`, `checked` and `not_answered`. It calls `drain` again after any of these, when `next_batch` has made room, and
@@ -372,23 +372,23 @@ class Fetching:
             place = position.place
             if self._positions.get(place) is not position:
                 continue
-            answer = answers.get(place)
-            if position.replica == node.id and (answer is None or answer.error_code):
+            response = answers.get(place)
+            if position.replica == node.id and (response is None or response.error_code):
                 self._leave_replica(position, now)
             elif place in redirected:
                 position.retry_at = now
-            elif answer is None:
+            elif response is None:
                 misled.append(position)
                 self._retry(position, now, "the broker did not answer for it")
-            elif answer.error_code:
-                if self._refused(position, ErrorCode.of(answer.error_code), now):
+            elif response.error_code:
+                if self._refused(position, ErrorCode.of(response.error_code), now):
                     misled.append(position)
             else:
-                self._take(position, answer, now)
+                self._take(position, response, now)
         return misled
 
     def failed(self, node: Node, wanted: Iterable[Position], now: float, error: ClientError | None = None) -> None:
-        """A fetch got no answer, for this reason or because the connection was lost."""
+        """A fetch got no response, for this reason or because the connection was lost."""
         self._busy_nodes.discard(node.id)
         for position in wanted:
             position.busy = False
@@ -404,21 +404,21 @@ class Fetching:
         position.replica = None
         self._retry(position, now, "the replica does not serve it")
 
-    def _take(self, position: Position, answer: FetchResponse.PartitionData, now: float) -> None:
+    def _take(self, position: Position, response: FetchResponse.PartitionData, now: float) -> None:
         position.attempts, position.warned = 0, False
         self._successes[position.place] += 1
-        if answer.high_watermark >= 0:
-            position.log_offsets = (answer.log_start_offset, answer.high_watermark, answer.last_stable_offset)
+        if response.high_watermark >= 0:
+            position.log_offsets = (response.log_start_offset, response.high_watermark, response.last_stable_offset)
         if not position.topic_ids and position.asked_id != ZERO_UUID:
             position.topic_ids = (position.asked_id,)
-        if answer.preferred_read_replica >= 0:
-            position.replica = answer.preferred_read_replica
+        if response.preferred_read_replica >= 0:
+            position.replica = response.preferred_read_replica
             position.replica_until = now + self._config.replica_lease
-        if not answer.records:
+        if not response.records:
             return
         batches: list[RecordBatch] = []
         try:
-            for batch in iter_batches(answer.records):
+            for batch in iter_batches(response.records):
                 batches.append(batch)  # the batches before a bad one are good
         except CorruptRecords as error:
             self._fail(position, UnreadableRecords(f"{position}: {error}"))
@@ -427,8 +427,8 @@ class Fetching:
             # partition that got only a partial batch moves toward the front, and gets the whole batch once it is first.
             self._positions[position.place] = self._positions.pop(position.place)
             position.fetch_offset, position.fetch_epoch = batches[-1].next_offset, batches[-1].leader_epoch
-            size = len(answer.records)
-            read = deque(without_aborted(batches, answer.aborted_transactions))
+            size = len(response.records)
+            read = deque(without_aborted(batches, response.aborted_transactions))
             self._fetched.add(position, read, size)
             self.counts.fetched(read, size)
 

@@ -7,7 +7,7 @@
     syncing    the member sends SyncGroup, and gets its assignment
     stable     the member sends heartbeats
 
-This class makes the requests and reads the answers. Metadata and assignments are bytes here. Its subclasses know what
+This class makes the requests and reads the responses. Metadata and assignments are bytes here. Its subclasses know what
 the bytes mean, and choose the next action: `classic_member` for consumers, `opaque_member` for other protocol types.
 
 These rules hold:

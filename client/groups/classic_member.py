@@ -328,7 +328,7 @@ class ClassicMember(ClassicCore):
             self._join_again = True
 
     def fenced(self, error: ClientError, now: float) -> None:
-        """See `Member`. The next answer to a heartbeat says what is wrong."""
+        """See `Member`. The next response to a heartbeat says what is wrong."""
         self._next_heartbeat = now
 
     def depart(self, now: float) -> None:

@@ -153,13 +153,13 @@ class Member(Protocol):
         ...
 
     def answered(self, request: RequestMessage, response: ResponseMessage, now: float) -> bool:
-        """The coordinator's answer. Returns True if this broker is not the coordinator, and another one must be
+        """The coordinator's response. Returns True if this broker is not the coordinator, and another one must be
         found.
         """
         ...
 
     def lost(self, request: RequestMessage, now: float) -> None:
-        """There was no answer, because the connection was lost."""
+        """There was no response, because the connection was lost."""
         ...
 
     def unsendable(self, request: RequestMessage, error: ClientError) -> None:

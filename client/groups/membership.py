@@ -83,7 +83,7 @@ class GroupMembership(TrioClient):
         session_timeout, heartbeat_interval: the group removes a member that is silent for a whole session.
         rebalance_timeout: how long the group waits for this member to join again. It also limits `protocols` and
             `assign`.
-        request_timeout: how long a broker has for an answer.
+        request_timeout: how long a broker has for a response.
         security: TLS and SASL, see SecuritySettings.
         """
         self._owns_cluster: Final = not isinstance(bootstrap, Cluster)

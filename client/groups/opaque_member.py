@@ -148,7 +148,7 @@ class OpaqueMember(ClassicCore):
 
     def answered(self, request: RequestMessage, response: ResponseMessage, now: float) -> bool:
         """See `Member`."""
-        self._check_session(now)  # after a pause of the process, the answer may be older than the session's end
+        self._check_session(now)  # after a pause of the process, the response may be older than the session's end
         sent_at = self._close(request)
         code = getattr(response, "error_code", ErrorCode.NONE)
         if isinstance(request, HeartbeatRequest) and self._is_outdated(request, ErrorCode.of(code)):
@@ -159,7 +159,7 @@ class OpaqueMember(ClassicCore):
         return super().answered(request, response, now)
 
     def _is_outdated(self, request: HeartbeatRequest, code: ErrorCode) -> bool:
-        """Whether a heartbeat crossed a JoinGroup, so that its answer says nothing about the member as it is now."""
+        """Whether a heartbeat crossed a JoinGroup, so that its response says nothing about the member as it is now."""
         if (request.member_id, request.generation_id) != (self._member_id, self._generation):
             return True
         return code == ErrorCode.ILLEGAL_GENERATION and self._stage is Stage.JOIN

@@ -20,11 +20,11 @@ class Requester(Protocol):
     """The part of a core that sends requests. See `Member`."""
 
     def answered(self, request: RequestMessage, response: ResponseMessage, now: float) -> bool:
-        """The coordinator's answer. Returns True if another coordinator must be found."""
+        """The coordinator's response. Returns True if another coordinator must be found."""
         ...
 
     def lost(self, request: RequestMessage, now: float) -> None:
-        """There was no answer."""
+        """There was no response."""
         ...
 
     def unsendable(self, request: RequestMessage, error: ClientError) -> None:

@@ -1,6 +1,6 @@
 """Gives trio its turns in asyncio's event loop.
 
-In trio's own guest mode, a second thread waits for I/O, so each answer of a broker costs a switch of threads. But
+In trio's own guest mode, a second thread waits for I/O, so each response of a broker costs a switch of threads. But
 trio waits on a single epoll or kqueue descriptor, and asyncio can watch that like a socket. `LoopTurns` does so. It
 needs a few inner attributes of trio. Where they are missing, as on Windows, `ThreadTurns` leaves the waiting to trio.
 
@@ -155,7 +155,7 @@ class LoopTurns(trio.abc.Instrument):
         self._run(self._get_events(0))
 
     def _on_alarm(self, host: _Host) -> None:
-        """An answer that has arrived meanwhile counts, even if asyncio's tasks have kept the loop busy for long."""
+        """A response that has arrived meanwhile counts, even if asyncio's tasks have kept the loop busy for long."""
         host.alarm, host.alarm_at = None, inf
         self._on_events()
 

@@ -50,7 +50,7 @@ _OTHER_SECURITY: Final = "it may want TLS or SASL authentication on this port (s
 _SILENT: Final = "it accepts connections but does not answer: the broker hangs, or something else uses this port"
 _RETIRED: Final = "the client replaced it with a new connection"
 _MAX_VERSIONS_BYTES: Final = 1 << 20
-"""No answer to ApiVersions is larger. A larger one shows that the other side speaks another protocol."""
+"""No response to ApiVersions is larger. A larger one shows that the other side speaks another protocol."""
 
 
 class ConnectionLost(Exception):
@@ -71,7 +71,7 @@ class WrongNode(ConnectionLost):
 
 
 class RequestTimedOut(ConnectionLost):
-    """A request got no answer in time. The connection was closed, because the node hangs or is gone."""
+    """A request got no response in time. The connection was closed, because the node hangs or is gone."""
 
 
 @compiled
@@ -242,7 +242,7 @@ class ClientConnection:
         self._write(parts)
 
     async def wait_sent(self) -> None:
-        """Wait until the socket has taken everything. Without answers this is the only sign of life.
+        """Wait until the socket has taken everything. Without responses this is the only sign of life.
 
         ConnectionLost if it never will, and RequestTimedOut if it takes longer than the request timeout.
         """

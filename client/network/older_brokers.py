@@ -8,8 +8,8 @@ fields, the request is changed on its way out and the response on its way in:
     LeaveGroup before v3 (Kafka 2.4)        one member instead of several
     DeleteTopics before v6 (Kafka 2.8)      names instead of names or ids
 
-If an old version lacks a field, it is left out if the answer then means the same. Otherwise the request is refused here
-with UNSUPPORTED_VERSION, because an old broker would do something else.
+If an old version lacks a field, it is left out if the response then means the same. Otherwise the request is refused
+here with UNSUPPORTED_VERSION, because an old broker would do something else.
 """
 
 from __future__ import annotations

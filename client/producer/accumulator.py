@@ -6,7 +6,7 @@ These rules hold:
   of the one before is known. So a retry never overtakes another batch, and no later batch has a sequence number yet
   that would have to change.
 - Every batch ends exactly once, as `Written` or with an error, within the delivery timeout of its first record. This is
-  also true for a batch in flight: a late answer changes nothing.
+  also true for a batch in flight: a late response changes nothing.
 - Idempotence: a batch keeps its sequence number from its first attempt on. If a batch fails after it was sent, the
   broker may or may not have it. So the partition continues with a higher epoch, from sequence number 0. Then the broker
   no longer accepts the old batch, and does not mistake a new one for a duplicate. Epochs may differ between partitions,
@@ -69,8 +69,8 @@ class BatcherConfig(msgspec.Struct, frozen=True):
     transactional: bool = False
 
 
-class Answer(msgspec.Struct, frozen=True):
-    """A broker's answer for one batch."""
+class BatchResponse(msgspec.Struct, frozen=True):
+    """A broker's response for one batch."""
 
     code: ErrorCode
     base_offset: int = -1
@@ -83,7 +83,7 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 class Verdict(Enum):
-    """The consequence of an answer for its batch."""
+    """The consequence of a response for its batch."""
 
     ENDED = "ended"
     RETRY = "retry"
@@ -375,7 +375,7 @@ class Batcher:
 
     # -- outcomes ------------------------------------------------------------------------------------------------
 
-    def answered(self, batch: Batch, answer: Answer, now: float) -> Verdict:
+    def answered(self, batch: Batch, answer: BatchResponse, now: float) -> Verdict:
         """A broker has answered. If the batch has ended, it has its outcome."""
         if batch.outcome is not None:
             return Verdict.ENDED
@@ -432,25 +432,25 @@ class Batcher:
         return Verdict.RETRY
 
     def lost(self, batch: Batch, why: object, now: float, *, was_sent: bool = True) -> None:
-        """There was no answer, or the batch could not be sent."""
+        """There was no response, or the batch could not be sent."""
         if batch.outcome is None:
             batch.perhaps_written |= was_sent and self._config.idempotent
             self._retry(batch, why, now)
 
-    def _goes_on_in_pieces(self, batch: Batch, answer: Answer, now: float) -> bool:
+    def _goes_on_in_pieces(self, batch: Batch, response: BatchResponse, now: float) -> bool:
         """Whether some of the records may be accepted in smaller batches."""
         if batch.count == 1:
             return False
         place, parts = f"{batch.topic}-{batch.partition}", list[tuple[list[Fields], ClientError | None]]()
-        if answer.code in _TOO_LARGE:
+        if response.code in _TOO_LARGE:
             queue = self._open[batch.topic, batch.partition]
             queue.room = min(queue.room, batch.size // 2)
-            batch.last_error = BrokerError(answer.code, place, answer.message)
+            batch.last_error = BrokerError(response.code, place, response.message)
             parts = [(part, None) for part in of_at_most(queue.room, batch.read_back())]
-        elif wrong := dict(answer.record_errors):
+        elif wrong := dict(response.record_errors):
             for index, record in enumerate(batch.read_back()):
                 if index in wrong:
-                    parts.append(([record], BrokerError(answer.code, place, wrong[index] or answer.message)))
+                    parts.append(([record], BrokerError(response.code, place, wrong[index] or response.message)))
                 elif parts and parts[-1][1] is None:
                     parts[-1][0].append(record)
                 else:

@@ -104,7 +104,7 @@ class Placer:
         failures = 0
         try:
             while batches := self._batcher.unplaced.get(topic):
-                batches[-1].closed = True  # a refusal is no answer for records that are sent after the question
+                batches[-1].closed = True  # a refusal is no response for records that are sent after the question
                 if not await self._ask_for(topic, list(batches)):
                     await trio.sleep(retry_pause(failures, self._cluster.rng.random()))
                     failures += 1

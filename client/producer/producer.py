@@ -114,7 +114,7 @@ class Producer(TrioClient, Transacting, Generic[K, V]):
         buffer_memory: bytes that may wait for acknowledgement. When they are used up, `send` and `send_soon` wait.
         enable_idempotence: retries never store a record twice. Needs acks="all", and is then on by default.
         delivery_timeout: seconds until a record fails, including retries and the wait for its topic's metadata.
-        request_timeout: seconds that a broker has for an answer.
+        request_timeout: seconds that a broker has for a response.
         key_serializer, value_serializer: functions that turn keys and values into bytes or None. `send` raises their
             errors.
         partitioner: chooses the partition from the key. The default is Java's, and "consistent_random" is librdkafka's.

@@ -1,4 +1,4 @@
-"""Carries a producer's batches to their leaders and brings the answers back: the shell of `accumulator`."""
+"""Carries a producer's batches to their leaders and brings the responses back: the shell of `accumulator`."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from barnabas.client.cluster import LAST_VERSION_WITH_NAMES, UNKNOWN_TOPIC, Clus
 from barnabas.client.errors import BrokerError, ClientClosed, ClientError
 from barnabas.client.metadata import ClusterView, Node, TopicView, nodes_of
 from barnabas.client.network.connection import CannotConnect, ClientConnection, ConnectionLost
-from barnabas.client.producer.accumulator import Answer, Batch, Batcher, Verdict
+from barnabas.client.producer.accumulator import Batch, Batcher, BatchResponse, Verdict
 from barnabas.client.producer.receipts import Event, UnnoticedLosses
 from barnabas.client.service_topics import WAITING_PREFIX
 from barnabas.protocol.errors import ErrorCode, WireError
@@ -197,10 +197,10 @@ class Sender:
         except (ConnectionLost, WireError, ClientError) as error:
             self._failed(leader, batches, error)
         else:
-            self._answered({_name(batch): Answer(ErrorCode.NONE) for batch in batches}, batches)
+            self._answered({_name(batch): BatchResponse(ErrorCode.NONE) for batch in batches}, batches)
 
     def _ask(self, connection: ClientConnection, leader: Node, batches: list[Batch]) -> None:
-        """Send a request that gets an answer. The connection reports the result."""
+        """Send a request that gets a response. The connection reports the result."""
         request = self._request([batch for batch in batches if batch.outcome is None])
 
         def ended(result: ResponseMessage | ConnectionLost) -> None:
@@ -245,13 +245,15 @@ class Sender:
 
     # -- outcomes ------------------------------------------------------------------------------------------------
 
-    def _answered(self, answers: dict[TopicPartition, Answer], batches: Iterable[Batch]) -> None:
+    def _answered(self, responses: dict[TopicPartition, BatchResponse], batches: Iterable[Batch]) -> None:
         now = trio.current_time()
         for batch in batches:
             if batch.outcome is not None:
                 continue  # it expired meanwhile
-            answer = answers.get(_name(batch), Answer(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message="no answer for it"))
-            match self._batcher.answered(batch, answer, now):
+            response = responses.get(
+                _name(batch), BatchResponse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message="no answer for it")
+            )
+            match self._batcher.answered(batch, response, now):
                 case Verdict.ENDED | Verdict.IN_PIECES:
                     self.finish([batch])
                 case Verdict.RETRY:
@@ -284,11 +286,13 @@ def _version(request: ProduceRequest) -> int | None:
     return None if all(topic.topic_id != ZERO_UUID for topic in request.topic_data) else LAST_VERSION_WITH_NAMES
 
 
-def _answers(request: ProduceRequest, response: ProduceResponse, view: ClusterView) -> dict[TopicPartition, Answer]:
-    """The result of each batch. The cluster's view learns the leaders that the answer names (KIP-951)."""
+def _answers(
+    request: ProduceRequest, response: ProduceResponse, view: ClusterView
+) -> dict[TopicPartition, BatchResponse]:
+    """The result of each batch. The cluster's view learns the leaders that the response names (KIP-951)."""
     names = {topic.topic_id: topic.name for topic in request.topic_data}
     nodes = nodes_of(response.node_endpoints)
-    answers: dict[TopicPartition, Answer] = {}
+    responses: dict[TopicPartition, BatchResponse] = {}
     for topic in response.responses:
         name = topic.name or names.get(topic.topic_id, "")
         for p in topic.partition_responses:
@@ -296,5 +300,7 @@ def _answers(request: ProduceRequest, response: ProduceResponse, view: ClusterVi
             told = view.learn_leader(name, p.index, leader.leader_id, leader.leader_epoch, nodes)
             code = ErrorCode.of(p.error_code)
             errors = tuple((each.batch_index, each.batch_index_error_message) for each in p.record_errors)
-            answers[name, p.index] = Answer(code, p.base_offset, p.log_append_time_ms, p.error_message, told, errors)
-    return answers
+            responses[name, p.index] = BatchResponse(
+                code, p.base_offset, p.log_append_time_ms, p.error_message, told, errors
+            )
+    return responses

@@ -174,7 +174,7 @@ class Transacting:
         raise TransactionAborted(f"the transaction was aborted: {failure}") from failure
 
     async def abort_transaction(self) -> None:
-        """Abort the transaction, within a bounded time. Fails only if a commit was begun and had no answer."""
+        """Abort the transaction, within a bounded time. Fails only if a commit was begun and had no response."""
         transactions = self._transactional()
         was_refused = any(each.key is this_caller().key for each in self._refused)
         if self._doing == "aborting" or (

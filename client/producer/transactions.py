@@ -274,8 +274,8 @@ class Transactions:
     async def end(self, *, commit: bool) -> None:
         """Commit or abort, after all records were acknowledged or have failed. Has no effect if no transaction is open.
 
-        After a commit without an answer (TimedOut), only another commit is possible. After an abort without an answer,
-        the next transaction repeats it.
+        After a commit without a response (TimedOut), only another commit is possible. After an abort without a
+        response, the next transaction repeats it.
         """
         if self._error is not None:
             raise self._error.again()
@@ -318,7 +318,7 @@ class Transactions:
             transactional_id=self.transactional_id, producer_id=producer_id, producer_epoch=epoch, committed=commit
         )
         return await self._coordinator.ask(
-            message, EndTxnResponse, lambda answer: answer.error_code, version=_END[self._second]
+            message, EndTxnResponse, lambda response: response.error_code, version=_END[self._second]
         )
 
     def _check(self, code: int) -> None:

@@ -1,4 +1,4 @@
-"""Decides what a share consumer asks of each broker, and learns from the answers. A core.
+"""Decides what a share consumer asks of each broker, and learns from the responses. A core.
 
 These rules hold:
 
@@ -51,7 +51,7 @@ _MOVED: Final = frozenset(
 _STATE_CHANGED: Final = frozenset({ErrorCode.FENCED_STATE_EPOCH, ErrorCode.GROUP_ID_NOT_FOUND})
 """The group's offsets were reset or deleted. The broker loads the partition anew for the next fetch."""
 
-Answer = ShareFetchResponse.PartitionData | ShareAcknowledgeResponse.PartitionData
+PartitionResponse = ShareFetchResponse.PartitionData | ShareAcknowledgeResponse.PartitionData
 
 
 class AcquiringConfig(msgspec.Struct, frozen=True):
@@ -228,15 +228,15 @@ class Acquiring:
         session.answered()
         if response.acquisition_lock_timeout_ms > 0:
             self._lock_duration = response.acquisition_lock_timeout_ms / 1000
-        answers: dict[TopicIdPartition, Answer] = {
+        responses: dict[TopicIdPartition, PartitionResponse] = {
             (topic.topic_id, each.partition_index): each for topic in response.responses for each in topic.partitions
         }
         for key, outcomes in exchange.outcomes.items():
-            if (refusal := _refusal(answers.get(key), outcomes.place)) is not None:
+            if (refusal := _refusal(responses.get(key), outcomes.place)) is not None:
                 self.held.fail(outcomes.place, outcomes.of_records, refusal)
         for lease in exchange.renewed:
-            self._renewed(lease, _refusal(answers.get(lease.key), lease.place), exchange.asked_at, now)
-        for key, answer in answers.items():
+            self._renewed(lease, _refusal(responses.get(lease.key), lease.place), exchange.asked_at, now)
+        for key, answer in responses.items():
             if key not in self._places:
                 continue
             if isinstance(answer, ShareFetchResponse.PartitionData) and answer.acquired_records:
@@ -248,7 +248,7 @@ class Acquiring:
             elif answer.error_code and isinstance(response, ShareFetchResponse):
                 self._refused(key, BrokerError(answer.error_code, _name(self._places[key]), answer.error_message), now)
         if self._troubles and isinstance(response, ShareFetchResponse):
-            self._forget_troubles(exchange, answers)
+            self._forget_troubles(exchange, responses)
 
     def failed(self, node: Node, reason: ClientError, now: float) -> None:
         """The session with this broker has ended: its connection broke, or the broker refused a whole request."""
@@ -285,20 +285,20 @@ class Acquiring:
         self,
         session: ShareSession,
         key: TopicIdPartition,
-        answer: ShareFetchResponse.PartitionData,
+        response: ShareFetchResponse.PartitionData,
         asked_at: float,
         now: float,
     ) -> None:
         place, held = self._places[key], self.held
         leases = [
             Lease(held, session.node.id, key, place, range(at.first_offset, at.last_offset + 1), at.delivery_count, now)
-            for at in sorted(answer.acquired_records, key=lambda acquired: acquired.first_offset)
+            for at in sorted(response.acquired_records, key=lambda acquired: acquired.first_offset)
         ]
         self._lose_earlier_deliveries(leases)
         records: list[ShareRecord] = []
         without_record = GAP
         try:
-            for batch in iter_batches(answer.records):
+            for batch in iter_batches(response.records):
                 records.extend(read_leased(batch, leases, check_crc=self._config.check_crcs))
         except CorruptRecords as error:
             after = records[-1].offset + 1 if records else leases[0].first
@@ -325,10 +325,15 @@ class Acquiring:
             self.held.lose(earlier, ClientError("the group has delivered the record again"))
 
     def _moved(
-        self, session: ShareSession, key: TopicIdPartition, answer: Answer, nodes: Mapping[int, Node], now: float
+        self,
+        session: ShareSession,
+        key: TopicIdPartition,
+        response: PartitionResponse,
+        nodes: Mapping[int, Node],
+        now: float,
     ) -> None:
-        place, leader = self._places[key], answer.current_leader
-        error = BrokerError(answer.error_code, _name(place), answer.error_message)
+        place, leader = self._places[key], response.current_leader
+        error = BrokerError(response.error_code, _name(place), response.error_message)
         self.held.lose([lease for lease in session.leases if lease.key == key], error)
         if not self._view.learn_leader(*place, leader.leader_id, leader.leader_epoch, nodes):
             self._view.forget_leader(*place)
@@ -346,10 +351,10 @@ class Acquiring:
             trouble.since = inf
             self.warnings.append(f"{_name(self._places[key])} cannot be read now; trying again: {error}")
 
-    def _forget_troubles(self, exchange: Exchange, answers: Mapping[TopicIdPartition, Answer]) -> None:
+    def _forget_troubles(self, exchange: Exchange, responses: Mapping[TopicIdPartition, PartitionResponse]) -> None:
         for key, trouble in list(self._troubles.items()):
             was_asked = trouble.retry_at <= exchange.asked_at and self._view.leader(*self._places[key]) == exchange.node
-            if was_asked and (key not in answers or not answers[key].error_code):
+            if was_asked and (key not in responses or not responses[key].error_code):
                 del self._troubles[key]
 
 
@@ -375,14 +380,14 @@ def _asked_for(session: ShareSession, now: float) -> int:
     return sent.request.max_records
 
 
-def _refusal(answer: Answer | None, place: TopicPartition) -> ClientError | None:
+def _refusal(response: PartitionResponse | None, place: TopicPartition) -> ClientError | None:
     """The error for a partition's acknowledgements."""
-    if answer is None:
+    if response is None:
         return ClientError("the broker's answer leaves out the partition")
-    if isinstance(answer, ShareFetchResponse.PartitionData):
-        code, message = answer.acknowledge_error_code, answer.acknowledge_error_message
+    if isinstance(response, ShareFetchResponse.PartitionData):
+        code, message = response.acknowledge_error_code, response.acknowledge_error_message
     else:
-        code, message = answer.error_code, answer.error_message
+        code, message = response.error_code, response.error_message
     return BrokerError(code, _name(place), message) if code else None
 
 

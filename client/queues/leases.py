@@ -1,4 +1,4 @@
-"""The records that a broker has locked for this consumer, and how they are read from its answer. A core."""
+"""The records that a broker has locked for this consumer, and how they are read from its response. A core."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ RENEW: Final = 4
 
 
 class Lease:
-    """A range of offsets that one answer has acquired. Their locks began together, and are renewed together."""
+    """A range of offsets that one response has acquired. Their locks began together, and are renewed together."""
 
     __slots__ = (
         "acquired_at",

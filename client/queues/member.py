@@ -39,7 +39,7 @@ class ShareMember:
     def heartbeat(self) -> ShareGroupHeartbeatRequest:
         """The next heartbeat."""
         request = ShareGroupHeartbeatRequest(group_id=self.group, member_id=self.id, member_epoch=self.epoch)
-        if self.epoch == 0 or self._attempts:  # the answer to a full request repeats an assignment that was lost
+        if self.epoch == 0 or self._attempts:  # the response to a full request repeats an assignment that was lost
             request.rack_id, request.subscribed_topic_names = self._rack, self.topics
         self.may_be_known = True
         return request

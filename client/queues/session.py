@@ -24,7 +24,7 @@ _LAST_EPOCH: Final = (1 << 31) - 1
 
 
 class Exchange(msgspec.Struct):
-    """A request for a broker, with what is needed to understand the answer."""
+    """A request for a broker, with what is needed to understand the response."""
 
     node: Node
     request: ShareFetchRequest | ShareAcknowledgeRequest
@@ -55,7 +55,7 @@ class ShareSession:
 
     @property
     def rounds_due(self) -> int:
-        """The value of `rounds` once all acknowledgements so far have an answer."""
+        """The value of `rounds` once all acknowledgements so far have a response."""
         return self.rounds + bool(self.unsent) + bool(self.sent is not None and self.sent.outcomes)
 
     def outcomes_of(self, lease: Lease) -> Outcomes:
@@ -126,7 +126,7 @@ class ShareSession:
         self.sent, self.attempts = None, 0
 
     def end(self) -> list[Outcomes]:
-        """The session is gone. Returns the acknowledgements that will get no answer."""
+        """The session is gone. Returns the acknowledgements that will get no response."""
         self.rounds = self.rounds_due
         failed = [*(self.sent.outcomes.values() if self.sent is not None else ()), *self.take_unsent().values()]
         self.epoch, self._partitions, self.sent = 0, set(), None

@@ -134,9 +134,9 @@ class ShareConsumer(TrioClient, Generic[K, V]):
         prefetch: whether to acquire as many records in advance as you finish in a tenth of a second.
         max_processing_time: how long a record's lock is renewed. After that, a stuck handler loses its record.
         fetch_max_wait: how long a broker may wait for records before it answers.
-        fetch_max_bytes: the most in one answer. A single larger batch is still sent.
+        fetch_max_bytes: the most in one response. A single larger batch is still sent.
         check_crcs: whether the checksum of each batch is verified.
-        request_timeout: how long a broker has for an answer.
+        request_timeout: how long a broker has for a response.
         client_rack: where this consumer runs, for the group's assignor.
         tracing: whether `traced` and `run` make OpenTelemetry spans. By default they do if the program has set a tracer
             provider.

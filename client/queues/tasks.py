@@ -76,7 +76,7 @@ class ShareTasks:
         self._work.set()
 
     async def commit(self) -> None:
-        """Wait for the answers to all acknowledgements so far. Raises AcknowledgementFailed."""
+        """Wait for the responses to all acknowledgements so far. Raises AcknowledgementFailed."""
         held = self._acquiring.held
         due = [(session, session.rounds_due) for session in held.sessions.values()]
         failures = held.to_commit.copy()

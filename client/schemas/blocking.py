@@ -36,16 +36,16 @@ def blocking(method: Callable[Concatenate[C, P], Awaitable[T]]) -> Callable[Conc
 
 def wait_for(ask: Callable[[], Awaitable[T]]) -> T:
     """Run a function of trio in another thread, and block until it returns."""
-    answer = Future[T]()
+    response = Future[T]()
 
     async def main() -> T:
         return await ask()
 
     def run() -> None:
         try:
-            answer.set_result(trio.run(main, clock=RealClock()))
+            response.set_result(trio.run(main, clock=RealClock()))
         except BaseException as error:  # noqa: BLE001 - raised in the thread that waits for it
-            answer.set_exception(error)
+            response.set_exception(error)
 
     Thread(target=run, name="barnabas-registry", daemon=True).start()
-    return answer.result()
+    return response.result()

@@ -89,9 +89,9 @@ class Asking:
         while True:
             node = self._nodes[attempts % len(self._nodes)]
             try:
-                status, answer = await self._ask_once(node, method, target, content, deadline)
-                return _read(read, node, status, answer)
-            except (_NoAnswer, SchemaRegistryError) as error:
+                status, response = await self._ask_once(node, method, target, content, deadline)
+                return _read(read, node, status, response)
+            except (_NoResponse, SchemaRegistryError) as error:
                 attempts += 1
                 pause = retry_pause(attempts // len(self._nodes), self._rng.random())
                 is_last = trio.current_time() + pause > deadline
@@ -113,23 +113,23 @@ class Asking:
             with trio.fail_at(min(deadline, now + _CONNECT_SECONDS)):
                 transport = await network.connect(*node.address)
             with trio.fail_at(min(deadline, now + _ANSWER_SECONDS) if method == "GET" else deadline):
-                answer = await exchange(transport, node.authority, Request(method, node.path + target, headers, body))
-                return answer.status, answer.body
+                response = await exchange(transport, node.authority, Request(method, node.path + target, headers, body))
+                return response.status, response.body
         except TlsError as error:
             raise AuthenticationFailed(f"schema registry: {error}") from None
         except OSError as error:
             why = (error.strerror or str(error)).removeprefix(f"{node.authority}: ")
-            raise _NoAnswer(why, perhaps_done=transport is not None) from None
+            raise _NoResponse(why, perhaps_done=transport is not None) from None
         except trio.TooSlowError:
             seconds = trio.current_time() - now
-            raise _NoAnswer(f"it is silent for {seconds:.3g} s", perhaps_done=transport is not None) from None
+            raise _NoResponse(f"it is silent for {seconds:.3g} s", perhaps_done=transport is not None) from None
         finally:
             if transport is not None:
                 transport.close()
 
 
-class _NoAnswer(Exception):
-    """The reason why an attempt had no answer. If `perhaps_done`, the registry may have got the request."""
+class _NoResponse(Exception):
+    """The reason why an attempt had no response. If `perhaps_done`, the registry may have got the request."""
 
     def __init__(self, why: str, *, perhaps_done: bool) -> None:
         super().__init__(why)
@@ -174,12 +174,12 @@ class _Node:
         return self._url
 
 
-def _read(read: Callable[[Any], T], node: _Node, status: int, answer: bytes) -> T:
+def _read(read: Callable[[Any], T], node: _Node, status: int, response: bytes) -> T:
     if status == 401:
-        why = ". It takes only the users of its users file, and not Kafka's" if b"users file" in answer else ""
+        why = ". It takes only the users of its users file, and not Kafka's" if b"users file" in response else ""
         raise AuthenticationFailed(f"schema registry: {node} refuses the login; give the right {_LOGIN}{why}")
     try:
-        found = json.loads(answer)
+        found = json.loads(response)
         if status == 200:
             return read(found)
         error = SchemaRegistryError(int(found["error_code"]), str(found["message"]), status)

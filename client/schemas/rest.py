@@ -23,7 +23,7 @@ Version: TypeAlias = int | Literal["latest"]
 @checked_client
 class SchemaRegistry:
     """A schema registry. Every call raises SchemaRegistryError if the registry refuses it, AuthenticationFailed if it
-    refuses the login, and NoRegistryAvailable if it gives no answer in time.
+    refuses the login, and NoRegistryAvailable if it gives no response in time.
     """
 
     @settings_of("SchemaRegistry")

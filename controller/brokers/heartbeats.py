@@ -5,7 +5,7 @@
     unfenced  -- wants to stop, and leads nothing; or wants to be fenced  -> fenced
     in controlled shutdown -- leads nothing, and the others know          -> fenced
 
-If a fenced broker wants to stop, the answer tells it to do so. After a controlled shutdown it stays fenced until it
+If a fenced broker wants to stop, the response tells it to do so. After a controlled shutdown it stays fenced until it
 registers again.
 """
 
@@ -58,7 +58,7 @@ def handle_broker_heartbeat(
                     broker_id=broker.id, broker_epoch=broker.epoch, cordoned_log_dirs=tuple(cordoned)
                 )
             )
-    # A broker must get its answer quickly, even if the disks are slow to commit other requests.
+    # A broker must get its response quickly, even if the disks are slow to commit other requests.
     is_committed = state.committed_image.cluster.broker(broker.id) == broker
     fenced = change is fence or (broker.fenced and change is not unfence)
     response = BrokerHeartbeatResponse(

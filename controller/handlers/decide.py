@@ -1,4 +1,4 @@
-"""Requests that the active controller decides. The answer comes once the decision is committed."""
+"""Requests that the active controller decides. The response comes once the decision is committed."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Envelope (KIP-590): a client's request that a broker forwards.
 
-The request is handled as if the client had sent it here. Its answer returns inside the envelope's.
+The request is handled as if the client had sent it here. Its response returns inside the envelope's.
 """
 
 from __future__ import annotations
@@ -89,7 +89,7 @@ class ForwardedRequest(Request[RequestMessage]):
         self.amended(message)
         try:
             frame = framing.encode_response(self.header.correlation_id, message, self.version)
-        except LocalProtocolError as error:  # affects only this answer; keep running
+        except LocalProtocolError as error:  # affects only this response; keep running
             log.error("handler failed", request=repr(self), exc_info=error)
             self._envelope.reply(EnvelopeResponse(error_code=ErrorCode.UNKNOWN_SERVER_ERROR))
         else:

@@ -122,9 +122,9 @@ def _changed(
     resource = new.AlterConfigsResource(resource_type=ResourceType.TOPIC, resource_name=topic.name, configs=configs)
     unjudged = replace(context, policy=Policy())  # the caller judges partitions and settings together
     decision = handle_incremental_alter_configs(state, new(resources=[resource]), unjudged, by_link=True)
-    [answer] = decision.reply.responses
-    if answer.error_code:
-        raise WireError(ErrorCode.of(answer.error_code), answer.error_message)
+    [response] = decision.reply.responses
+    if response.error_code:
+        raise WireError(ErrorCode.of(response.error_code), response.error_message)
     yield from decision.records
 
 

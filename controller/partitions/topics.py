@@ -69,7 +69,7 @@ def check_count(records: Sequence[MetadataRecord]) -> None:
 
 
 def create_topic(state: ControllerState, wanted: _Wanted) -> tuple[_Created, list[MetadataRecord]]:
-    """The answer and the records for one new topic. Raises `WireError`."""
+    """The response and the records for one new topic. Raises `WireError`."""
     _check_name(state, wanted.name)
     configs = _configs(state, wanted)
     if wanted.assignments:
@@ -292,7 +292,7 @@ def _described(state: ControllerState, configs: dict[str, str]) -> Iterator[Crea
 
 
 def described_configs(state: ControllerState, name: str) -> Iterator[CreateTopicsResponse.CreatableTopicConfigs]:
-    """The configuration of the new topic, as the answer returns it."""
+    """The configuration of the new topic, as the response returns it."""
     return _described(state, dict(state.image.configs.of_topic(name)))
 
 
@@ -329,7 +329,7 @@ def _admit(state: ControllerState, deleted: _Deleted, context: RequestContext) -
 
 
 def _named(request: DeleteTopicsRequest) -> tuple[Counter[str], Counter[bytes], list[_Deleted]]:
-    """The names and ids in a request with their counts, and the answers for entries that have neither."""
+    """The names and ids in a request with their counts, and the responses for entries that have neither."""
     names = Counter(request.topic_names)
     ids: Counter[bytes] = Counter()
     refused: list[_Deleted] = []

@@ -64,7 +64,7 @@ class ControllerState:
         self.new_uuid = new_uuid
         self.image: MetadataImage = EMPTY_IMAGE
         self.committed_image: MetadataImage = EMPTY_IMAGE
-        """For answers that do not have to wait until `image` is committed."""
+        """For responses that do not have to wait until `image` is committed."""
         self.heartbeats = Heartbeats(config.session_timeout, config.reconnect_grace)
         self.suspicions = Suspicions(config.node_id)
         self.loads = BrokerLoads(None if config.balancer is None else config.balancer.interval)

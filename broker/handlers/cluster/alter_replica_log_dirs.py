@@ -1,6 +1,6 @@
 """AlterReplicaLogDirs (v1–v2): moves replicas to other log directories of this broker (KIP-113).
 
-The answer says whether the move begins; DescribeLogDirs shows its progress. A broker that has no replica of the
+The response says whether the move begins; DescribeLogDirs shows its progress. A broker that has no replica of the
 partition yet answers REPLICA_NOT_AVAILABLE, or UNKNOWN_TOPIC_OR_PARTITION if there is no such partition. In both cases
 it remembers the directory until it creates the replica or stops.
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from barnabas.broker.replicas.replica_manager import ReplicaManager
 
 _Topic = AlterReplicaLogDirsResponse.AlterReplicaLogDirTopicResult
-_Answer = AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult
+_PartitionResult = AlterReplicaLogDirsResponse.AlterReplicaLogDirPartitionResult
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -48,7 +48,7 @@ class AlterReplicaLogDirsHandler:
                     _Topic(
                         topic_name=topic,
                         partitions=[
-                            _Answer(partition_index=index, error_code=self._move(topic, index, path))
+                            _PartitionResult(partition_index=index, error_code=self._move(topic, index, path))
                             for index, path in partitions.items()
                         ],
                     )

@@ -36,7 +36,7 @@ class CreateTopicsHandler(ForwardHandler):
         self._cache = cache
 
     async def forward(self, origin: Origin, body: RequestMessage, version: int) -> ResponseMessage:
-        """The controller's answer. No topic is refused only because this broker started first."""
+        """The controller's response. No topic is refused only because this broker started first."""
         assert isinstance(body, CreateTopicsRequest)
         deadline = min(self._cache.gathers_until, trio.current_time() + GATHERING_SECONDS)
         there = _live(self._cache.image)

@@ -1,6 +1,6 @@
 """DescribeLogDirs (v1–v5): the log directories with their replicas, and how much room there is (KIP-113, KIP-827).
 
-v3: an error for the whole answer. v4: the size of the file system. v5: whether new replicas are kept out (KIP-1066).
+v3: an error for the whole response. v4: the size of the file system. v5: whether new replicas are kept out (KIP-1066).
 Barnabas' own tags go to every client whose version has tagged fields.
 """
 
@@ -87,7 +87,7 @@ class DescribeLogDirsHandler:
         request.reply(self.answer(request.body, looks))
 
     def answer(self, body: DescribeLogDirsRequest, looks: dict[str, Look]) -> DescribeLogDirsResponse:
-        """Build the answer. A directory that the thread could not read has an error."""
+        """Build the response. A directory that the thread could not read has an error."""
         wanted = _wanted(body)
         return DescribeLogDirsResponse(
             results=[

@@ -30,7 +30,7 @@ class DescribeTopicPartitionsHandler:
     """Answers from the newest image."""
 
     def __init__(self, cache: MetadataCache, max_partitions: int) -> None:
-        """`max_partitions` limits one answer (`max.request.partition.size.limit`)."""
+        """`max_partitions` limits one response (`max.request.partition.size.limit`)."""
         self._cache = cache
         self._max_partitions = max_partitions
 
@@ -58,7 +58,7 @@ class DescribeTopicPartitionsHandler:
 
 
 class _Page:
-    """An answer that grows topic by topic until it holds enough partitions."""
+    """A response that grows topic by topic until it holds enough partitions."""
 
     def __init__(self, view: ListenerView, limit: int) -> None:
         self._view = view

@@ -2,8 +2,8 @@
 
 v1: kinds of keys. v4: several keys at once. v6: share partitions.
 
-The answer is the leader of the key's partition in the coordinators' topic. The first request of a kind creates this
-topic. If the topic or its leader is missing, the answer waits a moment, because after an error the client would wait
+The response is the leader of the key's partition in the coordinators' topic. The first request of a kind creates this
+topic. If the topic or its leader is missing, the response waits a moment, because after an error the client would wait
 even longer.
 """
 
@@ -137,14 +137,14 @@ class FindCoordinatorHandler:
 
 
 def response(body: FindCoordinatorRequest, version: int, found: Mapping[str, Found]) -> FindCoordinatorResponse:
-    """The answer in the format of its version."""
+    """The response in the format of its version."""
     if version < _FIRST_VERSION_OF_MANY:
         place = found[body.key]
         error = place if isinstance(place, ErrorCode) else ErrorCode.NONE
         message = error.text if error else ErrorCode.NONE.name
-        answer = FindCoordinatorResponse(error_code=error, error_message=message if version >= 1 else None)
-        answer.node_id, answer.host, answer.port = _address(place)
-        return answer
+        response = FindCoordinatorResponse(error_code=error, error_message=message if version >= 1 else None)
+        response.node_id, response.host, response.port = _address(place)
+        return response
     return FindCoordinatorResponse(coordinators=list(_many(body.coordinator_keys, found)))
 
 

@@ -1,6 +1,6 @@
 """GetTelemetrySubscriptions (v0): a client asks which of its own metrics to push, and how often (KIP-714).
 
-A client without an id gets one here. If no subscription matches it, the answer names no metrics, and the client asks
+A client without an id gets one here. If no subscription matches it, the response names no metrics, and the client asks
 again after the interval.
 """
 

@@ -51,7 +51,7 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class MetadataHandler:
-    """Answers from the newest image. An answer about a topic is kept until the topic or the brokers change."""
+    """Answers from the newest image. A response about a topic is kept until the topic or the brokers change."""
 
     def __init__(
         self,
@@ -75,15 +75,15 @@ class MetadataHandler:
         self._lost_leaders = lost_leaders
         self._turns_away = turns_away
         self._is_marker = is_marker
-        self._answers: dict[tuple[str, bool, bool, bool], _TopicAnswers] = {}
+        self._answers: dict[tuple[str, bool, bool, bool], _TopicResponses] = {}
         self._portion: Final = SharedPortion()
         """After a failover all clients ask at once, and each response may list thousands of partitions."""
         cache.subscribe(self._forget_deleted)
 
     def _forget_deleted(self, _: MetadataImage, delta: MetadataDelta) -> None:
         for topic_id in delta.topics.deleted:
-            for answers in self._answers.values():
-                answers.forget(topic_id)
+            for responses in self._answers.values():
+                responses.forget(topic_id)
 
     async def handle_soon(self, request: Request[MetadataRequest]) -> None:
         """Like `handle`, but waits a moment for the successors of lost leaders, and for the topics that it creates.
@@ -134,23 +134,23 @@ class MetadataHandler:
 
     def _answer(self, request: Request[MetadataRequest], body: MetadataRequest, version: int) -> MetadataResponse:
         view = self._cache.view(request.connection.listener)
-        answers = self._topic_answers(view, version, body.include_topic_authorized_operations)
+        responses = self._topic_answers(view, version, body.include_topic_authorized_operations)
         topics = self._cache.image.topics
         found: list[MetadataResponse.MetadataResponseTopic] = []
         if body.topics is None or (version == 0 and not body.topics):
-            found.extend(answers.of(topic) for topic in sorted(topics, key=lambda topic: topic.name))
+            found.extend(responses.of(topic) for topic in sorted(topics, key=lambda topic: topic.name))
         elif ids := dict.fromkeys(topic.topic_id for topic in body.topics if topic.topic_id != ZERO_UUID):
             for topic_id in ids:
                 by_id = topics.by_id.get(topic_id)
-                found.append(_unknown_id(topic_id) if by_id is None else answers.of(by_id))
+                found.append(_unknown_id(topic_id) if by_id is None else responses.of(by_id))
         else:
             names = dict.fromkeys(topic.name for topic in body.topics if topic.name is not None)
             there = {name: by_name for name in names if (by_name := topics.by_name(name)) is not None}
-            found.extend(map(answers.of, there.values()))
+            found.extend(map(responses.of, there.values()))
             found.extend(
                 MetadataResponse.MetadataResponseTopic(name=name)
                 if self._is_marker(name)
-                else _missing(name, answers.operations)
+                else _missing(name, responses.operations)
                 for name in names
                 if name not in there
             )
@@ -188,25 +188,25 @@ class MetadataHandler:
             cluster_authorized_operations=ON_CLUSTER if ask_cluster else NOT_ASKED,
         )
 
-    def _topic_answers(self, view: ListenerView, version: int, ask_operations: bool) -> _TopicAnswers:
+    def _topic_answers(self, view: ListenerView, version: int, ask_operations: bool) -> _TopicResponses:
         key = (view.listener, version == 0, version >= 6, version >= 8 and ask_operations)
         lost = self._lost_leaders()
-        answers = self._answers.get(key)
-        if answers is None or answers.view is not view or answers.lost_leaders != lost:
-            answers = self._answers[key] = _TopicAnswers(
+        responses = self._answers.get(key)
+        if responses is None or responses.view is not view or responses.lost_leaders != lost:
+            responses = self._answers[key] = _TopicResponses(
                 view,
                 lost_leaders=lost,
                 only_reachable=key[1],
                 name_listener=key[2],
                 operations=ON_TOPIC if key[3] else NOT_ASKED,
             )
-        return answers
+        return responses
 
 
-class _TopicAnswers:
-    """The answers about topics for clients of one listener, in one of the formats that depend on the version.
+class _TopicResponses:
+    """The responses about topics for clients of one listener, in one of the formats that depend on the version.
 
-    A topic object in the image never changes, so its answer is valid as long as the image has the same object.
+    A topic object in the image never changes, so its response is valid as long as the image has the same object.
     """
 
     __slots__ = ("_kept", "_name_listener", "_only_reachable", "lost_leaders", "operations", "view")
@@ -231,15 +231,15 @@ class _TopicAnswers:
         kept = self._kept.get(topic.id)
         if kept is not None and kept[0] is topic:
             return kept[1]
-        answer = MetadataResponse.MetadataResponseTopic(
+        response = MetadataResponse.MetadataResponseTopic(
             name=topic.name,
             topic_id=topic.id,
             is_internal=topic.name in INTERNAL_TOPICS,
             partitions=[self._partition(partition) for partition in topic],
             topic_authorized_operations=self.operations,
         )
-        self._kept[topic.id] = (topic, answer)
-        return answer
+        self._kept[topic.id] = (topic, response)
+        return response
 
     def forget(self, topic_id: bytes) -> None:
         self._kept.pop(topic_id, None)

@@ -1,7 +1,7 @@
 """AlterConfigs (v0–v2) and IncrementalAlterConfigs (v0, v1).
 
 The broker checks the form of the request and its own settings, which only it can judge. The controller decides on the
-rest. The answers of both are combined in the order of the request.
+rest. The responses of both are combined in the order of the request.
 
 A broker that is down cannot judge anything. Any other broker may remove its settings and set its throttles.
 """
@@ -228,7 +228,7 @@ class AlterConfigsHandler:
     async def _forward(
         self, request: Request[AlterRequest], resources: list[AlterResource]
     ) -> Iterator[tuple[ResourceKey, WireError]]:
-        """The controller's answer for each resource."""
+        """The controller's response for each resource."""
         part = _with_resources(request.body, resources)
         response: Any = await self._forwarder.forward(Origin.of(request), part, request.version)
         return (

@@ -1,4 +1,4 @@
-"""The topics of requests that commit offsets: which exist, and the answers for those that do not."""
+"""The topics of requests that commit offsets: which exist, and the responses for those that do not."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class Topic(Protocol):
-    """A topic of OffsetCommit or TxnOffsetCommit, in the request or in the answer."""
+    """A topic of OffsetCommit or TxnOffsetCommit, in the request or in the response."""
 
     name: str
     topic_id: bytes
@@ -65,7 +65,7 @@ def indexes(topic: Topic) -> list[int]:
 
 
 def merged(refused: list[T], committed: list[T]) -> list[T]:
-    """One answer for each topic, with its refused partitions first."""
+    """One response for each topic, with its refused partitions first."""
     known = {(topic.name, topic.topic_id): topic for topic in refused}
     for topic in committed:
         first = known.get((topic.name, topic.topic_id))

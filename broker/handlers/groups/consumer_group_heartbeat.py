@@ -14,8 +14,8 @@ from barnabas.protocol.messages.consumer_group_heartbeat import (
     ConsumerGroupHeartbeatRequest,
     ConsumerGroupHeartbeatResponse,
 )
-from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.groups.consumer.heartbeat import check_heartbeat
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:

@@ -20,7 +20,7 @@ from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
     from barnabas.broker.handlers.groups.group_requests import GroupCoordinators
-    from barnabas.replicated.answers import Waiter
+    from barnabas.replicated.responses import Waiter
     from barnabas.server.requests.dispatch import Request
 
 _Result = DeleteGroupsResponse.DeletableGroupResult

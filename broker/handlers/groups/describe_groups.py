@@ -18,8 +18,8 @@ from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
     from barnabas.broker.handlers.groups.group_requests import GroupCoordinators
-    from barnabas.replicated.answers import Waiter
     from barnabas.replicated.groups.group import Caller
+    from barnabas.replicated.responses import Waiter
     from barnabas.server.requests.dispatch import Request
 
 _Group = DescribeGroupsResponse.DescribedGroup

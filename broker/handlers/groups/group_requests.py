@@ -11,8 +11,8 @@ from barnabas.compiled import compiled
 from barnabas.metadata.features import GROUP_VERSION
 from barnabas.protocol.acls import AclOperation, AclResource
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.replicated.answers import Decision, OnceWaiter, Waiter
 from barnabas.replicated.groups.group import Caller
+from barnabas.replicated.responses import Decision, OnceWaiter, Waiter
 from barnabas.server.authorization.operations import ON_GROUP
 
 if TYPE_CHECKING:
@@ -111,7 +111,7 @@ def submit_to_members(coordinators: GroupCoordinators, group_id: str, decide: De
 
 
 class Parts:
-    """The answers to the parts of one request. They may come in any order, and from several shards."""
+    """The responses to the parts of one request. They may come in any order, and from several shards."""
 
     __slots__ = ("_answers", "_done", "_missing")
 
@@ -124,11 +124,11 @@ class Parts:
             done([])
 
     def waiter(self, index: int, failed: Callable[[WireError], Any]) -> Waiter:
-        """The waiter for one part. `failed` makes an answer from an error."""
+        """The waiter for one part. `failed` makes a response from an error."""
         return OnceWaiter(lambda answer: self._put(index, answer), lambda error: self._put(index, failed(error)))
 
-    def _put(self, index: int, answer: Any) -> None:
-        self._answers[index] = answer
+    def _put(self, index: int, response: Any) -> None:
+        self._answers[index] = response
         self._missing -= 1
         if not self._missing:
             self._done(self._answers)

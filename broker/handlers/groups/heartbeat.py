@@ -8,7 +8,7 @@ from barnabas.broker.handlers.groups.group_requests import submit_to_members
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
-from barnabas.replicated.answers import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:

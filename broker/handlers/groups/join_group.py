@@ -12,8 +12,8 @@ from barnabas.broker.handlers.groups.group_requests import caller_of, submit_che
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.join_group import JoinGroupRequest, JoinGroupResponse
-from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.groups.classic.join import check_join, refusal
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ _OF_THE_REQUEST: Final = (
     ErrorCode.INVALID_SESSION_TIMEOUT,
     ErrorCode.INVALID_REQUEST,
 )
-"""Errors whose answers name the member that asked."""
+"""Errors whose responses name the member that asked."""
 
 
 def make_handler(parts: BrokerParts) -> Handler:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from barnabas.broker.handlers.groups.group_requests import submit_to_members
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.messages.leave_group import LeaveGroupRequest, LeaveGroupResponse
-from barnabas.replicated.answers import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ class LeaveGroupHandler:
 
 
 def shaped(response: LeaveGroupResponse, version: int) -> LeaveGroupResponse:
-    """Before v3 there is only one member, and its error is that of the whole answer."""
+    """Before v3 there is only one member, and its error is that of the whole response."""
     if version < _FIRST_VERSION_OF_MANY and response.members:
         return LeaveGroupResponse(error_code=response.members[0].error_code)
     return response

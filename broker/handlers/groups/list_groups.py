@@ -14,8 +14,8 @@ from barnabas.server.requests.dispatch import Handler
 if TYPE_CHECKING:
     from barnabas.broker.coordinators.shard import Shard
     from barnabas.broker.handlers.groups.group_requests import GroupCoordinators
-    from barnabas.replicated.answers import Waiter
     from barnabas.replicated.groups.machine import GroupCoordinator
+    from barnabas.replicated.responses import Waiter
     from barnabas.server.requests.dispatch import Request
 
 

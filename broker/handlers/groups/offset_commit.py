@@ -26,14 +26,14 @@ if TYPE_CHECKING:
     from barnabas.broker.handlers.groups.committed_topics import Refused, Topic
     from barnabas.broker.handlers.groups.group_requests import GroupCoordinators
     from barnabas.broker.metadata.cache import MetadataCache
-    from barnabas.replicated.answers import Decision
     from barnabas.replicated.groups.machine import GroupCoordinator
+    from barnabas.replicated.responses import Decision
     from barnabas.server.requests.dispatch import Request
 
 _FIRST_VERSION_WITH_IDS: Final = 10
 
-_Answer = OffsetCommitResponse.OffsetCommitResponseTopic
-_AnswerPartition = OffsetCommitResponse.OffsetCommitResponsePartition
+_TopicResponse = OffsetCommitResponse.OffsetCommitResponseTopic
+_PartitionResponse = OffsetCommitResponse.OffsetCommitResponsePartition
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -64,7 +64,7 @@ class OffsetCommitHandler:
 
 @compiled
 class _Commit(msgspec.Struct, eq=False):
-    """The waiter for one request. The coordinator does not keep it, so it gets only one answer."""
+    """The waiter for one request. The coordinator does not keep it, so it gets only one response."""
 
     request: Request[OffsetCommitRequest]
     version: int
@@ -85,11 +85,11 @@ class _Commit(msgspec.Struct, eq=False):
         self.reply(OffsetCommitResponse(topics=[_failed(topic, indexes(topic), code) for topic in topics]))
 
 
-def _failed(topic: Topic, partitions: Iterable[int], error: ErrorCode) -> _Answer:
-    return _Answer(
+def _failed(topic: Topic, partitions: Iterable[int], error: ErrorCode) -> _TopicResponse:
+    return _TopicResponse(
         name=topic.name,
         topic_id=topic.topic_id,
-        partitions=[_AnswerPartition(partition_index=index, error_code=error) for index in partitions],
+        partitions=[_PartitionResponse(partition_index=index, error_code=error) for index in partitions],
     )
 
 

@@ -11,7 +11,7 @@ from barnabas.broker.handlers.groups.group_requests import submit_to_members
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.offset_delete import OffsetDeleteRequest, OffsetDeleteResponse
-from barnabas.replicated.answers import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.topics import TopicsImage
     from barnabas.server.requests.dispatch import Request
 
-_Answer = OffsetDeleteResponse.OffsetDeleteResponseTopic
+_TopicResponse = OffsetDeleteResponse.OffsetDeleteResponseTopic
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -53,9 +53,9 @@ class OffsetDeleteHandler:
         )
 
 
-def refuse_missing(body: OffsetDeleteRequest, topics: TopicsImage) -> list[_Answer]:
-    """Remove missing topics and partitions from the request, and return the answers for them."""
-    refused: list[_Answer] = []
+def refuse_missing(body: OffsetDeleteRequest, topics: TopicsImage) -> list[_TopicResponse]:
+    """Remove missing topics and partitions from the request, and return the responses for them."""
+    refused: list[_TopicResponse] = []
     for topic in body.topics:
         found = topics.by_name(topic.name)
         count = 0 if found is None else len(found)
@@ -63,7 +63,7 @@ def refuse_missing(body: OffsetDeleteRequest, topics: TopicsImage) -> list[_Answ
         topic.partitions = [part for part in topic.partitions if 0 <= part.partition_index < count]
         if missing or found is None:
             refused.append(
-                _Answer(
+                _TopicResponse(
                     name=topic.name,
                     partitions=[
                         OffsetDeleteResponse.OffsetDeleteResponsePartition(
@@ -77,8 +77,8 @@ def refuse_missing(body: OffsetDeleteRequest, topics: TopicsImage) -> list[_Answ
     return refused
 
 
-def merged(refused: list[_Answer], deleted: list[_Answer]) -> list[_Answer]:
-    """One answer for each topic, with its refused partitions first."""
+def merged(refused: list[_TopicResponse], deleted: list[_TopicResponse]) -> list[_TopicResponse]:
+    """One response for each topic, with its refused partitions first."""
     known = {topic.name: topic for topic in refused}
     for topic in deleted:
         if topic.name in known:

@@ -1,6 +1,6 @@
 """OffsetFetch (v1–v10): returns how far groups have read.
 
-v2: all topics at once, and an error for the whole answer. v7: whether to wait for transactions. v8: several groups at
+v2: all topics at once, and an error for the whole response. v7: whether to wait for transactions. v8: several groups at
 once. v9: the member that asks. v10: topics by id.
 """
 
@@ -16,8 +16,8 @@ from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.types import ZERO_UUID
-from barnabas.replicated.answers import Decision, OnceWaiter, Waiter
 from barnabas.replicated.groups.offsets.fetch import epochs_before_cuts, without_offset
+from barnabas.replicated.responses import Decision, OnceWaiter, Waiter
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
@@ -68,18 +68,18 @@ class OffsetFetchHandler:
             older.update(epochs_before_cuts(group, machine.offsets, self._cache.image.topics))
             return machine.handle_offset_fetch(group, stored, require_stable=require_stable)
 
-        def reply(answer: _Group) -> None:
+        def reply(response: _Group) -> None:
             if older:
-                self._spawn(self._heed_cuts, answer, older, waiter, require_stable, group.topics is not None)
+                self._spawn(self._heed_cuts, response, older, waiter, require_stable, group.topics is not None)
             else:
-                waiter.reply(answer)
+                waiter.reply(response)
 
         stored = OnceWaiter(reply, waiter.fail)
         submit(self._coordinators, group.group_id, decide, stored)
 
     async def _heed_cuts(
         self,
-        answer: _Group,
+        response: _Group,
         older: dict[tuple[str, int], tuple[PartitionImage, int]],
         waiter: Waiter,
         require_stable: bool,
@@ -88,7 +88,7 @@ class OffsetFetchHandler:
         """While a cut is unknown, a reader must ask again, unless the offset has an epoch by which it can find out."""
         entries = {
             place: entry
-            for topic in answer.topics
+            for topic in response.topics
             for entry in topic.partitions
             if (place := (topic.name, entry.partition_index)) in older and entry.committed_offset > 0
         }
@@ -100,7 +100,7 @@ class OffsetFetchHandler:
         )
         for place, entry in entries.items():
             if place in left and left[place] < entry.committed_offset:
-                self._cuts.report_move(answer.group_id, *place, entry.committed_offset, left[place])
+                self._cuts.report_move(response.group_id, *place, entry.committed_offset, left[place])
                 entry.committed_offset, entry.committed_leader_epoch = left[place], -1
             elif place in left or entry.committed_leader_epoch >= 0:
                 continue
@@ -109,23 +109,23 @@ class OffsetFetchHandler:
             elif is_reader:
                 waiter.fail(WireError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS))
                 return
-        waiter.reply(answer)
+        waiter.reply(response)
 
     def _by_id(self, group: _Wanted, waiter: Waiter) -> Waiter:
-        """Add the names to the topics of this request. Unknown ids get an error in the answer."""
+        """Add the names to the topics of this request. Unknown ids get an error in the response."""
         unknown = name_topics(group, self._cache.image.topics)
 
-        def reply(answer: _Group) -> None:
+        def reply(response: _Group) -> None:
             if group.topics is None:
-                answer.topics = with_ids(answer.topics, self._cache.image.topics)
-            answer.topics += unknown
-            waiter.reply(answer)
+                response.topics = with_ids(response.topics, self._cache.image.topics)
+            response.topics += unknown
+            waiter.reply(response)
 
         return OnceWaiter(reply, waiter.fail)
 
 
 def name_topics(group: _Wanted, topics: TopicsImage) -> list[_Topic]:
-    """Add the names to the topics of a request. Returns the answers for topics that do not exist."""
+    """Add the names to the topics of a request. Returns the responses for topics that do not exist."""
     known, unknown = [], []
     for topic in group.topics or ():
         found = topics.by_id.get(topic.topic_id)
@@ -142,10 +142,10 @@ def name_topics(group: _Wanted, topics: TopicsImage) -> list[_Topic]:
 
 def with_ids(answers: list[_Topic], topics: TopicsImage) -> list[_Topic]:
     """If committed offsets have no topic id, add that of the current topic with this name, if there is one."""
-    for answer in answers:
-        if answer.topic_id == ZERO_UUID:
-            answer.topic_id = topics.ids.get(answer.name, ZERO_UUID)
-    return [answer for answer in answers if answer.topic_id != ZERO_UUID]
+    for response in answers:
+        if response.topic_id == ZERO_UUID:
+            response.topic_id = topics.ids.get(response.name, ZERO_UUID)
+    return [response for response in answers if response.topic_id != ZERO_UUID]
 
 
 def _groups(body: OffsetFetchRequest, version: int) -> list[_Wanted]:

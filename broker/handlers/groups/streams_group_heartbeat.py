@@ -20,10 +20,10 @@ from barnabas.protocol.messages.streams_group_heartbeat import (
     StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse,
 )
-from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.groups.streams.checks import check_heartbeat
 from barnabas.replicated.groups.streams.status import StatusCode
 from barnabas.replicated.groups.streams.topology import summary
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.server.authorization.needs import asks
 from barnabas.server.requests.dispatch import Handler
 from barnabas.server.rights import on_cluster

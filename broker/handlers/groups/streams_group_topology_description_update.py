@@ -1,7 +1,7 @@
 """StreamsGroupTopologyDescriptionUpdate (v0): a member sends its topology's full description, for tools to show.
 
 Apache Kafka hands descriptions to a Java plugin, and has none by default. Barnabas answers as Kafka does without one.
-Members only send this request when a heartbeat's answer asks for it, and here none does.
+Members only send this request when a heartbeat's response asks for it, and here none does.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ from barnabas.broker.transactions.verification import Operation
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.txn_offset_commit import TxnOffsetCommitRequest, TxnOffsetCommitResponse
 from barnabas.protocol.records.batch import NO_SEQUENCE
-from barnabas.replicated.answers import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
@@ -44,8 +44,8 @@ _AS_COORDINATOR: Final = {
 }
 """The errors that a group's member gets when the verification fails."""
 
-_Answer = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic
-_AnswerPartition = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition
+_TopicResponse = TxnOffsetCommitResponse.TxnOffsetCommitResponseTopic
+_PartitionResponse = TxnOffsetCommitResponse.TxnOffsetCommitResponsePartition
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -135,9 +135,9 @@ def told(error: ErrorCode, version: int) -> ErrorCode:
     return error
 
 
-def _failed(topic: Topic, partitions: Iterable[int], error: ErrorCode) -> _Answer:
-    return _Answer(
+def _failed(topic: Topic, partitions: Iterable[int], error: ErrorCode) -> _TopicResponse:
+    return _TopicResponse(
         name=topic.name,
         topic_id=topic.topic_id,
-        partitions=[_AnswerPartition(partition_index=index, error_code=error) for index in partitions],
+        partitions=[_PartitionResponse(partition_index=index, error_code=error) for index in partitions],
     )

@@ -18,7 +18,7 @@ from barnabas.protocol.messages.describe_mirror_links import DescribeMirrorLinks
 from barnabas.server.requests.dispatch import Handler, Request
 
 _LONGEST_PROBLEM: Final = 1000
-_Answer = DescribeMirrorLinksResponse
+_Response = DescribeMirrorLinksResponse
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -26,14 +26,14 @@ def make_handler(parts: BrokerParts) -> Handler:
         image, wanted = parts.image(), request.body.links
         links = image.mirrors.links
         described = [_link(parts, links[name]) for name in sorted(links) if wanted is None or name in wanted]
-        request.reply(_Answer(cluster_id=parts.cluster_id, metadata_offset=image.offset, links=described))
+        request.reply(_Response(cluster_id=parts.cluster_id, metadata_offset=image.offset, links=described))
 
     return handle
 
 
 def _link(parts: BrokerParts, link: MirrorLinkRecord) -> DescribeMirrorLinksResponse.Link:
     image = parts.image()
-    described = _Answer.Link(
+    described = _Response.Link(
         name=link.name,
         bootstrap_servers=link.bootstrap_servers,
         source_cluster_id=link.source_cluster_id,
@@ -62,7 +62,7 @@ def _link(parts: BrokerParts, link: MirrorLinkRecord) -> DescribeMirrorLinksResp
 def _topic(parts: BrokerParts, mirrored: MirrorTopicRecord) -> DescribeMirrorLinksResponse.Topic:
     image = parts.image()
     topic = image.topics.by_id[mirrored.topic_id]
-    return _Answer.Topic(
+    return _Response.Topic(
         name=topic.name,
         topic_id=topic.id,
         source_topic_id=mirrored.source_topic_id,
@@ -75,7 +75,7 @@ def _partition(
     parts: BrokerParts, partition: PartitionImage, state: MirrorPartitionRecord
 ) -> DescribeMirrorLinksResponse.Partition:
     copied = [epoch for epoch, start in state.source_epochs if state.end_offset < 0 or start < state.end_offset]
-    described = _Answer.Partition(
+    described = _Response.Partition(
         partition_index=state.partition_id,
         leader_id=partition.leader,
         stop_reason=state.stop_reason,

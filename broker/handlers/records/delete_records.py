@@ -1,6 +1,6 @@
 """DeleteRecords (v0–v2): deletes a partition's records before an offset, on all replicas.
 
-The answer comes when no replica that may lead could bring the records back, even after a crash
+The response comes when no replica that may lead could bring the records back, even after a crash
 (`broker/logs/start_offsets.py`). It has the low watermark, before which no replica's log starts. If the time runs out,
 the records are deleted here, and will be on the other replicas.
 """
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.replicas.replica_manager import ReplicaManager
 
-Answer = DeleteRecordsResponse.DeleteRecordsPartitionResult
+PartitionResult = DeleteRecordsResponse.DeleteRecordsPartitionResult
 _TO_HIGH_WATERMARK: Final = -1
 _UNKNOWN: Final = -1
 
@@ -49,7 +49,7 @@ class _Deletion:
         self._manager = manager
         self._request = request
         self._response = DeleteRecordsResponse()
-        self._begun: list[tuple[Partition, int, Answer]] = []
+        self._begun: list[tuple[Partition, int, PartitionResult]] = []
         self._unwritten = 1
         """The number of logs whose new start is not durable here, plus one for the request itself."""
 
@@ -58,20 +58,20 @@ class _Deletion:
             result = DeleteRecordsResponse.DeleteRecordsTopicResult(name=topic)
             self._response.topics.append(result)
             for index, offset in offsets.items():
-                answer = Answer(partition_index=index, low_watermark=_UNKNOWN)
-                result.partitions.append(answer)
+                response = PartitionResult(partition_index=index, low_watermark=_UNKNOWN)
+                result.partitions.append(response)
                 try:
-                    self._delete(topic, offset, answer)
+                    self._delete(topic, offset, response)
                 except WireError as error:
-                    answer.error_code = error.code
+                    response.error_code = error.code
         self._one_is_written()
 
-    def _delete(self, topic: str, offset: int, answer: Answer) -> None:
-        partition = self._manager.find(topic, answer.partition_index)
+    def _delete(self, topic: str, offset: int, response: PartitionResult) -> None:
+        partition = self._manager.find(topic, response.partition_index)
         if topic in INTERNAL_TOPICS:
             raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION)
         start = _new_start(partition, offset)
-        self._begun.append((partition, start, answer))
+        self._begun.append((partition, start, response))
         self._unwritten += 1
         self._manager.log_starts.move_to(partition, start, self._one_is_written)
 
@@ -82,12 +82,14 @@ class _Deletion:
 
     def _await_followers(self) -> None:
         pending = PendingProduce(self._finish)
-        waits = [(partition, answer, pending.await_offset(start, answer)) for partition, start, answer in self._begun]
-        for partition, answer, part in waits:
+        waits = [
+            (partition, response, pending.await_offset(start, response)) for partition, start, response in self._begun
+        ]
+        for partition, response, part in waits:
             if partition.error or partition.leader is None:
                 part.settle(partition.error or ErrorCode.NOT_LEADER_OR_FOLLOWER)
             else:
-                answer.low_watermark = partition.leader.low_watermark
+                response.low_watermark = partition.leader.low_watermark
                 self._manager.log_starts.await_followers(partition, part)
         if not waits:
             pending.close()
@@ -95,12 +97,12 @@ class _Deletion:
             self._manager.wait_for_acknowledgement(pending, max(self._request.body.timeout_ms, 0) / 1000)
 
     def _finish(self) -> None:
-        for partition, start, answer in self._begun:
-            if not answer.error_code:
+        for partition, start, response in self._begun:
+            if not response.error_code:
                 now = _UNKNOWN if partition.leader is None else partition.leader.low_watermark
-                answer.low_watermark = max(start, now)
-            elif answer.error_code != ErrorCode.REQUEST_TIMED_OUT:
-                answer.low_watermark = _UNKNOWN
+                response.low_watermark = max(start, now)
+            elif response.error_code != ErrorCode.REQUEST_TIMED_OUT:
+                response.low_watermark = _UNKNOWN
         self._request.reply(self._response)
 
 

@@ -14,7 +14,7 @@ from barnabas.storage.producers.seal import SEAL_PRODUCER_ID
 if TYPE_CHECKING:
     from barnabas.broker.replicas.replica_manager import ReplicaManager
 
-Answer = DescribeProducersResponse.PartitionResponse
+PartitionResponse = DescribeProducersResponse.PartitionResponse
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -41,17 +41,17 @@ class DescribeProducersHandler:
             )
         )
 
-    def _describe(self, topic: str, index: int) -> Answer:
-        answer = Answer(partition_index=index)
+    def _describe(self, topic: str, index: int) -> PartitionResponse:
+        response = PartitionResponse(partition_index=index)
         try:
             if (reason := reason_invalid(topic)) is not None:
                 raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION, reason)
             partition = self._manager.find(topic, index)
             partition.check(-1, leader_only=False)
         except WireError as error:
-            answer.error_code, answer.error_message = error.code, error.message or error.code.text
+            response.error_code, response.error_message = error.code, error.message or error.code.text
         else:
-            answer.active_producers = [
+            response.active_producers = [
                 DescribeProducersResponse.ProducerState(
                     producer_id=state.producer_id,
                     producer_epoch=state.epoch,
@@ -63,4 +63,4 @@ class DescribeProducersHandler:
                 for state in partition.log.producers
                 if state.producer_id != SEAL_PRODUCER_ID
             ]
-        return answer
+        return response

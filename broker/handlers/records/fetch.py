@@ -2,7 +2,8 @@
 
 v5: the follower's log start. v7: sessions. v9: leader epochs. v10: the client knows zstd (all clients get it since
 Kafka 4.0). v11: racks, and reading from followers. v12: the last fetched epoch, and diverging epochs. v13: topics by
-id. v15: the follower's broker epoch. v16: the answer names the new leader (KIP-951). v17: the follower's log directory.
+id. v15: the follower's broker epoch. v16: the response names the new leader (KIP-951). v17: the follower's log
+directory.
 v18: the follower's high watermark. This broker uses neither of the last two.
 """
 
@@ -68,7 +69,7 @@ class FetchHandler:
         quota_of: Callable[[Request[FetchRequest]], Callable[[], int | None] | None] = lambda request: None,
         heard: Callable[[int, float], None] = lambda follower, now: None,
     ) -> None:
-        """`max_bytes` is `fetch.max.bytes`. Only a single first batch can make an answer larger. `metadata_log` gets
+        """`max_bytes` is `fetch.max.bytes`. Only a single first batch can make a response larger. `metadata_log` gets
         requests for the metadata log, and returns whether it has answered. `quota_of` is `throttling.consumer_quota`.
         """
         self._manager: Final = manager
@@ -170,7 +171,7 @@ def open_context(
 
 @compiled
 def read_params(body: FetchRequest, version: int, max_bytes: int) -> FetchParams:
-    """The values that concern all partitions. `max_bytes` limits the answer, whatever the request says."""
+    """The values that concern all partitions. `max_bytes` limits the response, whatever the request says."""
     if version >= _FIRST_VERSION_WITH_REPLICA_STATE:
         replica_id, replica_epoch = body.replica_state.replica_id, body.replica_state.replica_epoch
     else:
@@ -187,6 +188,6 @@ def read_params(body: FetchRequest, version: int, max_bytes: int) -> FetchParams
         read_committed=body.isolation_level == _READ_COMMITTED,
         rack=body.rack_id,
         from_follower=replica_id >= 0,
-        # Followers serve consumers since v11, in which the answer can name them. Replicas copy only from the leader.
+        # Followers serve consumers since v11, in which the response can name them. Replicas copy only from the leader.
         leader_only=replica_id >= 0 or version < _FIRST_VERSION_WITH_FOLLOWERS,
     )

@@ -3,7 +3,7 @@
 Only the first batch is checked against the producer's state in the log. Each further one must directly follow the
 batch before it. Any other batch has to wait until these are written, because its checks need the state after them.
 
-Until the write, the log and the partition know nothing of the batches. So no fetch and no answer can see them early,
+Until the write, the log and the partition know nothing of the batches. So no fetch and no response can see them early,
 and a failed write leaves nothing to undo.
 """
 
@@ -22,7 +22,7 @@ T = TypeVar("T")
 
 @compiled
 class JointWrite(Generic[T]):
-    """Batches that wait for their write. Each has an origin, which tells the caller where its answer belongs."""
+    """Batches that wait for their write. Each has an origin, which tells the caller where its response belongs."""
 
     __slots__ = ("batches", "origins", "partition", "size")
 

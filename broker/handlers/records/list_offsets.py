@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Wanted = ListOffsetsRequest.ListOffsetsPartition
-Answer = ListOffsetsResponse.ListOffsetsPartitionResponse
+PartitionResponse = ListOffsetsResponse.ListOffsetsPartitionResponse
 
 _CONSUMER: Final = -1
 _READ_COMMITTED: Final = 1
@@ -98,12 +98,12 @@ class _Listing:
                 if topic.name not in by_name:
                     by_name[topic.name] = ListOffsetsResponse.ListOffsetsTopicResponse(name=topic.name)
                     self._response.topics.append(by_name[topic.name])
-                answer = Answer(partition_index=wanted.partition_index)
-                by_name[topic.name].partitions.append(answer)
+                response = PartitionResponse(partition_index=wanted.partition_index)
+                by_name[topic.name].partitions.append(response)
                 if count > 1:
-                    answer.error_code = ErrorCode.INVALID_REQUEST
+                    response.error_code = ErrorCode.INVALID_REQUEST
                 else:
-                    self._answer_or_refuse(topic.name, wanted, answer)
+                    self._answer_or_refuse(topic.name, wanted, response)
         if self._searches:
             self._manager.background.start(self._search_all())
         self._one_is_done()
@@ -118,13 +118,13 @@ class _Listing:
         if not self._open:
             self._request.reply(self._response)
 
-    def _answer_or_refuse(self, topic: str, wanted: Wanted, answer: Answer) -> None:
+    def _answer_or_refuse(self, topic: str, wanted: Wanted, response: PartitionResponse) -> None:
         try:
-            self._answer(topic, wanted, answer)
+            self._answer(topic, wanted, response)
         except WireError as error:
-            answer.error_code = error.code
+            response.error_code = error.code
 
-    def _answer(self, topic: str, wanted: Wanted, answer: Answer) -> None:
+    def _answer(self, topic: str, wanted: Wanted, response: PartitionResponse) -> None:
         body, version, timestamp = self._request.body, self._request.version, wanted.timestamp
         if timestamp < 0 and not _is_served(timestamp, version):
             raise WireError(ErrorCode.UNSUPPORTED_VERSION)
@@ -135,30 +135,32 @@ class _Listing:
             _check_available(partition, body, version)
             # If the metadata is in doubt, the log's own epoch counts: other replicas ask for it.
             epoch = log.latest_epoch if partition.held_back else partition.leader_epoch
-            self._fill(answer, TimestampOffset(NO_TIMESTAMP, _fetchable_end(partition, body), epoch))
+            self._fill(response, TimestampOffset(NO_TIMESTAMP, _fetchable_end(partition, body), epoch))
         elif timestamp == Special.EARLIEST:
-            self._fill(answer, earliest(log))
+            self._fill(response, earliest(log))
         elif timestamp == Special.EARLIEST_LOCAL:
-            self._fill(answer, _at(partition, log.local_start_offset))
+            self._fill(response, _at(partition, log.local_start_offset))
         elif timestamp in (Special.LATEST_TIERED, Special.EARLIEST_PENDING_UPLOAD):
             if log.config.remote_storage_enable and self._manager.remote is not None:
-                then = self._later(partition, wanted, answer, partial(self._fill_tiered, partition, timestamp, answer))
+                then = self._later(
+                    partition, wanted, response, partial(self._fill_tiered, partition, timestamp, response)
+                )
                 self._manager.remote.find_uploaded_end(partition, body.timeout_ms, then)
         else:
-            self._search(partition, wanted, answer)
+            self._search(partition, wanted, response)
 
-    def _search(self, partition: Partition, wanted: Wanted, answer: Answer) -> None:
+    def _search(self, partition: Partition, wanted: Wanted, response: PartitionResponse) -> None:
         log, timestamp = partition.log, None if wanted.timestamp == Special.MAX_TIMESTAMP else wanted.timestamp
-        fill = partial(self._fill_searched, partition, answer)
+        fill = partial(self._fill_searched, partition, response)
         if log.has_remote_part:
             remote, timeout_ms = remote_logs_or_error(self._manager.remote), self._request.body.timeout_ms
-            remote.find_time(partition, timestamp, timeout_ms, self._later(partition, wanted, answer, fill))
+            remote.find_time(partition, timestamp, timeout_ms, self._later(partition, wanted, response, fill))
         else:
-            then = self._later(partition, wanted, answer, fill)
+            then = self._later(partition, wanted, response, fill)
             self._searches.append(search_locally(partition, timestamp, self._manager.storage_failed, then))
 
     def _later(
-        self, partition: Partition, wanted: Wanted, answer: Answer, fill: Callable[[T | None], None]
+        self, partition: Partition, wanted: Wanted, response: PartitionResponse, fill: Callable[[T | None], None]
     ) -> Callable[[T | WireError | None], None]:
         """Hold the reply back until the returned function has got the search's result."""
 
@@ -166,35 +168,37 @@ class _Listing:
             try:
                 partition.check(wanted.current_leader_epoch, leader_only=self._request.body.replica_id != ANY_REPLICA)
                 if isinstance(found, WireError):
-                    answer.error_code = found.code
+                    response.error_code = found.code
                 else:
                     fill(found)
             except WireError as error:
-                answer.error_code = error.code
+                response.error_code = error.code
             self._one_is_done()
 
         self._open += 1
         return answered
 
-    def _fill_searched(self, partition: Partition, answer: Answer, found: TimestampOffset | None) -> None:
+    def _fill_searched(self, partition: Partition, response: PartitionResponse, found: TimestampOffset | None) -> None:
         if found is None or found.offset >= _fetchable_end(partition, self._request.body):
             # A new leader that does not know yet what is committed cannot claim that there are no records.
             _check_available(partition, self._request.body, self._request.version)
         else:
-            self._fill(answer, found)
+            self._fill(response, found)
 
-    def _fill_tiered(self, partition: Partition, timestamp: int, answer: Answer, uploaded_end: int | None) -> None:
+    def _fill_tiered(
+        self, partition: Partition, timestamp: int, response: PartitionResponse, uploaded_end: int | None
+    ) -> None:
         if timestamp == Special.EARLIEST_PENDING_UPLOAD:
             if uploaded_end is not None or partition.log.log_start_offset < partition.log.log_end_offset:
-                self._fill(answer, _at(partition, max(uploaded_end or 0, partition.log.log_start_offset)))
+                self._fill(response, _at(partition, max(uploaded_end or 0, partition.log.log_start_offset)))
         elif uploaded_end is not None:
-            self._fill(answer, _at(partition, uploaded_end - 1))
+            self._fill(response, _at(partition, uploaded_end - 1))
 
-    def _fill(self, answer: Answer, found: TimestampOffset) -> None:
-        answer.timestamp = found.timestamp
-        answer.offset = found.offset
+    def _fill(self, response: PartitionResponse, found: TimestampOffset) -> None:
+        response.timestamp = found.timestamp
+        response.offset = found.offset
         if self._request.version >= _FIRST_VERSION_WITH_EPOCHS:
-            answer.leader_epoch = found.leader_epoch
+            response.leader_epoch = found.leader_epoch
 
 
 def _at(partition: Partition, offset: int) -> TimestampOffset:

@@ -18,7 +18,7 @@ from barnabas.server.requests.dispatch import Handler, Request
 if TYPE_CHECKING:
     from barnabas.broker.replicas.replica_manager import ReplicaManager
 
-Answer = OffsetForLeaderEpochResponse.EpochEndOffset
+PartitionResponse = OffsetForLeaderEpochResponse.EpochEndOffset
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -44,12 +44,12 @@ class OffsetForLeaderEpochHandler:
             )
         )
 
-    def _answer(self, topic: str, wanted: OffsetForLeaderEpochRequest.OffsetForLeaderPartition) -> Answer:
-        answer = Answer(partition=wanted.partition)
+    def _answer(self, topic: str, wanted: OffsetForLeaderEpochRequest.OffsetForLeaderPartition) -> PartitionResponse:
+        response = PartitionResponse(partition=wanted.partition)
         try:
             partition = self._manager.find(topic, wanted.partition)
             partition.check(wanted.current_leader_epoch, leader_only=True)
-            answer.leader_epoch, answer.end_offset = partition.log.end_offset_for_epoch(wanted.leader_epoch)
+            response.leader_epoch, response.end_offset = partition.log.end_offset_for_epoch(wanted.leader_epoch)
         except WireError as error:
-            answer.error_code = error.code
-        return answer
+            response.error_code = error.code
+        return response

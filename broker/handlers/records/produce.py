@@ -1,18 +1,18 @@
 """Produce (v3–v13): appends batches, and answers when as many replicas have them as `acks` asks for.
 
-v7: zstd. v8: `record_errors` and messages. v10: the answer names the new leader (KIP-951). v12: transactions as of
+v7: zstd. v8: `record_errors` and messages. v10: the response names the new leader (KIP-951). v12: transactions as of
 KIP-890. v13: topics by id.
 
 If one read brought several requests, each partition's batches are written together (`joint_write.py`). They are in the
-log before the connection reads again or handles another API, so a producer's batches keep their order. Only the answer
-waits.
+log before the connection reads again or handles another API, so a producer's batches keep their order. Only the
+response waits.
 If a batch is refused with a retriable error, the producer's following batches are refused too
 (`broker/partitions/refused_batches.py`).
 
 The first batches of a transaction in a partition wait until its coordinator knows the partition
 (`broker/transactions/verification.py`). If a topic has schema validation, batches wait until the schema registry has
 answered for their schemas (`broker/produce/schema_validation.py`). A batch that expands enormously waits for
-its check (`broker/produce/record_checks.py`). Other batches of the same request do not wait for them. An answer never
+its check (`broker/produce/record_checks.py`). Other batches of the same request do not wait for them. A response never
 has UNKNOWN_SERVER_ERROR, which would make clients write the records twice.
 """
 
@@ -58,8 +58,8 @@ if TYPE_CHECKING:
 
 log = get_logger("barnabas.broker.handlers.produce")
 
-Answer = ProduceResponse.PartitionProduceResponse
-TopicAnswer = ProduceResponse.TopicProduceResponse
+PartitionResponse = ProduceResponse.PartitionProduceResponse
+TopicResponse = ProduceResponse.TopicProduceResponse
 TopicData = ProduceRequest.TopicProduceData
 
 _FIRST_VERSION_BY_ID: Final = 13
@@ -91,14 +91,14 @@ class _Produce(msgspec.Struct, eq=False):
     arrived_ms: int
     writes_at_once: bool
     """Whether no other request's batches can join its own. Each batch is then written directly after its checks."""
-    awaited: list[tuple[Partition, int, Answer]]
+    awaited: list[tuple[Partition, int, PartitionResponse]]
     """The batches that are in the log, but may not be acknowledged yet: each with the offset after it."""
     open: int = 1
     """One for the request itself, and one for each batch that waits for a check or for its write."""
     has_refusals: bool = False
 
 
-_Origin = tuple[_Produce, "TopicKey", Answer]
+_Origin = tuple[_Produce, "TopicKey", PartitionResponse]
 
 
 def make_handler(parts: BrokerParts) -> Handler:
@@ -152,16 +152,16 @@ class ProduceHandler:
         by_id = version >= _FIRST_VERSION_BY_ID
         try:
             for topic in topics:
-                answers: list[Answer] = []
+                responses: list[PartitionResponse] = []
                 response.responses.append(
-                    TopicAnswer(name=topic.name, topic_id=topic.topic_id, partition_responses=answers)
+                    TopicResponse(name=topic.name, topic_id=topic.topic_id, partition_responses=responses)
                 )
                 key = topic.topic_id if by_id else topic.name
                 hosted = (manager.by_id.get(topic.topic_id) if by_id else manager.by_name.get(topic.name)) or {}
                 for data in topic.partition_data:
-                    answer = Answer(index=data.index, base_offset=-1, current_leader=_NO_LEADER)
-                    answers.append(answer)
-                    records, data.records = data.records, None  # frees the frame while the answer waits
+                    answer = PartitionResponse(index=data.index, base_offset=-1, current_leader=_NO_LEADER)
+                    responses.append(answer)
+                    records, data.records = data.records, None  # frees the frame while the response waits
                     self._check(produce, key, hosted.get(data.index), records, answer, _PASSED_NOTHING)
         finally:  # even after a MemoryError, no batch may stay behind and be written when its checks are out of date
             if self._unwritten:
@@ -175,16 +175,16 @@ class ProduceHandler:
         topic: TopicKey,
         partition: Partition | None,
         records: memoryview | None,
-        answer: Answer,
+        response: PartitionResponse,
         passed: int,
     ) -> None:
-        """Pass one partition's batch on to `_append`, let it wait for a check, or put the error into its answer.
+        """Pass one partition's batch on to `_append`, let it wait for a check, or put the error into its response.
 
         Without a `partition` it is looked up. A batch that has waited comes here again.
         """
         started: Partition | None = None
         try:
-            partition = partition or self._find(topic, answer.index)
+            partition = partition or self._find(topic, response.index)
             if records is None:
                 raise WireError(ErrorCode.INVALID_REQUEST, "A partition without records")
             batch = only_batch(records) if passed else only_batch(records, produce.version)  # a check may recompress
@@ -197,37 +197,37 @@ class ProduceHandler:
             started = partition
             role = partition.check_append(produce.acks)
             if not passed:
-                lane = (topic, answer.index, produce.request.connection)
+                lane = (topic, response.index, produce.request.connection)
                 valid = self._checks.at_once(lane, batch, partition.rules, produce.arrived_ms)
                 if valid is None:
                     _wait(produce)
-                    then = partial(self._after_check, (produce, topic, answer), partition, batch)
+                    then = partial(self._after_check, (produce, topic, response), partition, batch)
                     self._checks.later(lane, batch, partition.rules, produce.arrived_ms, then)
                     return
                 batch = valid
             has_schemas = partition.rules.schemas and passed != _PASSED_SCHEMAS
-            if has_schemas and self._waits_for_schemas((produce, topic, answer), partition, batch):
+            if has_schemas and self._waits_for_schemas((produce, topic, response), partition, batch):
                 return
             if self._unwritten and (joint := self._unwritten.get(partition)) is not None:
-                if joint.join(batch, (produce, topic, answer)):
+                if joint.join(batch, (produce, topic, response)):
                     produce.open += 1
                     return
                 self._write_all()
                 role = partition.check_append(1)  # the write may have found the disk broken
-            if self._refused.last and self._is_behind_refused((topic, answer.index), partition, batch):
-                self._refuse(produce, answer, _BEHIND, None)
+            if self._refused.last and self._is_behind_refused((topic, response.index), partition, batch):
+                self._refuse(produce, response, _BEHIND, None)
                 return
             if batch.is_transactional:
                 started = None
                 if not self._is_verified(partition, batch, produce.version):
-                    self._verify((produce, topic, answer), partition, batch)
+                    self._verify((produce, topic, response), partition, batch)
                     return
                 started = partition
-            self._append(produce, topic, partition, role, batch, answer)
+            self._append(produce, topic, partition, role, batch, response)
         except WireError as error:
             self._write_all()  # refusals are remembered in the order of their batches
-            self._refuse(produce, answer, error, started)
-            self._expect_again((topic, answer.index), records, error.code)
+            self._refuse(produce, response, error, started)
+            self._expect_again((topic, response.index), records, error.code)
 
     def _is_behind_refused(self, place: SessionPartitionKey, partition: Partition, batch: RecordBatch) -> bool:
         is_behind = self._refused.precede(place, batch) and partition.log.producers.leaves_gap(batch)
@@ -245,16 +245,16 @@ class ProduceHandler:
         partition: Partition,
         role: LeaderRole,
         batch: RecordBatch,
-        answer: Answer,
+        response: PartitionResponse,
     ) -> None:
         """Write the batch now, or make it the first of the partition's next write, unless the log has it already."""
         if batch.has_producer_id and (original := partition.log.producers.check(batch)) is not None:
-            _answer_duplicate(produce, partition, original, answer)
+            _answer_duplicate(produce, partition, original, response)
         elif produce.writes_at_once:
             self._write(produce, partition, role, (batch,), batch.size, produce.arrived, produce.arrived_ms)
-            _answer_written(produce, partition, batch, answer)
+            _answer_written(produce, partition, batch, response)
         else:
-            self._unwritten[partition] = JointWrite(partition, batch, (produce, topic, answer))
+            self._unwritten[partition] = JointWrite(partition, batch, (produce, topic, response))
             produce.open += 1
 
     @compiled
@@ -306,12 +306,12 @@ class ProduceHandler:
             error = without_frames(refusal)
         # Batches that span two segments are written one by one, so the first ones may be in the log after an error.
         written = partition.log.log_end_offset - start
-        for batch, (produce, topic, answer) in zip(batches, joint.origins, strict=True):
+        for batch, (produce, topic, response) in zip(batches, joint.origins, strict=True):
             if error is None or (written := written - batch.records_count) >= 0:
-                _answer_written(produce, partition, batch, answer)
+                _answer_written(produce, partition, batch, response)
             else:
-                self._refuse(produce, answer, error, partition)
-                self._expect_again((topic, answer.index), batch.view, error.code)
+                self._refuse(produce, response, error, partition)
+                self._expect_again((topic, response.index), batch.view, error.code)
             self._one_is_through(produce)
 
     # Batches that wait for a check
@@ -327,24 +327,24 @@ class ProduceHandler:
     def _after_check(
         self, origin: _Origin, partition: Partition, sent: RecordBatch, verdict: RecordBatch | WireError
     ) -> None:
-        produce, topic, answer = origin
+        produce, topic, response = origin
         if isinstance(verdict, WireError):
-            self._refuse(produce, answer, verdict, partition)
-            self._expect_again((topic, answer.index), sent.view, verdict.code)
+            self._refuse(produce, response, verdict, partition)
+            self._expect_again((topic, response.index), sent.view, verdict.code)
         else:
-            self._check(produce, topic, None, verdict.view, answer, _PASSED_RECORDS)
+            self._check(produce, topic, None, verdict.view, response, _PASSED_RECORDS)
         self._has_waited(produce)
 
     def _waits_for_schemas(self, origin: _Origin, partition: Partition, batch: RecordBatch) -> bool:
         """Whether the batch is appended later, when the registry has answered for its schemas."""
-        produce, topic, answer = origin
+        produce, topic, response = origin
 
         def asked(error: WireError | None) -> None:
             if error is None:
-                self._check(produce, topic, None, batch.view, answer, _PASSED_SCHEMAS)
+                self._check(produce, topic, None, batch.view, response, _PASSED_SCHEMAS)
             else:
-                self._refuse(produce, answer, error, partition)
-                self._expect_again((topic, answer.index), batch.view, error.code)
+                self._refuse(produce, response, error, partition)
+                self._expect_again((topic, response.index), batch.view, error.code)
             self._has_waited(produce)
 
         if self._schemas is None:
@@ -352,7 +352,7 @@ class ProduceHandler:
                 f"{partition.topic} has schema validation, but confluent.schema.registry.url is not set for this broker"
             )
             raise WireError(ErrorCode.INVALID_CONFIG, text)
-        lane = (topic, answer.index, produce.request.connection)
+        lane = (topic, response.index, produce.request.connection)
         waits = not self._schemas.pass_or_wait(lane, partition.topic, partition.rules, batch, asked)
         if waits:
             _wait(produce)
@@ -374,7 +374,7 @@ class ProduceHandler:
 
     def _verify(self, origin: _Origin, partition: Partition, batch: RecordBatch) -> None:
         """Write the batch once its transaction's coordinator knows the partition."""
-        produce, topic, answer = origin
+        produce, topic, response = origin
         _wait(produce)
         self._write_all()  # the coordinator may be on this broker, and may write markers at once
 
@@ -383,10 +383,10 @@ class ProduceHandler:
             try:
                 if error:
                     raise as_produce_error(error, operation_of(produce.version))
-                self._append(produce, topic, partition, partition.check_append(produce.acks), batch, answer)
+                self._append(produce, topic, partition, partition.check_append(produce.acks), batch, response)
             except WireError as refusal:
-                self._refuse(produce, answer, refusal, None if error else partition)
-                self._expect_again((topic, answer.index), batch.view, refusal.code)
+                self._refuse(produce, response, refusal, None if error else partition)
+                self._expect_again((topic, response.index), batch.view, refusal.code)
             self._has_waited(produce)
 
         assert self._verification is not None
@@ -402,19 +402,21 @@ class ProduceHandler:
 
     # Answering
 
-    def _refuse(self, produce: _Produce, answer: Answer, error: WireError, partition: Partition | None) -> None:
-        """The answer to a batch that was not appended. `partition` is None if its log was not examined."""
+    def _refuse(
+        self, produce: _Produce, response: PartitionResponse, error: WireError, partition: Partition | None
+    ) -> None:
+        """The response to a batch that was not appended. `partition` is None if its log was not examined."""
         produce.has_refusals = True
-        answer.error_code = error.code
-        answer.error_message = error.message
+        response.error_code = error.code
+        response.error_message = error.message
         if partition is not None:
             partition.statistics.refused_produces += error.code != ErrorCode.NOT_LEADER_OR_FOLLOWER
             if self._refusals is not None:
                 self._refusals.note(partition.topic, partition.index, error)
             if not partition.error and error.code not in _WITHOUT_LOG_START:
-                answer.log_start_offset = partition.log.log_start_offset
+                response.log_start_offset = partition.log.log_start_offset
         if isinstance(error, RejectedRecords):
-            answer.record_errors = [
+            response.record_errors = [
                 ProduceResponse.BatchIndexAndErrorMessage(
                     batch_index=record.batch_index, batch_index_error_message=record.message
                 )
@@ -469,7 +471,7 @@ class ProduceHandler:
 
     @compiled
     def _reply(self, request: Request[ProduceRequest], response: ProduceResponse) -> None:
-        """Send the answer. With acks=0 there is none, but after an error the connection closes, so that the producer
+        """Send the response. With acks=0 there is none, but after an error the connection closes, so that the producer
         notices.
         """
         if request.body.acks == 0:
@@ -510,24 +512,26 @@ def _wait(produce: _Produce) -> None:
 
 
 @compiled
-def _answer_written(produce: _Produce, partition: Partition, batch: RecordBatch, answer: Answer) -> None:
+def _answer_written(produce: _Produce, partition: Partition, batch: RecordBatch, response: PartitionResponse) -> None:
     counts = partition.statistics
     counts.produces += 1
     counts.bytes_in += batch.size
     counts.records_in += batch.records_count
-    answer.base_offset = batch.base_offset
-    answer.log_start_offset = partition.log.log_start_offset
+    response.base_offset = batch.base_offset
+    response.log_start_offset = partition.log.log_start_offset
     if batch.log_append_time:
-        answer.log_append_time_ms = batch.max_timestamp
+        response.log_append_time_ms = batch.max_timestamp
     end_offset = batch.base_offset + batch.records_count
     if not partition.acks.is_due(partition.leader, end_offset, produce.acks):
-        produce.awaited.append((partition, end_offset, answer))
+        produce.awaited.append((partition, end_offset, response))
 
 
-def _answer_duplicate(produce: _Produce, partition: Partition, original: BatchMetadata, answer: Answer) -> None:
-    answer.base_offset, answer.log_append_time_ms = original.first_offset, original.timestamp
-    answer.log_start_offset = partition.log.log_start_offset
-    produce.awaited.append((partition, original.last_offset + 1, answer))
+def _answer_duplicate(
+    produce: _Produce, partition: Partition, original: BatchMetadata, response: PartitionResponse
+) -> None:
+    response.base_offset, response.log_append_time_ms = original.first_offset, original.timestamp
+    response.log_start_offset = partition.log.log_start_offset
+    produce.awaited.append((partition, original.last_offset + 1, response))
 
 
 _BEHIND: Final = WireError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "The batch before this one was refused")
@@ -561,11 +565,13 @@ def _without_repeats(topics: list[TopicData], version: int) -> list[TopicData]:
 
 def _refuse_all(topics: list[TopicData], response: ProduceResponse, error: ErrorCode) -> None:
     for topic in topics:
-        answers = [
-            Answer(index=data.index, error_code=error, error_message=error.text, base_offset=-1)
+        responses = [
+            PartitionResponse(index=data.index, error_code=error, error_message=error.text, base_offset=-1)
             for data in topic.partition_data
         ]
-        response.responses.append(TopicAnswer(name=topic.name, topic_id=topic.topic_id, partition_responses=answers))
+        response.responses.append(
+            TopicResponse(name=topic.name, topic_id=topic.topic_id, partition_responses=responses)
+        )
 
 
 def operation_of(version: int) -> Operation:

@@ -13,8 +13,8 @@ from barnabas.protocol.messages.share_group_describe import ShareGroupDescribeRe
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:
-    from barnabas.replicated.answers import Decision, Waiter
     from barnabas.replicated.groups.machine import GroupCoordinator
+    from barnabas.replicated.responses import Decision, Waiter
     from barnabas.server.requests.dispatch import Request
 
 _Group = ShareGroupDescribeResponse.DescribedGroup

@@ -45,17 +45,17 @@ class DescribeShareGroupOffsetsHandler:
 
     async def handle(self, request: Request[DescribeShareGroupOffsetsRequest]) -> None:
         """The groups are answered in the order of the request."""
-        answer = DescribeShareGroupOffsetsResponse()
+        response = DescribeShareGroupOffsetsResponse()
         for asked in request.body.groups:
             group, progress = await self._group(asked)
             keys = self._keys(asked)
             waiting = {key: each.waiting_letters for key, each in progress.items() if each.waiting_letters}
             obstacles = map(self._delivery.letter_obstacle, keys & waiting.keys())
-            answer.groups.append(group)
-            answer.in_flight.append(sum(map(self._delivery.in_flight, keys)))
-            answer.letter_obstacles.append(min(filter(None, obstacles), default=""))
-            answer.waiting_letters.append(sum(waiting.values()))
-        request.reply(answer)
+            response.groups.append(group)
+            response.in_flight.append(sum(map(self._delivery.in_flight, keys)))
+            response.letter_obstacles.append(min(filter(None, obstacles), default=""))
+            response.waiting_letters.append(sum(waiting.values()))
+        request.reply(response)
 
     def _keys(self, asked: _AskedGroup) -> set[ShareKey]:
         ids = self._image().topics.ids

@@ -1,7 +1,7 @@
 """ShareGroupHeartbeat (v1): members of share groups join, stay alive and leave (KIP-932).
 
 A partition is assigned only once it has state. The first member of a group would therefore get nothing until its second
-heartbeat, seconds later. Instead, its first answer waits a moment for the state.
+heartbeat, seconds later. Instead, its first response waits a moment for the state.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from barnabas.broker.handlers.share_groups.share_requests import check_enabled
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse
-from barnabas.replicated.answers import OnceWaiter, Waiter
 from barnabas.replicated.groups.share.heartbeat import JOIN_EPOCH, LEAVE_EPOCH, check_heartbeat
+from barnabas.replicated.responses import OnceWaiter, Waiter
 from barnabas.server.requests.dispatch import Handler
 
 if TYPE_CHECKING:

@@ -2,7 +2,7 @@
 
 v2: the acquire mode, and the renewal of locks. A request that renews fetches nothing.
 
-The acknowledgements are settled first. The answer must wait for them anyway, and they make room for new locks.
+The acknowledgements are settled first. The response must wait for them anyway, and they make room for new locks.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from barnabas.broker.handlers.shares.member_requests import (
 )
 from barnabas.broker.metadata.leader_hints import LeaderHints
 from barnabas.broker.parts import BrokerParts
-from barnabas.broker.shares.pending_fetch import RECORD_LIMIT, Answers, PendingShareFetch
+from barnabas.broker.shares.pending_fetch import RECORD_LIMIT, PartitionResponses, PendingShareFetch
 from barnabas.broker.shares.sessions import CLOSE, OPEN, Session
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.share_fetch import ShareFetchRequest, ShareFetchResponse
@@ -104,10 +104,10 @@ class ShareFetchHandler:
         else:
             reply()
 
-    def _reply(self, request: Request[ShareFetchRequest], group_id: str, answers: Answers) -> None:
+    def _reply(self, request: Request[ShareFetchRequest], group_id: str, responses: PartitionResponses) -> None:
         topics: dict[bytes, ShareFetchResponse.ShareFetchableTopicResponse] = {}
         hints: LeaderHints | None = None
-        for (topic_id, index), data in answers.items():
+        for (topic_id, index), data in responses.items():
             if topic_id not in topics:
                 topics[topic_id] = ShareFetchResponse.ShareFetchableTopicResponse(topic_id=topic_id)
             topics[topic_id].partitions.append(data)

@@ -12,7 +12,7 @@ from barnabas.broker.handlers.transactions.transaction_requests import submit, t
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.add_offsets_to_txn import AddOffsetsToTxnRequest, AddOffsetsToTxnResponse
-from barnabas.replicated.answers import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.replicated.transactions.init_producer_id import ProducerIdentity
 from barnabas.server.requests.dispatch import Handler, Request
 

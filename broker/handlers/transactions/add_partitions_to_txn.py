@@ -17,7 +17,7 @@ from barnabas.broker.parts import BrokerParts
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest, AddPartitionsToTxnResponse
-from barnabas.replicated.answers import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.replicated.transactions.init_producer_id import ProducerIdentity
 from barnabas.server.requests.dispatch import Handler, Request
 
@@ -100,8 +100,8 @@ class AddPartitionsToTxnHandler:
             then({partition: errors.get(partition, ErrorCode.OPERATION_NOT_ATTEMPTED) for partition in partitions})
             return
 
-        def reply(answer: Errors | ErrorCode) -> None:
-            then(dict.fromkeys(partitions, answer) if isinstance(answer, ErrorCode) else answer)
+        def reply(response: Errors | ErrorCode) -> None:
+            then(dict.fromkeys(partitions, response) if isinstance(response, ErrorCode) else response)
 
         def fail(error: WireError) -> None:
             reply(told(error.code, version, _FIRST_VERSION_FENCED))

@@ -1,4 +1,4 @@
-"""EndTxn (v0–v5): commits or aborts a transaction. The outcome is settled with the answer, and markers follow.
+"""EndTxn (v0–v5): commits or aborts a transaction. The outcome is settled with the response, and markers follow.
 
 v2: PRODUCER_FENCED. v4: TRANSACTION_ABORTABLE. v5: the producer gets the epoch of its next transaction (KIP-890).
 """
@@ -12,7 +12,7 @@ from barnabas.broker.handlers.transactions.transaction_requests import submit, t
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.end_txn import EndTxnRequest, EndTxnResponse
-from barnabas.replicated.answers import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.replicated.transactions.init_producer_id import ProducerIdentity
 from barnabas.server.requests.dispatch import Handler, Request
 

@@ -13,7 +13,7 @@ from barnabas.broker.handlers.transactions.transaction_requests import submit, t
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
-from barnabas.replicated.answers import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.replicated.transactions.init_producer_id import Initialization, ProducerIdentity
 from barnabas.server.requests.dispatch import Handler, Request
 

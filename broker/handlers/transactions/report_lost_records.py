@@ -8,7 +8,7 @@ from __future__ import annotations
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.messages.report_lost_records import ReportLostRecordsRequest, ReportLostRecordsResponse
-from barnabas.replicated.answers import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.replicated.transactions.init_producer_id import ProducerIdentity
 from barnabas.server.requests.dispatch import Handler, Request
 

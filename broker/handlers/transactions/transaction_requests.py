@@ -9,7 +9,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 
 if TYPE_CHECKING:
     from barnabas.broker.coordinators.coordinators import Coordinators
-    from barnabas.replicated.answers import Decision, Waiter
+    from barnabas.replicated.responses import Decision, Waiter
     from barnabas.replicated.transactions.machine import TransactionCoordinator
 
     TransactionCoordinators: TypeAlias = Coordinators[TransactionCoordinator]

@@ -3,8 +3,8 @@
 v2: the version of the transaction's protocol, by which late markers are recognised (KIP-1228).
 
 A marker is appended like a batch with acks=all, and answered when it is replicated. In `__consumer_offsets` the
-partition's group coordinator appends it, because it must know the outcome. If the coordinator is not ready, the answer
-is the same as for a leader that has moved: ask again.
+partition's group coordinator appends it, because it must know the outcome. If the coordinator is not ready, the
+response is the same as for a leader that has moved: ask again.
 
 A read-only mirror has no transactions of this cluster. Its marker is answered but not written, because the source may
 have an open transaction with the same producer id.
@@ -24,8 +24,8 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.write_txn_markers import WriteTxnMarkersRequest, WriteTxnMarkersResponse
 from barnabas.protocol.records.batch import EndTxnMarker, RecordBatch
 from barnabas.protocol.records.builder import build_end_txn_marker
-from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.records import TransactionEnd
+from barnabas.replicated.responses import OnceWaiter
 from barnabas.server.requests.dispatch import Handler, Request
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from barnabas.broker.replicas.replica_manager import ReplicaManager
 
 Marker = WriteTxnMarkersRequest.WritableTxnMarker
-Answer = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult
+PartitionResult = WriteTxnMarkersResponse.WritableTxnMarkerPartitionResult
 
 EndInGroups = Callable[[int, TransactionEnd, OnceWaiter], None]
 """Lets the group coordinator of this partition of `__consumer_offsets` end a transaction, and answers the waiter."""
@@ -77,32 +77,32 @@ class WriteTxnMarkersHandler:
         """Append the markers, and reply when each of them is replicated or refused."""
         response = WriteTxnMarkersResponse()
         pending = PendingProduce(lambda: reply(response))
-        all_begun = pending.await_offset(0, Answer())
+        all_begun = pending.await_offset(0, PartitionResult())
         for marker in body.markers:
             result = WriteTxnMarkersResponse.WritableTxnMarkerResult(producer_id=marker.producer_id)
             response.markers.append(result)
             for topic in marker.topics:
-                answers = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult(name=topic.name)
-                result.topics.append(answers)
+                responses = WriteTxnMarkersResponse.WritableTxnMarkerTopicResult(name=topic.name)
+                result.topics.append(responses)
                 for index in topic.partition_indexes:
-                    answer = Answer(partition_index=index)
-                    answers.partitions.append(answer)
+                    answer = PartitionResult(partition_index=index)
+                    responses.partitions.append(answer)
                     self._write(marker, topic.name, answer, pending)
         all_begun.settle(ErrorCode.NONE)
         if not pending.done:
             self._manager.wait_for_acknowledgement(pending, self._timeout)
 
-    def _write(self, marker: Marker, topic: str, answer: Answer, pending: PendingProduce) -> None:
+    def _write(self, marker: Marker, topic: str, response: PartitionResult, pending: PendingProduce) -> None:
         try:
-            partition = self._find(topic, answer.partition_index)
+            partition = self._find(topic, response.partition_index)
             if topic == self._group_topic:
-                self._write_to_group(marker, answer, pending)
+                self._write_to_group(marker, response, pending)
             elif partition.mirror is not None:
                 partition.check(NO_EPOCH, leader_only=True)
             else:
-                self._append(marker, partition, answer, pending)
+                self._append(marker, partition, response, pending)
         except WireError as error:
-            answer.error_code = error.code
+            response.error_code = error.code
 
     def _find(self, topic: str, index: int) -> Partition:
         """The replica on this broker. If it is missing, for any reason, raises UNKNOWN_TOPIC_OR_PARTITION."""
@@ -111,7 +111,7 @@ class WriteTxnMarkersHandler:
         except WireError:
             raise WireError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) from None
 
-    def _append(self, marker: Marker, partition: Partition, answer: Answer, pending: PendingProduce) -> None:
+    def _append(self, marker: Marker, partition: Partition, response: PartitionResult, pending: PendingProduce) -> None:
         manager, version = self._manager, marker.transaction_version
         role, now_ms = partition.check_append(ACKS_ALL), manager.wall_clock_ms()
         batch = RecordBatch(
@@ -128,12 +128,12 @@ class WriteTxnMarkersHandler:
         append(manager, partition, role, (batch,), manager.clock(), now_ms, sync_if_alone=True)
         offset = batch.next_offset
         if partition.acks.is_due(partition.leader, offset, ACKS_ALL):
-            answer.error_code = error_after_append(partition.leader)
+            response.error_code = error_after_append(partition.leader)
         else:
-            partition.await_acknowledgement(pending.await_offset(offset, answer), ACKS_ALL)
+            partition.await_acknowledgement(pending.await_offset(offset, response), ACKS_ALL)
 
-    def _write_to_group(self, marker: Marker, answer: Answer, pending: PendingProduce) -> None:
-        part = pending.await_offset(0, answer)
+    def _write_to_group(self, marker: Marker, response: PartitionResult, pending: PendingProduce) -> None:
+        part = pending.await_offset(0, response)
 
         def fail(error: WireError) -> None:
             part.settle(ErrorCode.NOT_LEADER_OR_FOLLOWER if error.code in _NOT_READY else error.code)
@@ -145,4 +145,4 @@ class WriteTxnMarkersHandler:
             coordinator_epoch=marker.coordinator_epoch,
             transaction_version=marker.transaction_version,
         )
-        self._end_in_groups(answer.partition_index, end, OnceWaiter(lambda _: part.settle(ErrorCode.NONE), fail))
+        self._end_in_groups(response.partition_index, end, OnceWaiter(lambda _: part.settle(ErrorCode.NONE), fail))

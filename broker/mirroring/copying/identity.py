@@ -20,7 +20,7 @@ from barnabas.storage.disk.disk import StorageError
 
 
 def is_over_quota(response: FetchResponse) -> bool:
-    """Kafka empties the answer to a client that is over its quota. In a session, that looks like no news."""
+    """Kafka empties the response to a client that is over its quota. In a session, that looks like no news."""
     return response.throttle_time_ms > 0 and not response.responses
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 _STILL_CURRENT: Final = 3.0
-"""Seconds for which an answer counts as the present. An idle source answers more often than that."""
+"""Seconds for which a response counts as the present. An idle source answers more often than that."""
 _MAX_SAMPLES: Final = 32
 
 
@@ -20,7 +20,7 @@ class Lag:
 
     def __init__(self, now: float) -> None:
         self.source_end = -1
-        """The source's high watermark at `heard_at`, or -1 before its first answer."""
+        """The source's high watermark at `heard_at`, or -1 before its first response."""
         self.heard_at = now
         self._since: Final = now
         self._complete_at: float | None = None

@@ -1,6 +1,6 @@
 """One connection to one broker of the source, with one fetch at a time for some of the partitions that it leads.
 
-A partition's next offset is known only from the last answer, so fetches cannot overlap on one connection. A link uses
+A partition's next offset is known only from the last response, so fetches cannot overlap on one connection. A link uses
 several lanes to each broker instead. It fetches as a consumer with read_uncommitted, which gets the markers too.
 """
 
@@ -34,11 +34,11 @@ _WAIT_MS: Final = 500
 _SHORT_WAIT_MS: Final = 20
 """The wait while a partition is left out for a moment."""
 _OVERHEAD: Final = 64 << 10
-"""Bytes of an answer besides its records, for some hundreds of partitions."""
+"""Bytes of a response besides its records, for some hundreds of partitions."""
 _LOOK_SECONDS: Final = 0.01
 _SHORTEST_EMPTY_FETCH: Final = 0.1
 _EPOCH_PATIENCE: Final = 10.0
-"""Seconds for which an answer waits until the metadata has its epochs. After that it is fetched again."""
+"""Seconds for which a response waits until the metadata has its epochs. After that it is fetched again."""
 _BREAK_SECONDS: Final = 1.0
 """Between two answers that are further apart, a topic may have been made again and filled, without any error."""
 
@@ -61,7 +61,7 @@ class Shared(msgspec.Struct):
 
 
 _Asked = dict[SessionPartitionKey, tuple[PartitionCopy, Wanted]]
-_Answers = dict[PartitionCopy, FetchResponse.PartitionData]
+_FetchedPartitions = dict[PartitionCopy, FetchResponse.PartitionData]
 
 
 class Lane:
@@ -93,13 +93,13 @@ class Lane:
         self._has_new = True
 
     def remove(self, copy: PartitionCopy) -> None:
-        """Fetch this partition no more, and drop the answer that is on its way."""
+        """Fetch this partition no more, and drop the response that is on its way."""
         del self.copies[copy], self._answered_at[copy]
         for group in (self._confirmed, self._asking, self._unproven):
             group.discard(copy)
 
     def has_confirmed(self, copy: PartitionCopy) -> bool:
-        """Whether this broker's last answer has shown that its log continues the copy."""
+        """Whether this broker's last response has shown that its log continues the copy."""
         return copy in self._confirmed
 
     async def run(self) -> None:
@@ -173,7 +173,7 @@ class Lane:
                 copy.problem = problem
 
     def _buffer_for(self, size: int) -> memoryview | None:
-        """The answers of a backlog all go into the same memory."""
+        """The responses of a backlog all go into the same memory."""
         if size <= _OVERHEAD:
             self._buffer = None
         elif self._buffer is None or len(self._buffer) != size + _OVERHEAD:
@@ -195,10 +195,10 @@ class Lane:
             self._unproven.update(copy for copy in self._asking if now - self._answered_at[copy] > _BREAK_SECONDS)
             self._answered_at.update(dict.fromkeys(self._asking, now))
 
-    async def _prove(self, answers: _Answers, *, by_id: bool) -> None:
-        """Give back the partitions whose answers may be of another log. See `identity.py`."""
+    async def _prove(self, responses: _FetchedPartitions, *, by_id: bool) -> None:
+        """Give back the partitions whose responses may be of another log. See `identity.py`."""
         cluster = self._shared.cluster
-        doubtful = {copy: self.copies[copy] for copy in answers if copy in self._unproven}
+        doubtful = {copy: self.copies[copy] for copy in responses if copy in self._unproven}
         if not by_id and (names := {each.key[0] for each in doubtful.values() if each.key[1] != ZERO_UUID}):
             await cluster.refresh(names)
         for copy, placed in doubtful.items():
@@ -229,20 +229,20 @@ class Lane:
 
     async def _handle(self, response: FetchResponse, asked: _Asked, at: float, *, by_id: bool, is_full: bool) -> None:
         keys = {(key[1] if by_id else key[0], key[2]): key for key in asked} if response.responses else {}
-        answers: _Answers = {}
+        responses: _FetchedPartitions = {}
         for topic in response.responses:
             for data in topic.partitions:
                 key = keys.get((topic.topic_id if by_id else topic.topic, data.partition_index))
                 if key is not None and self._agrees(copy := asked[key][0], data):
-                    answers[copy] = data
-        offers = [(copy, data.records) for copy, data in answers.items() if data.records]
+                    responses[copy] = data
+        offers = [(copy, data.records) for copy, data in responses.items() if data.records]
         self._shared.throttle.received(sum(len(records) for _, records in offers), trio.current_time())
         self._note_answer(by_id=by_id)
-        await self._prove({copy: data for copy, data in answers.items() if copy in self._asking}, by_id=by_id)
+        await self._prove({copy: data for copy, data in responses.items() if copy in self._asking}, by_id=by_id)
         await self._store(offers, by_id)
         self._is_behind, self._confirmed = False, set()
         for copy, _ in asked.values():
-            answer = answers.get(copy)
+            answer = responses.get(copy)
             end = answer.high_watermark if answer is not None else -1 if is_full else copy.lag.source_end
             if end >= 0 and copy in self._asking and copy.is_copying:
                 self._confirmed.add(copy)
@@ -272,7 +272,9 @@ class Lane:
             await trio.sleep(_LOOK_SECONDS)
 
     async def _take(self, copy: PartitionCopy, records: memoryview, by_id: bool) -> int:
-        """Like `copy.take`, with answers to its questions. If the source gives none, the records are fetched again."""
+        """Like `copy.take`, with responses to its questions. If the source gives none, the records are fetched
+        again.
+        """
         while not (size := copy.take(records, self._retentions.get(copy.partition.topic))):
             if copy.needs_retention and await self._learn_retention(copy):
                 continue
@@ -295,9 +297,9 @@ class Lane:
         cluster, topic = self._shared.cluster, copy.partition.topic
         connection = await cluster.to(self.node, purpose=self._purpose)
         connection.lend(None)
-        answer = await cluster.request(connection, source_cleaner.question(topic), DescribeConfigsResponse)
+        response = await cluster.request(connection, source_cleaner.question(topic), DescribeConfigsResponse)
         try:
-            self._retentions[topic] = source_cleaner.retention_in(answer)
+            self._retentions[topic] = source_cleaner.retention_in(response)
         except BrokerError as error:
             copy.rest(str(error))
             return False

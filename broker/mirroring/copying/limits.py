@@ -44,7 +44,7 @@ class FetchMemory:
 class Appetite:
     """Finds a size of fetches that a source serves.
 
-    Kafka sends nothing if an answer would exceed a quota, or if its bucket does not deliver all of it in time. A fetch
+    Kafka sends nothing if a response would exceed a quota, or if its bucket does not deliver all of it in time. A fetch
     of the same size may then fail for ever.
     """
 

@@ -27,7 +27,7 @@ from barnabas.runtime.logging import get_logger
 log = get_logger("barnabas.broker.mirror")
 
 _LANES: Final = 4
-"""Lanes to one broker of the source. While one stores its answer, the others' are on their way."""
+"""Lanes to one broker of the source. While one stores its response, the others' are on their way."""
 _SHORTEST_PAUSE: Final = 0.05
 _LONGEST_PAUSE: Final = 1.0
 _METADATA_SECONDS: Final = 10.0
@@ -231,11 +231,11 @@ async def _offsets(
         return {}
     places = {(copy.partition.topic, copy.partition.index): copy for copy in copies}
     offsets: dict[PartitionCopy, int] = {}
-    for place, answer in (
+    for place, response in (
         await ask_for_offsets(cluster, dict.fromkeys(places, point), patience=_OFFSETS_PATIENCE)
     ).items():
-        if isinstance(answer, ClientError):
-            places[place].problem = str(answer)
-        elif answer.offset >= 0:
-            offsets[places[place]] = answer.offset
+        if isinstance(response, ClientError):
+            places[place].problem = str(response)
+        elif response.offset >= 0:
+            offsets[places[place]] = response.offset
     return offsets

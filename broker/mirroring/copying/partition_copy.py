@@ -1,7 +1,7 @@
 """One mirrored partition on its leader, for one leader epoch: what it takes from the source, and when it stops.
 
-It never waits. The source's answers, changes of the metadata and moves of the high watermark arrive as calls. What the
-next leader must know goes into a `report`, which is open until the metadata has a newer version of the partition's
+It never waits. The source's responses, changes of the metadata and moves of the high watermark arrive as calls. What
+the next leader must know goes into a `report`, which is open until the metadata has a newer version of the partition's
 record. Meanwhile nothing is appended that depends on it.
 
 These rules hold:
@@ -257,7 +257,7 @@ class PartitionCopy:
         else:
             self._submit(replace(record, end_offset=self.end_offset))
 
-    # The source's answers
+    # The source's responses
 
     def stop(self, reason: StopReason, offset: int, detail: str) -> None:
         """Copy nothing more until an operator acts."""

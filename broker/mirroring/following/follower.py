@@ -36,7 +36,7 @@ _SURVEY_SECONDS: Final = 60.0
 _MAX_PROBLEMS: Final = 50
 _LONGEST_PROBLEM: Final = 1000
 _FAILURES: Final = (ClientError, ConnectionLost, ControllerUnavailable, WireError)
-_Answer = SyncMirrorLinkResponse
+_Response = SyncMirrorLinkResponse
 
 
 class _Session(msgspec.Struct, frozen=True):
@@ -126,26 +126,26 @@ class Follower:
         return source, here
 
     async def sync(self, *, inspects: bool = False) -> SyncMirrorLinkResponse:
-        """One pass. With `inspects`, the answer also has the source's ends and producers, and the groups."""
+        """One pass. With `inspects`, the response also has the source's ends and producers, and the groups."""
         await self._started.wait()
         session = self._session
         if session is None:
-            return _Answer(problems=list(self.problems))
+            return _Response(problems=list(self.problems))
         async with self._one_pass:
-            answer = _Answer()
-            with _noting(answer.problems, "the source cannot be read"):
-                await self._pass(session, answer, inspects=inspects)
+            response = _Response()
+            with _noting(response.problems, "the source cannot be read"):
+                await self._pass(session, response, inspects=inspects)
             worst_first = sorted(
-                dict.fromkeys(answer.problems),
+                dict.fromkeys(response.problems),
                 key=lambda text: (text.startswith("setting "), text.startswith("topic ")),
             )
-            answer.problems = [text[:_LONGEST_PROBLEM] for text in worst_first[:_MAX_PROBLEMS]]
+            response.problems = [text[:_LONGEST_PROBLEM] for text in worst_first[:_MAX_PROBLEMS]]
             if self._is_following:
-                self._note(answer.problems)
-            return answer
+                self._note(response.problems)
+            return response
 
-    async def _pass(self, session: _Session, answer: SyncMirrorLinkResponse, *, inspects: bool) -> None:
-        began, link, problems = trio.current_time(), self.link, answer.problems
+    async def _pass(self, session: _Session, response: SyncMirrorLinkResponse, *, inspects: bool) -> None:
+        began, link, problems = trio.current_time(), self.link, response.problems
         view = await session.source.refresh(None)
         if link.source_cluster_id not in ("", view.cluster_id):
             text = f"It is cluster {view.cluster_id}, and the link was made for {link.source_cluster_id}."
@@ -169,8 +169,8 @@ class Follower:
                 await self._survey(session, is_urgent=inspects)
             problems += self._hidden
         if inspects:
-            answer.groups = [_described(group) for group in groups]
-            answer.partitions = await self._inspect(session.source, problems)
+            response.groups = [_described(group) for group in groups]
+            response.partitions = await self._inspect(session.source, problems)
 
     async def _survey(self, session: _Session, *, is_urgent: bool) -> None:
         """A source may have far more groups than the link copies, so they are not read in every pass."""
@@ -206,7 +206,7 @@ class Follower:
         producers = await describe_producers(source, ends)
         partitions: list[SyncMirrorLinkResponse.Partition] = []
         for place in places:
-            partition = _Answer.Partition(
+            partition = _Response.Partition(
                 topic=place[0],
                 partition_index=place[1],
                 end_offset=ends.get(place, -1),
@@ -215,7 +215,7 @@ class Follower:
             known = producers.get(place, [])
             if not isinstance(known, ClientError):  # they only explain a wait, and not every source names them
                 partition.producers = [
-                    _Answer.Producer(
+                    _Response.Producer(
                         producer_id=each.producer_id,
                         last_timestamp=each.last_timestamp_ms,
                         is_in_transaction=each.transaction_start is not None,
@@ -254,13 +254,13 @@ async def _ends(
 
 
 def _described(group: GroupState) -> SyncMirrorLinkResponse.Group:
-    return _Answer.Group(
+    return _Response.Group(
         group_id=group.name,
         is_share=group.is_share,
         is_active_at_source=group.is_active_at_source,
         is_active_here=group.is_active_here,
         offsets=[
-            _Answer.Offset(
+            _Response.Offset(
                 topic=place[0],
                 partition_index=place[1],
                 source_offset=committed.offset,

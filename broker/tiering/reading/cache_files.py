@@ -1,7 +1,7 @@
 """The files of the cache. Each has one downloaded range, and no name.
 
 A file is removed right after it is created, and lives until its last reference goes. So a crash leaves nothing to clean
-up, no other release finds anything unknown in the log directory, and evicting a range cannot disturb an answer that is
+up, no other release finds anything unknown in the log directory, and evicting a range cannot disturb a response that is
 still being sent from it.
 
 The errors of these files name the cache and not its directory. That keeps them from taking a log directory offline.

@@ -1,4 +1,4 @@
-"""The parts of a worker's answers on which the commands and the console rely. An answer may have more."""
+"""The parts of a worker's responses on which the commands and the console rely. A response may have more."""
 
 from typing import Any, NotRequired, TypedDict
 

@@ -106,24 +106,24 @@ class ConnectClient(ServiceClient):
         return self._shaped(answers.Validation, found)
 
     async def ask(self, method: str, *path: str, body: object = None, **query: bool | Sequence[str]) -> Any:
-        """Any request. Returns the JSON of the answer, or None if it is empty."""
+        """Any request. Returns the JSON of the response, or None if it is empty."""
         request = self._request(method, path, body, query)
         with self._reaching(), trio.fail_after(self._timeout), closing(await self._api.connect()) as transport:
             return self._read(await exchange(transport, self._api.authority, request))
 
     async def follow(self, *path: str, body: object, on_event: Callable[[Any], object]) -> None:
-        """A POST whose answer is a stream of server-sent events, each with one line of JSON."""
+        """A POST whose response is a stream of server-sent events, each with one line of JSON."""
         with self._reaching(), trio.fail_after(self._timeout):
             transport = await self._api.connect()
         with self._reaching(), closing(transport):
             with trio.fail_after(self._timeout):
-                answer = await download(transport, self._api.authority, self._request("POST", path, body, {}))
-                if answer.status != 200:
-                    self._read(Response(answer.status, "", await answer.read_all(), is_exact=True))
+                response = await download(transport, self._api.authority, self._request("POST", path, body, {}))
+                if response.status != 200:
+                    self._read(Response(response.status, "", await response.read_all(), is_exact=True))
             rest = b""
             while True:
                 with trio.fail_after(max(self._timeout, _SILENT_SECONDS)):
-                    if not (piece := await answer.read()):
+                    if not (piece := await response.read()):
                         return
                 *lines, rest = (rest + piece).split(b"\n")
                 for line in lines:
@@ -144,15 +144,15 @@ class ConnectClient(ServiceClient):
             raise WorkerError(502, f"{self.url} does not answer as a Connect worker does: {error}") from None
         return found
 
-    def _read(self, answer: Response) -> Any:
-        if answer.status == 401:
-            why = f". {NOT_IN_FILE}" if NOT_IN_FILE.encode() in answer.body else ""
+    def _read(self, response: Response) -> Any:
+        if response.status == 401:
+            why = f". {NOT_IN_FILE}" if NOT_IN_FILE.encode() in response.body else ""
             raise AuthenticationFailed(f"the Connect worker at {self.url} needs a user and the right password{why}")
         try:
-            found = json.loads(answer.body or "null")
-            if 200 <= answer.status < 300:
+            found = json.loads(response.body or "null")
+            if 200 <= response.status < 300:
                 return found
             message = str(found["message"])
         except (ValueError, TypeError, KeyError, RecursionError):
-            message = f"{self.url} does not answer as a Connect worker does; its HTTP status is {answer.status}"
-        raise WorkerError(answer.status, message)
+            message = f"{self.url} does not answer as a Connect worker does; its HTTP status is {response.status}"
+        raise WorkerError(response.status, message)

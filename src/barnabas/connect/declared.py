@@ -93,10 +93,10 @@ class Workers(ConnectClient):
     async def _configure(self, name: str, config: Mapping[str, str], first_state: str | None) -> None:
         sent = with_digest(config) if MASK in str(Masker(config).masked()) else config
         if first_state in ("paused", "stopped"):
-            answer = await self.create(name, sent, initial_state=first_state.upper())
+            response = await self.create(name, sent, initial_state=first_state.upper())
         else:
-            answer = await self.put(name, sent)
-        if DIGEST not in sent and MASK in str(answer):  # a secret that only its class knows as one
+            response = await self.put(name, sent)
+        if DIGEST not in sent and MASK in str(response):  # a secret that only its class knows as one
             await self.put(name, with_digest(config))
 
     async def _passwords_of(self, plugin: str) -> list[str]:

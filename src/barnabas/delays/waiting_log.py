@@ -61,9 +61,9 @@ class WaitingLog:
     async def replay_next(self, schedule: Schedule, wait: float = _SHORT_WAIT) -> None:
         """Give the schedule its next batches, if any arrive within `wait` seconds."""
         purpose = f"end of {self}" if wait > _SHORT_WAIT else "waiting records"
-        answer = await self._fetch(schedule.position, _FETCH_BYTES, wait, purpose, schedule.leader_epoch)
+        response = await self._fetch(schedule.position, _FETCH_BYTES, wait, purpose, schedule.leader_epoch)
         try:
-            for batch in _checked(answer):
+            for batch in _checked(response):
                 schedule.replay(batch)
         except CorruptRecords as error:
             raise UnreadableRecords(f"{self}, offset {schedule.position}: {error}") from None
@@ -99,9 +99,9 @@ class WaitingLog:
         backoff = self._cluster.backoff(f"records of {self}")
         while left:
             size = _FETCH_BYTES if len(left) > 1 and left[-2] - left[-1] <= _NEAR else 1
-            answer = await self._fetch(first := left[-1], size, _SHORT_WAIT, "waiting records")
+            response = await self._fetch(first := left[-1], size, _SHORT_WAIT, "waiting records")
             try:
-                for batch in _checked(answer):
+                for batch in _checked(response):
                     if left and batch.base_offset <= left[0] and left[-1] < batch.next_offset:
                         found.update(_among(batch, wanted))
                     while left and left[-1] < batch.next_offset:
@@ -138,20 +138,20 @@ class WaitingLog:
                     own.close()  # a later fetch would wait behind this one
                 raise
             else:
-                answers = [each for part in response.responses for each in part.partitions]
-                code = response.error_code or (answers[0].error_code if answers else ErrorCode.LEADER_NOT_AVAILABLE)
-                if code == ErrorCode.OFFSET_OUT_OF_RANGE or (not code and answers[0].diverging_epoch.end_offset >= 0):
+                responses = [each for part in response.responses for each in part.partitions]
+                code = response.error_code or (responses[0].error_code if responses else ErrorCode.LEADER_NOT_AVAILABLE)
+                if code == ErrorCode.OFFSET_OUT_OF_RANGE or (not code and responses[0].diverging_epoch.end_offset >= 0):
                     raise LogChanged(f"{self} has lost records at or before offset {offset}")
                 if not code:
-                    return answers[0]
+                    return responses[0]
                 if not (why := BrokerError(code, str(self))).retriable:
                     raise why
             cluster.view.forget_leader(topic, number)
             await backoff.wait(why)
 
 
-def _checked(answer: FetchResponse.PartitionData) -> Iterator[RecordBatch]:
-    for batch in iter_batches(answer.records or b""):
+def _checked(response: FetchResponse.PartitionData) -> Iterator[RecordBatch]:
+    for batch in iter_batches(response.records or b""):
         if not batch.verify_crc():
             raise CorruptRecords("the checksum of a batch is wrong")
         yield batch

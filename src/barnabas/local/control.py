@@ -124,10 +124,10 @@ def act(directory: Path, action: str, node: str, timeout: float = 60.0) -> str:
         line = b""
     if not line:
         raise ControlError(f"{action} {node}: `barnabas dev` closed the connection; is it shutting down?")
-    answer = json.loads(line)
-    if "error" in answer:
-        raise ControlError(answer["error"])
-    return str(answer["done"])
+    response = json.loads(line)
+    if "error" in response:
+        raise ControlError(response["error"])
+    return str(response["done"])
 
 
 def cluster_of(directory: Path) -> dict[str, Any]:

@@ -43,11 +43,11 @@ class Delay:
 def reasons(nodes: Collection[Node]) -> Iterator[str]:
     """A line for each reason, with all nodes that have it."""
     waiting = {node.spec.http_port: node.name for node in nodes if node.state == "starting"}
-    answers = ask(waiting, "/health/ready")
+    responses = ask(waiting, "/health/ready")
     yield from _together(
         (f"waits for {reason}", name)
         for port, name in waiting.items()
-        for reason in (json.loads(answers[port][1])["missing"] if answers.get(port, (0,))[0] == 503 else ())
+        for reason in (json.loads(responses[port][1])["missing"] if responses.get(port, (0,))[0] == 503 else ())
     )
     yield from _together((error, node.name) for node in nodes for error in _errors(node))
 

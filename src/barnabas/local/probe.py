@@ -13,7 +13,7 @@ from barnabas.net.http.conversation import Request, Response
 PROBE_SECONDS = 0.25
 """For the supervisor, which has other work to do."""
 ONE_NODE_SECONDS = 5.0
-"""For callers that ask one node and wait for its answer, which may be late on a busy machine."""
+"""For callers that ask one node and wait for its response, which may be late on a busy machine."""
 
 
 def probe_ready(port: int) -> bool:
@@ -23,24 +23,24 @@ def probe_ready(port: int) -> bool:
 
 
 def probe_status(port: int) -> dict[str, Any] | None:
-    """The node's answer at `/status`, or None if it does not answer."""
+    """The node's response at `/status`, or None if it does not answer."""
     return probe_statuses([port], ONE_NODE_SECONDS).get(port)
 
 
 def probe_statuses(ports: Iterable[int], seconds: float = PROBE_SECONDS) -> dict[int, dict[str, Any]]:
-    """The answers at `/status` of the nodes that answer in time, by port."""
-    answers = ask(ports, "/status", seconds).items()
-    return {port: json.loads(body) for port, (code, body) in answers if code == 200}
+    """The responses at `/status` of the nodes that answer in time, by port."""
+    responses = ask(ports, "/status", seconds).items()
+    return {port: json.loads(body) for port, (code, body) in responses if code == 200}
 
 
 def ask(ports: Iterable[int], path: str, seconds: float = PROBE_SECONDS) -> dict[int, tuple[int, bytes]]:
-    """The status code and body of each answer that arrives within `seconds`, by port.
+    """The status code and body of each response that arrives within `seconds`, by port.
 
     Paused nodes cost that time only once, however many there are.
     """
-    answers = ask_at_once([(HOST, port) for port in ports], Request("GET", path), seconds)
+    responses = ask_at_once([(HOST, port) for port in ports], Request("GET", path), seconds)
     return {
-        port: (answer.status, answer.body)
-        for (_, port), answer in answers.items()
-        if isinstance(answer, Response) and answer.is_exact  # our nodes always send a length
+        port: (response.status, response.body)
+        for (_, port), response in responses.items()
+        if isinstance(response, Response) and response.is_exact  # our nodes always send a length
     }

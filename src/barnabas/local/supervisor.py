@@ -369,10 +369,10 @@ def _after_colon(text: str) -> str:
     return f": {text}" if text else ""
 
 
-def _answer(connection: socket.socket, answer: dict[str, str]) -> None:
+def _answer(connection: socket.socket, response: dict[str, str]) -> None:
     """Answer and close the connection. It is fine if the caller has gone away."""
     with contextlib.suppress(OSError), connection:
-        connection.sendall(json.dumps(answer).encode() + b"\n")
+        connection.sendall(json.dumps(response).encode() + b"\n")
 
 
 def _full_disk(directory: Path) -> str:

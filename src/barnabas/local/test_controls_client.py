@@ -31,11 +31,11 @@ def order(brokers: Iterable[str], action: str, *, password: str | None = None, *
     request = Request("POST", f"/test/{action}", [*headers.items()], json.dumps(given).encode())
     for address in brokers:
         try:
-            answer = ask(parse_host_port(address), request, _SECONDS)
+            response = ask(parse_host_port(address), request, _SECONDS)
         except OSError as error:
             raise OrderRefused(f"{action}: the broker at {address} does not answer: {error}") from None
-        text = answer.body.decode()
-        if answer.status == HTTPStatus.CONFLICT:
+        text = response.body.decode()
+        if response.status == HTTPStatus.CONFLICT:
             raise StillInUse(text.strip())
-        if answer.status != 200:
+        if response.status != 200:
             raise OrderRefused(f"{action}: {text.strip()}")

@@ -15,7 +15,7 @@ from barnabas.metadata.acls import AclsImage
 from barnabas.metadata.cluster import ClusterImage
 from barnabas.metadata.configs import ConfigsImage
 from barnabas.metadata.features import FeaturesImage
-from barnabas.metadata.forwarded_answers import AnsweredImage
+from barnabas.metadata.forwarded_responses import ForwardedResponsesImage
 from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.metadata.mirrors import MirrorsImage
 from barnabas.metadata.quotas import QuotasImage
@@ -53,7 +53,7 @@ class MetadataImage:
     topics: TopicsImage = field(default=TopicsImage())
     configs: ConfigsImage = field(default=ConfigsImage())
     producer_ids: ProducerIdsImage = field(default=ProducerIdsImage())
-    answered: AnsweredImage = field(default=AnsweredImage())
+    answered: ForwardedResponsesImage = field(default=ForwardedResponsesImage())
     users: UsersImage = field(default=UsersImage())
     acls: AclsImage = field(default=AclsImage())
     log_epochs: LogEpochs = field(default=LogEpochs(), compare=False)

@@ -27,7 +27,7 @@ _MSG_MORE: Final[int] = getattr(socket, "MSG_MORE", 0)
 _PREAD_BYTES: Final = 256 * 1024
 _FILE_BYTES_AT_ONCE: Final = 4 * 1024 * 1024
 """A socket may accept many megabytes at once, which would block the event loop for milliseconds. With less than this,
-an answer for a few partitions would take several turns of the loop.
+a response for a few partitions would take several turns of the loop.
 """
 _ACCEPTED_AT_ONCE: Final = 16
 _MAPPED: Final = "::ffff:"

@@ -26,8 +26,8 @@ async def _disks(admin: Admin, topics: Collection[str]) -> dict[int, BrokerDisks
 
 
 async def _alter(admin: Admin, broker: int, request: AlterRepairsRequest) -> None:
-    answer = await admin.cluster.ask(request, AlterRepairsResponse, broker=broker)
-    check(answer.error_code, f"the repairs of broker {broker}")
+    response = await admin.cluster.ask(request, AlterRepairsResponse, broker=broker)
+    check(response.error_code, f"the repairs of broker {broker}")
 
 
 async def list_losses(admin: Admin, topics: Collection[str] = ()) -> dict[int, list[LostRecords]]:

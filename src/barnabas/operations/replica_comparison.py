@@ -188,8 +188,8 @@ class _Replica:
         state = self.cluster.view.partition(*self.place)
         if state is None or self.id not in state.isr:
             raise OperationError(f"{self} is not in sync")
-        answer = await self._fetch(self.local_start, 1)
-        self.stable_end, self.high_watermark = answer.last_stable_offset, answer.high_watermark
+        response = await self._fetch(self.local_start, 1)
+        self.stable_end, self.high_watermark = response.last_stable_offset, response.high_watermark
 
     async def size(self) -> float:
         """Infinite if the user may not know."""
@@ -222,7 +222,7 @@ class _Replica:
         return entries
 
     def _unpack(self) -> list[Entry] | None:
-        """None if the last answer is used up."""
+        """None if the last response is used up."""
         try:
             found = read_slice(self._answer, range(self._position, self._stop), _UNPACKED_BYTES)
         except CorruptRecords as error:

@@ -110,10 +110,12 @@ async def _ask_leaders(
 
     async def ask(leader: int) -> None:
         is_away = leader < 0 or leader in without
-        answer = DescribeShareGroupOffsetsResponse() if is_away else await _ask_leader(admin, leader, by_leader[leader])
-        groups = [group.group_id for group in answer.groups]
-        told = dict(zip(groups, answer.in_flight, strict=False))
-        obstacles.update((group, why) for group, why in zip(groups, answer.letter_obstacles, strict=False) if why)
+        response = (
+            DescribeShareGroupOffsetsResponse() if is_away else await _ask_leader(admin, leader, by_leader[leader])
+        )
+        groups = [group.group_id for group in response.groups]
+        told = dict(zip(groups, response.in_flight, strict=False))
+        obstacles.update((group, why) for group, why in zip(groups, response.letter_obstacles, strict=False) if why)
         held.update(told)
         unknown.update(by_leader[leader].keys() - told.keys())
 
@@ -126,7 +128,7 @@ async def _ask_leaders(
 async def _ask_leader(
     admin: Admin, leader: int, places: Mapping[str, Iterable[TopicPartition]]
 ) -> DescribeShareGroupOffsetsResponse:
-    """The answer is empty if this leader does not tell."""
+    """The response is empty if this leader does not tell."""
     with trio.move_on_after(_LEADER_SECONDS), suppress(ClientError):
         return await admin.cluster.ask(_question(places), DescribeShareGroupOffsetsResponse, broker=leader)
     return DescribeShareGroupOffsetsResponse()
@@ -136,10 +138,10 @@ async def letter_losses(admin: Admin, group: str, places: Iterable[TopicPartitio
     """A line for each topic in which the group may lose dead letters if it forgets or skips these partitions."""
     lines: list[str] = []
     for topic, of_topic in groupby(sorted(places), key=lambda place: place[0]):
-        answer = await admin.cluster.ask(_question({group: of_topic}), DescribeShareGroupOffsetsResponse)
-        if count := sum(answer.waiting_letters):
+        response = await admin.cluster.ask(_question({group: of_topic}), DescribeShareGroupOffsetsResponse)
+        if count := sum(response.waiting_letters):
             lines.append(f"{group} may lose {counted(count, 'dead letter')} of {topic} that it has yet to write")
-        if any(each.error_code for told in answer.groups for part in told.topics for each in part.partitions):
+        if any(each.error_code for told in response.groups for part in told.topics for each in part.partitions):
             lines.append(f"{group} may have dead letters waiting in partitions of {topic} that do not answer")
     return lines
 

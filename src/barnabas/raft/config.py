@@ -15,7 +15,7 @@ class RaftConfig(msgspec.Struct, frozen=True, kw_only=True):
     """The time limits of the quorum, in seconds; the defaults are those of Kafka's `controller.quorum.*`.
 
     `election_timeout` (`election.timeout.ms`): a voter waits one to two times this long for an election to end.
-    `fetch_timeout` (`fetch.timeout.ms`): how long a follower waits for an answer from its leader.
+    `fetch_timeout` (`fetch.timeout.ms`): how long a follower waits for a response from its leader.
     `backoff_max` (`election.backoff.max.ms`): the longest random pause after a lost election.
     `request_timeout`: after this time an unanswered request counts as failed.
     `retry_backoff`: the first pause before retrying a destination that failed.

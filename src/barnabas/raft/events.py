@@ -37,7 +37,7 @@ class RequestReceived(msgspec.Struct, frozen=True):
 
 
 class ResponseReceived(msgspec.Struct, frozen=True):
-    """The answer to the `Message` with this correlation number."""
+    """The response to the `Message` with this correlation number."""
 
     correlation: int
     response: Response
@@ -47,10 +47,10 @@ class ResponseReceived(msgspec.Struct, frozen=True):
 
 
 class RequestFailed(msgspec.Struct, frozen=True):
-    """The `Message` with this correlation number will get no answer.
+    """The `Message` with this correlation number will get no response.
 
     `unreachable` is True if nothing listens at that address or the connection broke, so the peer is most likely gone.
-    It is False if the request timed out or the answer was invalid.
+    It is False if the request timed out or the response was invalid.
     """
 
     correlation: int
@@ -92,7 +92,9 @@ class SnapshotWritten(msgspec.Struct, frozen=True):
 
 
 class SnapshotInstalled(msgspec.Struct, frozen=True):
-    """The answer to `install`: the snapshot is complete and on disk, and has these `voters` (None if it is damaged)."""
+    """The response to `install`: the snapshot is complete and on disk, and has these `voters` (None if it is
+    damaged).
+    """
 
     end: EpochOffset
     voters: VoterSet | None

@@ -161,7 +161,7 @@ class VersionsRequest(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Response(msgspec.Struct, frozen=True, kw_only=True):
-    """The fields of every answer: an error, and the sender's knowledge of `epoch`, the leader and its endpoint."""
+    """The fields of every response: an error, and the sender's knowledge of `epoch`, the leader and its endpoint."""
 
     epoch: int
     leader_id: int | None = None
@@ -175,7 +175,7 @@ class Response(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class VoteResponse(Response, frozen=True, kw_only=True):
-    """The answer to a vote or a pre-vote."""
+    """The response to a vote or a pre-vote."""
 
     granted: bool = False
 
@@ -184,21 +184,21 @@ class VoteResponse(Response, frozen=True, kw_only=True):
 
 
 class BeginQuorumEpochResponse(Response, frozen=True, kw_only=True):
-    """The answer to BeginQuorumEpoch."""
+    """The response to BeginQuorumEpoch."""
 
     def __str__(self) -> str:
         return f"BeginQuorumEpochResponse({self._state()})"
 
 
 class EndQuorumEpochResponse(Response, frozen=True, kw_only=True):
-    """The answer to EndQuorumEpoch."""
+    """The response to EndQuorumEpoch."""
 
     def __str__(self) -> str:
         return f"EndQuorumEpochResponse({self._state()})"
 
 
 class FetchResponse(Response, frozen=True, kw_only=True):
-    """The answer to a fetch: `batches`, or `diverging` (cut your log there and ask again).
+    """The response to a fetch: `batches`, or `diverging` (cut your log there and ask again).
 
     `high_watermark` is None while the leader does not know it yet. `snapshot` names the snapshot that the leader
     wants the follower to load, because the log no longer reaches back to the offset asked for.
@@ -228,8 +228,8 @@ class FetchResponse(Response, frozen=True, kw_only=True):
 
 
 class FetchSnapshotResponse(Response, frozen=True, kw_only=True):
-    """The answer to FetchSnapshot. The whole snapshot has `size` bytes, and `data` holds `length` bytes from `position`
-    on.
+    """The response to FetchSnapshot. The whole snapshot has `size` bytes, and `data` holds `length` bytes from
+    `position` on.
 
     `data` belongs to the driver. The core does not know the files, so the driver of a leader adds everything but `end`
     and `position`.
@@ -247,7 +247,7 @@ class FetchSnapshotResponse(Response, frozen=True, kw_only=True):
 
 
 class VoterChangeResponse(Response, frozen=True, kw_only=True):
-    """The answer to AddVoter, RemoveVoter and UpdateVoter; `reason` explains a refusal."""
+    """The response to AddVoter, RemoveVoter and UpdateVoter; `reason` explains a refusal."""
 
     reason: str = ""
 

@@ -20,7 +20,7 @@ The driver handles the election state file, the log with its records, the networ
 
 Errors are answered as Apache Kafka answers them: FENCED_LEADER_EPOCH to a request of an old epoch, UNKNOWN_LEADER_EPOCH
 to a fetch of an epoch not seen here, NOT_LEADER_OR_FOLLOWER to a fetch that reached the wrong node, INVALID_VOTER_KEY
-to a request meant for another directory, INCONSISTENT_CLUSTER_ID, INVALID_REQUEST. Every answer carries epoch and
+to a request meant for another directory, INCONSISTENT_CLUSTER_ID, INVALID_REQUEST. Every response carries epoch and
 leader, so that the requester learns them.
 
 KIP-595 (the protocol), KIP-853 (voters in the log), KIP-996 (pre-vote), KIP-1166 (the high watermark in fetches).
@@ -264,8 +264,8 @@ class RaftNode:
             case FetchSnapshotRequest():
                 error = self._fetch_error(request)
                 if error is not ErrorCode.NONE:
-                    answer = state.answer(FetchSnapshotResponse, error=error, end=request.end)
-                    state.reply(event.token, answer)
+                    response = state.answer(FetchSnapshotResponse, error=error, end=request.end)
+                    state.reply(event.token, response)
                 else:
                     require_leader(state.role).handle_fetch_snapshot(event.token, request, now)
             case AddVoterRequest() | RemoveVoterRequest() | UpdateVoterRequest():

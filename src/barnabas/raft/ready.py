@@ -85,7 +85,7 @@ class Message(msgspec.Struct, frozen=True):
 
 
 class Reply(msgspec.Struct, frozen=True):
-    """The answer to the request with `token`.
+    """The response to the request with `token`.
 
     `read_from`: the driver adds the log's batches from this offset on, as many as the request allows and at least one.
     """
@@ -140,7 +140,7 @@ class Ready(msgspec.Struct):
     sync: Sync | None = None
     """Start to sync the log, and then step `Synced`. A later sync includes earlier ones."""
     messages: list[Message] = msgspec.field(default_factory=list)
-    """Send these. Nothing waits for the answers."""
+    """Send these. Nothing waits for the responses."""
     leadership: Leadership | None = None
     """The leader or the epoch has changed. Report this before the records that are committed under it."""
     committed: int | None = None

@@ -2,7 +2,7 @@
 
 Each node gets one request at a time. After a failure the next request waits for the retry backoff, which doubles with
 every further failure, up to eight times its initial length. After a change of role everything is forgotten, because
-late answers belong to the old role.
+late responses belong to the old role.
 """
 
 from __future__ import annotations

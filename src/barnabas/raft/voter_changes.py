@@ -65,7 +65,7 @@ class VoterChanges:
         self._pending: _Pending | None = None
 
     def handle(self, token: object, request: VoterRequest, now: float) -> None:
-        """Starts the change, or refuses it. The answer may come later."""
+        """Starts the change, or refuses it. The response may come later."""
         try:
             match request:
                 case AddVoterRequest():

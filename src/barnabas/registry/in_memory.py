@@ -23,7 +23,7 @@ from barnabas.registry.rest.http import handler
 from barnabas.registry.settings import RegistrySettings
 from barnabas.registry.state import State
 from barnabas.registry.subjects import DEFAULT_CONTEXT, Subject
-from barnabas.runtime.http.server import Answer, HttpRequest, HttpServer
+from barnabas.runtime.http.server import HttpRequest, HttpResponse, HttpServer
 from barnabas.runtime.monitoring.metrics import Metrics
 
 T = TypeVar("T")
@@ -76,13 +76,13 @@ class InMemoryRegistry:
         ready.set()
         api = Api(self, Library(), version=lambda: barnabas.__version__)
         pages, probed = partial(handler, api, settings.max_characters * CHARACTER_BYTES), with_probes(Metrics(), ready)
-        answer = guarded(lambda rights, caller: partial(probed, pages(rights, caller)), settings)
+        response = guarded(lambda rights, caller: partial(probed, pages(rights, caller)), settings)
 
-        async def handle(request: HttpRequest) -> Answer:
+        async def handle(request: HttpRequest) -> HttpResponse:
             if self._must_forget:
                 self._must_forget = False
                 self.state.forget_subjects()
-            return await answer(request)
+            return await response(request)
 
         http = HttpServer(TcpNetwork(), settings.address, handle)
         await http.bind()

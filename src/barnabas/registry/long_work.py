@@ -6,7 +6,7 @@ then decides again, with the result and the current state:
 
     with results.at_hand(): decide()        LongWork
     results.add(work)                       in a thread
-    with results.at_hand(): decide()        the answer, or LongWork again if another result is needed by now
+    with results.at_hand(): decide()        the response, or LongWork again if another result is needed by now
 
 The work itself depends on nothing that changes. Without `Results`, it is done on the spot.
 """

@@ -25,13 +25,13 @@ from barnabas.registry.rest.api import Api
 from barnabas.registry.rest.front import guarded
 from barnabas.registry.rest.http import handler
 from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
-from barnabas.registry.rest.response_cache import KeptAnswers
+from barnabas.registry.rest.response_cache import ResponseCache
 from barnabas.registry.settings import RegistrySettings
 from barnabas.registry.state import State
 from barnabas.registry.workers import Workers
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.http.node_pages import probe_pages, show
-from barnabas.runtime.http.server import Answer, Handler, HttpLimits, HttpRequest, HttpServer
+from barnabas.runtime.http.server import Handler, HttpLimits, HttpRequest, HttpResponse, HttpServer
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.service.access.callers import Authority
@@ -97,7 +97,7 @@ async def run_registry(
     )
     most_bytes = settings.max_characters * CHARACTER_BYTES
     limits = HttpLimits(max_connections=settings.max_connections)
-    pages = partial(handler, api, most_bytes, kept=KeptAnswers(reader.state))
+    pages = partial(handler, api, most_bytes, kept=ResponseCache(reader.state))
     requests = RequestStatistics()
     metrics, ready = metrics or Metrics(), trio.Event()
     add_registry_metrics(metrics, reader, requests)
@@ -131,12 +131,12 @@ async def _follow(
         raise NodeFailure(f"the registry cannot run: {error}") from None
 
 
-def with_probes(metrics: Metrics, ready: trio.Event) -> Callable[[Handler, HttpRequest], Awaitable[Answer]]:
-    """Probes get an answer at once. Other requests wait until the schemas are read."""
+def with_probes(metrics: Metrics, ready: trio.Event) -> Callable[[Handler, HttpRequest], Awaitable[HttpResponse]]:
+    """Probes get a response at once. Other requests wait until the schemas are read."""
     pages = probe_pages(metrics, lambda: [] if ready.is_set() else ["the schemas"])
     probes = show(pages)
 
-    async def handle(api: Handler, request: HttpRequest) -> Answer:
+    async def handle(api: Handler, request: HttpRequest) -> HttpResponse:
         if request.path in pages:
             return await probes(request)
         if not ready.is_set():

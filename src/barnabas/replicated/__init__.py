@@ -1,8 +1,8 @@
 """Replicated machines: state that changes only by replaying records of a log.
 
 For example, a member joins a consumer group: the machine decides which records to write, `runtime` appends them to the
-log and replays them, and the member gets its answer when they are committed. Another node that replays the same log has
-the same groups.
+log and replays them, and the member gets its response when they are committed. Another node that replays the same log
+has the same groups.
 
 Pure: there is no I/O, no clock and no randomness. Imports only `barnabas.protocol` and `barnabas.metadata`. The broker
 runs groups and transactions on partitions of internal topics (`broker.shards`). The controller runs its own machine on

@@ -184,7 +184,7 @@ class Follower(Cursor):
     1. Begin a transaction. All share one transactional id, so this ends that of any other process.
     2. Read the topic to its end, and decide.
     3. Write the records. If they do not start at that end, somebody else was first: abort, and try again.
-    4. Commit. If no answer comes, the next transaction settles the outcome, and the topic then shows it.
+    4. Commit. If no response comes, the next transaction settles the outcome, and the topic then shows it.
     """
 
     def __init__(self, cluster: Cluster, topic: str, transactional_id: str | None = None) -> None:
@@ -230,7 +230,7 @@ class Follower(Cursor):
 
     async def catch_up(self) -> None:
         consumer = self._catching_up
-        known = dict(self.positions)  # the other consumer may read on while the broker's answer is on its way
+        known = dict(self.positions)  # the other consumer may read on while the broker's response is on its way
         ends = await consumer.offsets(dict.fromkeys(known, "latest"))
         self._check_same_topic(self._cluster)
         self._check_ends(ends, known)

@@ -30,7 +30,7 @@ log = get_logger("barnabas.service.topics")
 
 _EVERY_SECONDS: Final = 10.0
 _PATIENCE: Final = 3.0
-"""The most seconds by which the witness delays the answer to a change."""
+"""The most seconds by which the witness delays the response to a change."""
 
 
 class _Extent(msgspec.Struct, frozen=True):
@@ -240,11 +240,11 @@ async def _end_of_epoch(cluster: Cluster, place: tuple[str, int], epoch: int) ->
         error: ClientError = BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, place[0])
         if (leader := cluster.view.leader(*place)) is not None:
             asked = {place: LastRead(cluster.view.leader_epoch(*place), epoch)}
-            answer = (await ask_where_epochs_end(cluster, leader, asked))[place]
-            if not isinstance(answer, ClientError):
-                return answer.offset
-            if not answer.retriable:
-                raise answer
-            error = answer
+            response = (await ask_where_epochs_end(cluster, leader, asked))[place]
+            if not isinstance(response, ClientError):
+                return response.offset
+            if not response.retriable:
+                raise response
+            error = response
         await backoff.wait(error)
         await cluster.refresh([place[0]])

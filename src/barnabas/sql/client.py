@@ -26,7 +26,7 @@ DEFAULT_URL: Final = "http://127.0.0.1:8088"
 _KSQL: Final = "application/vnd.ksql.v1+json"
 _DELIMITED: Final = "application/vnd.ksqlapi.delimited.v1"
 _MAX_BYTES: Final = 256 * 1024 * 1024
-"""Of an answer, or of one row."""
+"""Of a response, or of one row."""
 _SCHEMA_PARTS: Final = re.compile(r"`(?:[^`]|``)*`|[^`]")
 _COLUMN: Final = re.compile(r"\s*`((?:[^`]|``)*)` (.*?)(?: KEY)?", re.DOTALL)
 
@@ -121,8 +121,8 @@ class SqlClient(ServiceClient):
         """Run statements other than SELECT and PRINT."""
         body = {"ksql": text, "streamsProperties": properties or {}, "sessionVariables": variables or {}}
         with self._explained(), trio.fail_after(self._timeout):
-            async with self._post("/ksql", body, _KSQL) as answer:
-                return msgspec.json.decode(await answer.read_all(), type=list[Entity])
+            async with self._post("/ksql", body, _KSQL) as response:
+                return msgspec.json.decode(await response.read_all(), type=list[Entity])
 
     @asynccontextmanager
     async def query(
@@ -134,8 +134,8 @@ class SqlClient(ServiceClient):
             path, accept, body = "/query-stream", _DELIMITED, {"sql": text, "properties": properties or {}}
         else:
             path, accept, body = "/query", _KSQL, {"ksql": text, "streamsProperties": properties or {}}
-        async with self._post(path, body | {"sessionVariables": variables or {}}, accept) as answer:
-            rows = _Rows(self, answer, is_print=is_print)
+        async with self._post(path, body | {"sessionVariables": variables or {}}, accept) as response:
+            rows = _Rows(self, response, is_print=is_print)
             while not (is_print or rows.columns):
                 await rows.receive()
             yield rows
@@ -148,10 +148,10 @@ class SqlClient(ServiceClient):
             transport = await self._api.connect()
         with closing(transport):
             with self._explained():
-                answer = await download(transport, self._api.authority, request)
-                if answer.status != 200:
-                    raise self._refusal(answer.status, await answer.read_all())
-            yield answer
+                response = await download(transport, self._api.authority, request)
+                if response.status != 200:
+                    raise self._refusal(response.status, await response.read_all())
+            yield response
 
     def _refusal(self, status: int, body: bytes) -> ClientError:
         if status == 401:

@@ -43,7 +43,7 @@ class OutOfTime(EvaluationError):
 
 
 def not_found(kind: str, name: str, visible: Iterable[str] = (), position: Position | None = None) -> SqlError:
-    """One answer for what is missing and for what is forbidden."""
+    """One response for what is missing and for what is forbidden."""
     hint = did_you_mean(name, visible)
     return SqlError(f"The {kind} {name:.200} does not exist, or you may not see it.{hint}", position)
 

@@ -22,7 +22,7 @@ _OF_ALL: Final = ("@type", "statementText", "warnings")
 
 
 def blocks_of(entity: Entity) -> list[Block]:
-    """An answer of an unknown kind or shape, perhaps from another server's release, is shown field by field."""
+    """A response of an unknown kind or shape, perhaps from another server's release, is shown field by field."""
     try:
         blocks = list(_BY_TYPE.get(entity["@type"], _fields)(entity))
         return [*blocks, *(f"Warning: {each['message']}" for each in entity.get("warnings") or ())]

@@ -105,7 +105,7 @@ class ClusterNode:
         return probe_ready(self.http_port)
 
     def status(self) -> dict[str, Any] | None:
-        """The node's answer at `/status`, or None if it does not answer."""
+        """The node's response at `/status`, or None if it does not answer."""
         return probe_status(self.http_port)
 
     def wait_ready(self, timeout: float = READY_SECONDS) -> None:

@@ -369,7 +369,7 @@ class Kafka:
 
         Args:
             api: the name or the key of the API in Kafka's protocol. None or "all": all but ApiVersions.
-            error: the name or the code of the error in the answer.
+            error: the name or the code of the error in the response.
             times: how many requests each broker fails. 0 or None: all, until `heal()`.
             topic: only requests that name this topic.
             client_id: only requests of this client.

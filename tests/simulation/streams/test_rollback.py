@@ -9,7 +9,7 @@ from barnabas.client.groups.assignor import MemberSubscription
 from barnabas.client.positions import OffsetAndMetadata
 from barnabas.operations.errors import OperationError
 from barnabas.streams import App
-from barnabas.streams.assignment.protocol import SEAL, Answer, Layout
+from barnabas.streams.assignment.protocol import SEAL, GroupAssignment, Layout
 from barnabas.streams.operations.rollback import allow_rollback
 from barnabas.streams.status import read_status
 from barnabas.streams.task.checkpoint import Checkpoint, Stair
@@ -43,7 +43,7 @@ async def test_an_old_member_keeps_all_work_until_a_new_one_has_had_some(shop):
 
     before, after = await assigned(old=old, new=sealed.removeprefix(SEAL)), await assigned(old=old, new=sealed)
     assert [len(it["old"].partitions) for it in (before, after)] == [4, 0]
-    assert msgspec.json.decode(before["old"].user_data, type=Answer).outdated == [group._offer().name]
+    assert msgspec.json.decode(before["old"].user_data, type=GroupAssignment).outdated == [group._offer().name]
     for words in (sealed, after["old"].user_data):
         with pytest.raises(msgspec.DecodeError):
             msgspec.json.decode(words)

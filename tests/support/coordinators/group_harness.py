@@ -12,12 +12,12 @@ from typing import Any
 
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.replicated.answers import Answer, Decision
 from barnabas.replicated.groups.config import GroupConfig
 from barnabas.replicated.groups.events import GroupEvent
 from barnabas.replicated.groups.group import Caller
 from barnabas.replicated.groups.machine import GroupCoordinator
 from barnabas.replicated.records import OFFSETS, CoordinatorRecord, Record, TransactionEnd
+from barnabas.replicated.responses import Decision, PendingResponse
 from barnabas.replicated.runtime import Runtime
 
 START_MS = 1_700_000_000_000
@@ -117,14 +117,14 @@ class GroupHarness:
     def decide(self, decide: Callable[[GroupCoordinator, Asked], Decision], name: str = "") -> Asked:
         """A decision on someone's behalf."""
         asked = Asked(name)
-        answers: list[Answer] = []
+        answers: list[PendingResponse] = []
 
         def made() -> Decision:
             decision = decide(self.machine, asked)
             answers.extend(decision.reply)
             return decision
 
-        def done(result: list[Answer] | WireError) -> None:
+        def done(result: list[PendingResponse] | WireError) -> None:
             if isinstance(result, WireError):
                 waiters = [waiter for waiter, _ in answers]
                 for waiter in waiters if asked in waiters else [*waiters, asked]:

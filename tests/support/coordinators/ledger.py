@@ -21,8 +21,8 @@ from barnabas.metadata.image import MetadataImage
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.offset_commit_key import OffsetCommitKey
 from barnabas.protocol.messages.offset_commit_value import OffsetCommitValue
-from barnabas.replicated.answers import Answer, Decision, Waiter
 from barnabas.replicated.records import OFFSETS, CoordinatorRecord, Record, TransactionEnd
+from barnabas.replicated.responses import Decision, PendingResponse, Waiter
 from barnabas.replicated.runtime import Result
 from tests.support.nodes.broker_harness import BrokerHarness
 
@@ -76,7 +76,7 @@ class Ledger:
 
     def put(self, name: str, value: int, waiter: Waiter, *, producer: tuple[int, int] = (-1, -1)) -> Decision:
         """Give a name its value, and answer with both; who waits for the name is answered as well."""
-        answers: list[Answer] = [(waiter, (name, value))]
+        answers: list[PendingResponse] = [(waiter, (name, value))]
         answers += [(parked, (name, value)) for parked in self.parked.pop(name, ())]
         return Result([entry(name, value, *producer)], answers)
 

@@ -29,8 +29,8 @@ from barnabas.protocol.messages.describe_transactions import DescribeTransaction
 from barnabas.protocol.messages.end_txn import EndTxnRequest
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest
 from barnabas.protocol.messages.list_transactions import ListTransactionsRequest
-from barnabas.replicated.answers import Decision, OnceWaiter, Waiter
 from barnabas.replicated.records import TRANSACTIONS, CoordinatorRecord, Record
+from barnabas.replicated.responses import Decision, OnceWaiter, Waiter
 from barnabas.replicated.transactions.config import TransactionConfig
 from barnabas.replicated.transactions.machine import TransactionCoordinator
 from barnabas.replicated.transactions.marker_order import MarkerOrder

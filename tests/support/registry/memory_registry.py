@@ -21,7 +21,7 @@ from barnabas.registry.rest.api import Api, Call
 from barnabas.registry.rest.http import handler
 from barnabas.registry.state import State
 from barnabas.registry.workers import Workers
-from barnabas.runtime.http.server import Answer, Handler, HttpRequest
+from barnabas.runtime.http.server import Handler, HttpRequest, HttpResponse
 
 T = TypeVar("T")
 
@@ -85,7 +85,7 @@ class MemoryRegistry:
         return int(answer["id"])
 
 
-async def ask(handle: Handler, method: str, target: str, body: bytes = b"", **headers: str) -> Answer:
+async def ask(handle: Handler, method: str, target: str, body: bytes = b"", **headers: str) -> HttpResponse:
     """What a registry answers over HTTP."""
 
     async def read(limit: int | None) -> bytes:

@@ -8,7 +8,7 @@ import trio
 import trio.testing
 
 from barnabas.client.errors import TimedOut
-from barnabas.console.frame.recent import NoAnswerYet, Recent
+from barnabas.console.frame.recent import NoResultYet, Recent
 
 
 def with_recent(check, trust=float("inf")):
@@ -53,7 +53,7 @@ def test_a_slow_answer_is_waited_for_once_and_kept_for_a_later_visit():
     async def check(recent, link):
         ask = counting(20)
         for _ in range(2):
-            assert isinstance(await recent.get("key", ask, 3), NoAnswerYet)
+            assert isinstance(await recent.get("key", ask, 3), NoResultYet)
             assert trio.current_time() == 5
         await trio.sleep(30)
         assert await recent.get("key", ask, 3) == 1
@@ -76,7 +76,7 @@ def test_a_kafka_user_gets_no_answer_to_an_old_question():
         slow, too_slow = counting(6), counting(20)
         await recent.get("slow", slow, 3)
         await trio.sleep(10)
-        assert isinstance(await recent.get("slow", slow, 3), NoAnswerYet)
+        assert isinstance(await recent.get("slow", slow, 3), NoResultYet)
         await trio.sleep(2)
         assert await recent.get("slow", slow, 3) == 2
         await recent.get("too slow", too_slow, 3)

@@ -8,9 +8,9 @@ import pytest
 
 from barnabas.controller.forwarded import handle_once
 from barnabas.controller.state.context import RequestContext
-from barnabas.metadata import forwarded_answers
+from barnabas.metadata import forwarded_responses
 from barnabas.metadata.delta import MetadataDelta
-from barnabas.metadata.forwarded_answers import AnsweredImage
+from barnabas.metadata.forwarded_responses import ForwardedResponsesImage
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.records import FeatureLevelRecord, NoOpRecord
 from barnabas.protocol import codec
@@ -129,11 +129,11 @@ def test_a_snapshot_knows_it_as_well(h: ControllerHarness) -> None:
 
 
 def test_only_the_last_ones_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(forwarded_answers, "MOST", 3)
-    monkeypatch.setattr(forwarded_answers, "MAX_BYTES", 100)
+    monkeypatch.setattr(forwarded_responses, "MOST", 3)
+    monkeypatch.setattr(forwarded_responses, "MAX_BYTES", 100)
 
     def kept(*sizes: int) -> list[int]:
-        image = AnsweredImage()
+        image = ForwardedResponsesImage()
         for number, size in enumerate(sizes):
             image = image.then(NoOpRecord(request_id=bytes([number]) * 16, answer=bytes(size)))
         assert image.size == sum(len(request.answer) for request in image.requests)

@@ -15,7 +15,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_mirror_link import AlterMirrorLinkRequest as Link
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest
 from barnabas.protocol.messages.update_mirror_link import UpdateMirrorLinkRequest as Update
-from barnabas.runtime.http.server import Answer, HttpServer
+from barnabas.runtime.http.server import HttpResponse, HttpServer
 from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.startup.security_checks import check_security_values
 from tests.support.nodes.controller_harness import ControllerHarness
@@ -115,7 +115,7 @@ def test_a_link_still_revokes_access_and_grants_none_that_a_refused_denial_would
 async def refusal_after(status, body):
     async def handle(request):
         await request.read()
-        return Answer(status, "application/json", body if isinstance(body, bytes) else json.dumps(body).encode())
+        return HttpResponse(status, "application/json", body if isinstance(body, bytes) else json.dumps(body).encode())
 
     network = MemoryNetwork("opa")
     server = HttpServer(network, "opa:8181", handle)

@@ -9,7 +9,7 @@ import pytest
 
 from barnabas.registry.permissions import Rights, read_rule
 from barnabas.registry.rest.http import handler
-from barnabas.runtime.http.server import Answer
+from barnabas.runtime.http.server import HttpResponse
 from tests.support.registry.memory_registry import MemoryRegistry, ask
 
 ITEM = '{"type":"record","name":"Item","fields":[]}'
@@ -52,7 +52,7 @@ class Apicurio:
         self.rights = Rights()
         self.version = "v3"
 
-    async def answer(self, line: str, body: Any = None, **headers: str) -> Answer:
+    async def answer(self, line: str, body: Any = None, **headers: str) -> HttpResponse:
         method, _, target = line.partition(" ")
         data = body if isinstance(body, bytes) else json.dumps(body).encode()
         pages = handler(self.confluent.api, 100_000, self.rights)

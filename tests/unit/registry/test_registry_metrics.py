@@ -11,19 +11,19 @@ from barnabas.registry.records import Schema, SchemaVersion
 from barnabas.registry.rest.metrics import RequestStatistics, add_registry_metrics
 from barnabas.registry.state import State
 from barnabas.registry.subjects import Subject
-from barnabas.runtime.http.server import Answer, HttpError, HttpRequest
+from barnabas.runtime.http.server import HttpError, HttpRequest, HttpResponse
 from barnabas.runtime.monitoring.metrics import Metrics
 
 
 async def test_requests_are_counted_by_route_and_status() -> None:
     requests = RequestStatistics()
 
-    async def handle(request: HttpRequest) -> Answer:
+    async def handle(request: HttpRequest) -> HttpResponse:
         if request.path.endswith("large"):
             raise HttpError(413, "too large")
         if request.path.endswith("bug"):
             raise ZeroDivisionError
-        return Answer(200, "text/plain", b"")
+        return HttpResponse(200, "text/plain", b"")
 
     async def read(limit: int | None) -> bytes:
         return b""

@@ -12,8 +12,8 @@ from barnabas.registry.formats.library import Library
 from barnabas.registry.permissions import read_rule, rights_of
 from barnabas.registry.rest.api import Api
 from barnabas.registry.rest.http import handler
-from barnabas.registry.rest.response_cache import KeptAnswers
-from barnabas.runtime.http.server import Answer, Handler, HttpRequest
+from barnabas.registry.rest.response_cache import ResponseCache
+from barnabas.runtime.http.server import Handler, HttpRequest, HttpResponse
 from tests.support.registry.memory_registry import MemoryLog
 
 
@@ -25,7 +25,7 @@ def log() -> MemoryLog:
 @pytest.fixture
 def make(log: MemoryLog) -> Callable[..., Handler]:
     """Makes the pages of a user, by default one who may do everything."""
-    api, kept = Api(log, Library()), KeptAnswers(log.state, 3000)
+    api, kept = Api(log, Library()), ResponseCache(log.state, 3000)
 
     def pages(*rules: str) -> Handler:
         rights = [rights_of("anna", [read_rule("anna", rule) for rule in rules])] if rules else []
@@ -34,7 +34,7 @@ def make(log: MemoryLog) -> Callable[..., Handler]:
     return pages
 
 
-async def ask(pages: Handler, line: str, body: object = None) -> Answer:
+async def ask(pages: Handler, line: str, body: object = None) -> HttpResponse:
     async def read(limit: int | None) -> bytes:
         return json.dumps(body).encode()
 
@@ -85,7 +85,7 @@ async def test_there_is_room_for_some_answers(make: Callable[..., Handler]) -> N
 
 
 async def test_an_answer_from_before_a_change_is_not_kept(log: MemoryLog) -> None:
-    kept, before = KeptAnswers(log.state), log.state.changes
+    kept, before = ResponseCache(log.state), log.state.changes
     log.state.lose()
-    kept.keep("?", Answer(200, "", b"old"), before)
+    kept.keep("?", HttpResponse(200, "", b"old"), before)
     assert kept.find("?") is None

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from barnabas.streams.assignment.plan import Candidate, Rules, plan
-from barnabas.streams.assignment.protocol import Answer, Layout, Offer, Part, decide
+from barnabas.streams.assignment.protocol import GroupAssignment, Layout, Offer, Part, decide
 
 LARGE = 1_000_000
 TASKS = {("orders", number): LARGE for number in range(4)}
@@ -101,7 +101,7 @@ def offer(name, started_at=0.0, layout=LAYOUT, offsets=None):
 
 def test_tasks_return_to_the_folders_that_have_their_state():
     members = [(offer("a", offsets={"log": {1: LARGE}}), ()), (offer("b", offsets={"log": {0: LARGE}}), ())]
-    answer = msgspec.json.decode(msgspec.json.encode(decide(members, LOGS)), type=Answer)
+    answer = msgspec.json.decode(msgspec.json.encode(decide(members, LOGS)), type=GroupAssignment)
     assert [answer.owner(task) for task in LAYOUT.tasks] == ["b", "a"]
 
 

@@ -157,8 +157,8 @@ class Feed:
         async with self._fetching:
             found, reader = self._kept(topic_id, spans), self.reader()
             missing = {number: span for number, span in spans.items() if number not in found}
-            for number, answer in (await reader.fetch(missing)).items() if missing else ():
-                if (whole := await reader.unpack(answer, spans[number])) is not None:
+            for number, response in (await reader.fetch(missing)).items() if missing else ():
+                if (whole := await reader.unpack(response, spans[number])) is not None:
                     for start, portion in reversed(list(_split(spans[number].start, whole))):
                         self.keep(topic_id, number, start, portion)
                         found[number] = portion

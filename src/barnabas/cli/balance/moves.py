@@ -26,7 +26,7 @@ Outcomes = Mapping[TopicPartition, BrokerError | None]
 
 @dataclass(frozen=True, slots=True)
 class FirstStep:
-    """A change that must come before the moves. The user agrees to both with one answer."""
+    """A change that must come before the moves. The user agrees to both with one response."""
 
     text: str
     run: Callable[[Admin], Awaitable[None]]
@@ -85,7 +85,7 @@ def started_text(outcomes: Outcomes, *, wait: bool) -> str:
 
 
 def _ask(question: str, *, yes: bool) -> bool:
-    """Whether the moves may begin. CommandError if the answer is no."""
+    """Whether the moves may begin. CommandError if the response is no."""
     if yes:
         return True
     if not confirmation.at_terminal():

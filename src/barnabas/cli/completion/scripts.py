@@ -1,6 +1,6 @@
 """The completion script of each shell. All of them ask `barnabas completion words`.
 
-The answer has a line for each word, followed by a tab and a description. The answer `:files` tells the shell to
+The response has a line for each word, followed by a tab and a description. The response `:files` tells the shell to
 complete file names.
 """
 

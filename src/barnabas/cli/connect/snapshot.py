@@ -1,4 +1,4 @@
-"""`barnabas connector snapshot`. It sends a signal, and finds the answer in the connector's offset."""
+"""`barnabas connector snapshot`. It sends a signal, and finds the response in the connector's offset."""
 
 from __future__ import annotations
 

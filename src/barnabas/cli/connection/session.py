@@ -30,7 +30,7 @@ T = TypeVar("T")
 HOW_TO_START: Final = "`barnabas dev` starts a cluster on this machine; --bootstrap names another one"
 _REFUSED: Final = system.socket_error(errno.ECONNREFUSED).strerror
 _SILENCE_SECONDS: Final = 1.0
-"""Seconds without an answer before the user is told about the wait."""
+"""Seconds without a response before the user is told about the wait."""
 _NEWS_SECONDS: Final = 0.3
 """Time for all brokers of a healthy cluster to learn of a new topic."""
 

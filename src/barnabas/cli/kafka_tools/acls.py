@@ -184,9 +184,9 @@ async def _remove(found: Namespace, admin: Admin) -> None:
 
 def _confirmed(question: str) -> bool:
     print(question, flush=True)
-    if not (answer := sys.stdin.readline()):
+    if not (response := sys.stdin.readline()):
         raise CommandError("there was no answer; --force removes ACLs without asking")
-    return answer.strip().lower() == "y"
+    return response.strip().lower() == "y"
 
 
 async def _list(found: Namespace, admin: Admin) -> None:

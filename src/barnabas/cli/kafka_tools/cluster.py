@@ -58,8 +58,8 @@ async def show_api_versions(admin: Admin) -> None:
 async def print_api_versions(admin: Admin, node: Node, broker: int | None) -> None:
     """Print the APIs of a node: of `broker`, or of the node at the bootstrap address."""
     request = ApiVersionsRequest(client_software_name="barnabas-kafka-tools", client_software_version="1")
-    answer = await admin.cluster.ask(request, ApiVersionsResponse, broker=broker)
-    apis = sorted((api.api_key, api.min_version, api.max_version) for api in answer.api_keys)
+    response = await admin.cluster.ask(request, ApiVersionsResponse, broker=broker)
+    apis = sorted((api.api_key, api.min_version, api.max_version) for api in response.api_keys)
     title = f"{node.host}:{node.port} (id: {node.id} rack: {node.rack or 'null'} isFenced: false) -> ("
     print(title, ",\n".join(f"\t{_api(*api)}" for api in apis), ")", sep="\n")
 

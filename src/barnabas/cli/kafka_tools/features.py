@@ -43,11 +43,11 @@ def features(arguments: Sequence[str]) -> None:
 
 async def _describe(broker: int | None, admin: Admin) -> None:
     request = ApiVersionsRequest(client_software_name="barnabas", client_software_version="1")
-    answer = await admin.cluster.ask(request, ApiVersionsResponse, broker=broker)
-    if answer.error_code:
-        raise BrokerError(ErrorCode(answer.error_code), "the features")
-    finalized = {each.name: each.max_version_level for each in answer.finalized_features}
-    for each in sorted(answer.supported_features, key=lambda each: each.name):
+    response = await admin.cluster.ask(request, ApiVersionsResponse, broker=broker)
+    if response.error_code:
+        raise BrokerError(ErrorCode(response.error_code), "the features")
+    finalized = {each.name: each.max_version_level for each in response.finalized_features}
+    for each in sorted(response.supported_features, key=lambda each: each.name):
         names = RELEASES if each.name == _METADATA else {}
         least, most, level = (
             names.get(number, str(number))
@@ -55,7 +55,7 @@ async def _describe(broker: int | None, admin: Admin) -> None:
         )
         print(
             f"Feature: {each.name:<40}  SupportedMinVersion: {least:<15}  SupportedMaxVersion: {most:<15}  "
-            f"FinalizedVersionLevel: {level:<15}  Epoch: {answer.finalized_features_epoch}"
+            f"FinalizedVersionLevel: {level:<15}  Epoch: {response.finalized_features_epoch}"
         )
 
 

@@ -137,15 +137,15 @@ def option_words(found: Namespace, *names: str) -> list[str]:
 
 
 def good(answers: Mapping[K, V | BrokerError | ClientError]) -> dict[K, V]:
-    """Return the answers, or raise the first error among them.
+    """Return the responses, or raise the first error among them.
 
-    The signature names both error types, because pyright would otherwise treat the narrower one as an answer.
+    The signature names both error types, because pyright would otherwise treat the narrower one as a response.
     """
     found: dict[K, V] = {}
-    for key, answer in answers.items():
-        if isinstance(answer, ClientError):
-            raise answer
-        found[key] = answer
+    for key, response in answers.items():
+        if isinstance(response, ClientError):
+            raise response
+        found[key] = response
     return found
 
 

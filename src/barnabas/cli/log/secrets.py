@@ -6,7 +6,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from barnabas.metadata.forwarded_answers import without_password
+from barnabas.metadata.forwarded_responses import without_password
 from barnabas.metadata.mirror_records import MirrorLinkRecord
 from barnabas.metadata.records import ConfigRecord, NoOpRecord, ResourceType, UserScramCredentialRecord
 from barnabas.runtime.settings.settings import HIDDEN

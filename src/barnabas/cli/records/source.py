@@ -55,7 +55,7 @@ class Source:
     follow: bool
     max_records: int | None
     patience: float
-    """Seconds to wait for a broker's answer, or for the next record before the end. A longer wait is an error."""
+    """Seconds to wait for a broker's response, or for the next record before the end. A longer wait is an error."""
     group: str | None = None
     isolation: Isolation = Isolation.UNCOMMITTED
     queue: str | None = None

@@ -30,7 +30,7 @@ _VARIABLE: Final = "BARNABAS_REGISTRY_URL"
 _USER: Final = "basic.auth.user.info"
 _SOURCE: Final = "basic.auth.credentials.source"
 _SILENCE_SECONDS: Final = 1.0
-"""Seconds without an answer before the user is told about the wait."""
+"""Seconds without a response before the user is told about the wait."""
 
 
 def open_registry(url: str | None, access: Access) -> SchemaRegistry:

@@ -185,7 +185,7 @@ def check(
     decision = with_admin(access, lambda admin: decide(admin, principal, host, wanted, resource, name))
     allowed, reason, acl = decision.allowed, decision.reason, decision.acl
     if as_json:
-        answer = {
+        response = {
             "user": principal,
             "operation": text_of(wanted),
             "resource": text_of(resource),
@@ -195,7 +195,7 @@ def check(
             "reason": reason,
             "acl": None if acl is None else _as_json(acl),
         }
-        show_json(answer)
+        show_json(response)
     else:
         say(f"{'yes' if allowed else 'no'}: {reason}{'' if acl is None else f': {acl}'}")
     if not allowed:

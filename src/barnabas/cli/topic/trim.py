@@ -14,7 +14,7 @@ from barnabas.operations.wording import counted, listed, name_of
 
 
 def confirm(access: Access, trims: Sequence[Trim]) -> None:
-    """Ask whether to delete these records. Raises CommandError if the answer is no."""
+    """Ask whether to delete these records. Raises CommandError if the response is no."""
     offsets, partitions = sum(each.offsets for each in trims), sum(each.offsets > 0 for each in trims)
     if repeated := [name_of(each.place) for each in trims if each.is_repeated]:
         question = f"Delete what other copies of {listed(repeated)} may have before the leader's start, for good?"

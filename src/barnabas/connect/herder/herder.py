@@ -275,7 +275,7 @@ class Herder:
             yield
         except ValueError as error:
             raise BadRequest(self.worker.scrubbed(str(error), config)) from None
-        except Exception as error:  # noqa: BLE001 - the answer shows it
+        except Exception as error:  # noqa: BLE001 - the response shows it
             raise ConnectError(self.worker.scrubbed(str(error) or type(error).__name__, config)) from None
 
     def _stopped(self, name: str) -> Connector:

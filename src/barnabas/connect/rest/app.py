@@ -1,4 +1,4 @@
-"""The ASGI application: checks who calls, finds the route, and turns its answer or its error into JSON."""
+"""The ASGI application: checks who calls, finds the route, and turns its response or its error into JSON."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from barnabas.connect.api import ConnectError, SettingError
 from barnabas.connect.herder.herder import Herder
 from barnabas.connect.herder.refusals import Refusal
 from barnabas.connect.rest import connectors, verify, worker
-from barnabas.connect.rest.calls import Answer, Call, Handler
+from barnabas.connect.rest.calls import Call, Handler, RestResponse
 from barnabas.connect.rest.requirements import REQUIREMENTS
 from barnabas.connect.rest.settings import RestSettings
 from barnabas.connect.runtime.plugins import PluginError
@@ -67,7 +67,7 @@ class Api:
             response = Response(msgspec.json.encode(answer.body), answer.status, answer.headers, "application/json")
         await response(scope, receive, send)
 
-    async def _answer_or_error(self, request: Request) -> Answer:
+    async def _answer_or_error(self, request: Request) -> RestResponse:
         try:
             with trio.move_on_after(_REQUEST_SECONDS):
                 return await self._answer(request)
@@ -75,7 +75,7 @@ class Api:
         except AccessError as error:
             is_plain = error.status == 401 and str(error) != NOT_IN_FILE
             body = (_plain_error(401) if is_plain else _error(error.status, str(error))).body
-            return Answer(error.status, body, error.headers)
+            return RestResponse(error.status, body, error.headers)
         except Refusal as refusal:
             return _error(refusal.status, str(refusal))
         except (PluginError, SettingError) as error:
@@ -91,7 +91,7 @@ class Api:
             log.exception("a request failed", method=request.method, path=request.scope["path"])
             return _error(500, "The request failed, and the worker's log says why")
 
-    async def _answer(self, request: Request) -> Answer:
+    async def _answer(self, request: Request) -> RestResponse:
         path = self._path_of(request)
         check_origin(request.method, request.headers.get("origin"), self._settings.origins, self._settings.methods)
         method = "GET" if request.method == "HEAD" else request.method
@@ -102,10 +102,10 @@ class Api:
         if not methods:
             return _plain_error(404)
         if handler is None:
-            return Answer(405, _plain_error(405).body, {"Allow": ", ".join(methods)})
+            return RestResponse(405, _plain_error(405).body, {"Allow": ", ".join(methods)})
         if self.herder is None:
             return (
-                Answer(503, {"status": "starting", "message": _STARTING})
+                RestResponse(503, {"status": "starting", "message": _STARTING})
                 if path == "/health"
                 else _error(503, _STARTING)
             )
@@ -133,9 +133,9 @@ def _match(path: str, request: Request) -> tuple[str, Mapping[str, Handler]]:
     return "", {}
 
 
-def _error(status: int, message: str) -> Answer:
-    return Answer(status, {"error_code": status, "message": message})
+def _error(status: int, message: str) -> RestResponse:
+    return RestResponse(status, {"error_code": status, "message": message})
 
 
-def _plain_error(status: int) -> Answer:
+def _plain_error(status: int) -> RestResponse:
     return _error(status, f"HTTP {status} {HTTPStatus(status).phrase}")

@@ -1,4 +1,4 @@
-"""A request as a route sees it, and the answer that the route gives."""
+"""A request as a route sees it, and the response that the route gives."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class UnsupportedMediaType(Refusal):
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class RestResponse:
     """A body of None is empty, and one that is a `Response` is sent as it is."""
 
     status: int
@@ -59,7 +59,7 @@ class Call:
         return found
 
 
-Handler: TypeAlias = Callable[[Call], Awaitable[Answer]]
+Handler: TypeAlias = Callable[[Call], Awaitable[RestResponse]]
 
 
 def changes_of(found: object) -> dict[str, str | None]:

@@ -21,7 +21,7 @@ from barnabas.connect.herder.jobs import Job
 from barnabas.connect.herder.refusals import BadRequest, Forbidden, NotFound
 from barnabas.connect.herder.rights import Rights
 from barnabas.connect.herder.statuses import Status
-from barnabas.connect.rest.calls import Answer, Call, Handler, changes_of, config_of
+from barnabas.connect.rest.calls import Call, Handler, RestResponse, changes_of, config_of
 from barnabas.connect.runtime.plan import owner_of
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.permissions import on_topic
@@ -32,21 +32,21 @@ _INITIAL_STATES: Final[Mapping[str, Target]] = {"RUNNING": "STARTED", "PAUSED": 
 # Configs
 
 
-async def list_connectors(call: Call) -> Answer:
+async def list_connectors(call: Call) -> RestResponse:
     rights, wanted = await Rights.of(call.herder.worker, call.caller), call.request.query_params.getlist("expand")
     visible = await rights.visible((await call.herder.state()).connectors)
     now = call.herder.known_state.connectors
     connectors = {name: each for name, each in visible.items() if name in now and now[name].version == each.version}
     if not wanted:
-        return Answer(200, sorted(connectors))
+        return RestResponse(200, sorted(connectors))
     expanded = {name: {"status": _status(call, name)} if "status" in wanted else {} for name in sorted(connectors)}
     if "info" in wanted:
         for name, connector in connectors.items():
             expanded[name]["info"] = await _info(call.herder, name, connector.config, connector)
-    return Answer(200, expanded)
+    return RestResponse(200, expanded)
 
 
-async def create(call: Call) -> Answer:
+async def create(call: Call) -> RestResponse:
     body = await call.body()
     name = (changes_of({"name": body.get("name")})["name"] or "").strip()
     config = await call.herder.create(
@@ -61,36 +61,38 @@ def initial_target(given: object) -> Target | None:
     return _INITIAL_STATES.get(str(given).upper())
 
 
-async def show(call: Call) -> Answer:
+async def show(call: Call) -> RestResponse:
     connector = existing(await _state(call), call.name)
-    return Answer(200, await _info(call.herder, call.name, connector.config, connector))
+    return RestResponse(200, await _info(call.herder, call.name, connector.config, connector))
 
 
-async def show_config(call: Call) -> Answer:
-    return Answer(200, await call.herder.worker.masked(existing(await _state(call), call.name).config))
+async def show_config(call: Call) -> RestResponse:
+    return RestResponse(200, await call.herder.worker.masked(existing(await _state(call), call.name).config))
 
 
-async def put_config(call: Call) -> Answer:
+async def put_config(call: Call) -> RestResponse:
     config, before = await call.herder.put(call.name, _named(call.name, await call.body()), call.caller)
     if before is None:
         return await _created(call, call.name, config)
-    return Answer(200, await _info(call.herder, call.name, config, before))
+    return RestResponse(200, await _info(call.herder, call.name, config, before))
 
 
-async def patch_config(call: Call) -> Answer:
+async def patch_config(call: Call) -> RestResponse:
     config, before = await call.herder.patch(call.name, changes_of(await call.body()), call.caller)
-    return Answer(200, await _info(call.herder, call.name, config, before))
+    return RestResponse(200, await _info(call.herder, call.name, config, before))
 
 
-async def delete(call: Call) -> Answer:
+async def delete(call: Call) -> RestResponse:
     await call.herder.delete(call.name, call.caller)
-    return Answer(204)
+    return RestResponse(204)
 
 
-async def list_tasks(call: Call) -> Answer:
+async def list_tasks(call: Call) -> RestResponse:
     configs = existing(await _state(call), call.name).tasks.configs
     masked = [await call.herder.worker.masked(config) for config in configs]
-    return Answer(200, [{"id": _task_id(call.name, task), "config": config} for task, config in enumerate(masked)])
+    return RestResponse(
+        200, [{"id": _task_id(call.name, task), "config": config} for task, config in enumerate(masked)]
+    )
 
 
 async def _state(call: Call) -> ConfigState:
@@ -109,9 +111,9 @@ def _named(name: str, given: object) -> Config:
     return config
 
 
-async def _created(call: Call, name: str, config: Config) -> Answer:
+async def _created(call: Call, name: str, config: Config) -> RestResponse:
     location = f"{call.request.base_url}connectors/{quote(name, safe='')}"
-    return Answer(201, await _info(call.herder, name, config, None), {"Location": location})
+    return RestResponse(201, await _info(call.herder, name, config, None), {"Location": location})
 
 
 async def _info(herder: Herder, name: str, config: Config, connector: Connector | None) -> Json:
@@ -127,45 +129,45 @@ def _task_id(name: str, task: int) -> Json:
 # States
 
 
-async def show_status(call: Call) -> Answer:
+async def show_status(call: Call) -> RestResponse:
     existing(await _state(call), call.name, "No status found for connector {}")
-    return Answer(200, _status(call, call.name))
+    return RestResponse(200, _status(call, call.name))
 
 
-async def show_task_status(call: Call) -> Answer:
+async def show_task_status(call: Call) -> RestResponse:
     job = _task_in_path(call)
     await _state(call)
     if (status := call.herder.status_of(job)) is None:
         raise NotFound(f"No status found for task {job}")
-    return Answer(200, _job_status(job, status))
+    return RestResponse(200, _job_status(job, status))
 
 
-async def change_target(target: Target, call: Call) -> Answer:
+async def change_target(target: Target, call: Call) -> RestResponse:
     await call.herder.set_target(call.name, target, call.caller)
-    return Answer(204 if target == "STOPPED" else 202)
+    return RestResponse(204 if target == "STOPPED" else 202)
 
 
-async def restart(call: Call) -> Answer:
+async def restart(call: Call) -> RestResponse:
     request = Restart(call.flag("includeTasks"), call.flag("onlyFailed"))
     existing(await _state(call), call.name, "Unknown connector: {}")
     plan = _status(call, call.name, request)
     await call.herder.restart(call.name, request, call.caller)
-    return Answer(204) if request == Restart() else Answer(202, plan)
+    return RestResponse(204) if request == Restart() else RestResponse(202, plan)
 
 
-async def restart_task(call: Call) -> Answer:
+async def restart_task(call: Call) -> RestResponse:
     await call.herder.restart(call.name, Restart(task=_task_in_path(call).task), call.caller)
-    return Answer(204)
+    return RestResponse(204)
 
 
-async def signal(call: Call) -> Answer:
+async def signal(call: Call) -> RestResponse:
     body = {"id": uuid.uuid4().hex, **await call.body()}
     if not all(isinstance(body.get(name), str) and 0 < len(body[name]) <= LONGEST_NAME for name in ("id", "type")):
         raise BadRequest(f"The type and the id of a signal are strings of up to {LONGEST_NAME} characters")
     if len(message := json.dumps(body)) > LONGEST_SIGNAL:
         raise BadRequest(f"A signal may have {LONGEST_SIGNAL} bytes")
     await call.herder.signal(call.name, message, call.caller)
-    return Answer(202, {"id": body["id"]})
+    return RestResponse(202, {"id": body["id"]})
 
 
 def _task_in_path(call: Call) -> Job:
@@ -210,20 +212,20 @@ def _table_states(summary: TableSummary) -> Json:
 # Topics and offsets
 
 
-async def show_topics(call: Call) -> Answer:
+async def show_topics(call: Call) -> RestResponse:
     _check_tracking(call)
     await _state(call)
     wanted = [on_topic(AclOperation.DESCRIBE, topic) for topic in call.herder.topics_of(call.name)]
-    return Answer(200, {call.name: {"topics": sorted(each.name for each in await call.caller.granted(wanted))}})
+    return RestResponse(200, {call.name: {"topics": sorted(each.name for each in await call.caller.granted(wanted))}})
 
 
-async def reset_topics(call: Call) -> Answer:
+async def reset_topics(call: Call) -> RestResponse:
     _check_tracking(call)
     if not call.herder.settings.topic_tracking_allow_reset:
         raise Forbidden("Topic tracking reset is disabled.")
     await _state(call)
     await call.herder.forget_topics(call.name, call.caller)
-    return Answer(202)
+    return RestResponse(202)
 
 
 def _check_tracking(call: Call) -> None:
@@ -231,23 +233,23 @@ def _check_tracking(call: Call) -> None:
         raise Forbidden("Topic tracking is disabled.")
 
 
-async def show_offsets(call: Call) -> Answer:
-    return Answer(200, {"offsets": await call.herder.offsets(call.name, call.caller)})
+async def show_offsets(call: Call) -> RestResponse:
+    return RestResponse(200, {"offsets": await call.herder.offsets(call.name, call.caller)})
 
 
-async def alter_offsets(call: Call) -> Answer:
+async def alter_offsets(call: Call) -> RestResponse:
     offsets = (await call.body()).get("offsets")
     if not offsets:
         raise BadRequest("Partitions / offsets need to be provided for an alter offsets request")
     if not isinstance(offsets, list) or not all(isinstance(each, dict) for each in offsets):
         raise BadRequest("offsets must be a list of objects with a partition and an offset")
     await call.herder.change_offsets(call.name, offsets, call.caller)
-    return Answer(200, {"message": "The offsets for this connector have been altered successfully"})
+    return RestResponse(200, {"message": "The offsets for this connector have been altered successfully"})
 
 
-async def reset_offsets(call: Call) -> Answer:
+async def reset_offsets(call: Call) -> RestResponse:
     await call.herder.change_offsets(call.name, None, call.caller)
-    return Answer(200, {"message": "The offsets for this connector have been reset successfully"})
+    return RestResponse(200, {"message": "The offsets for this connector have been reset successfully"})
 
 
 ROUTES: Final[Mapping[str, Mapping[str, Handler]]] = {

@@ -1,4 +1,4 @@
-"""`POST /connectors/NAME/verify`. The answer is a stream of events, and the work ends if the caller leaves."""
+"""`POST /connectors/NAME/verify`. The response is a stream of events, and the work ends if the caller leaves."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from barnabas.connect.herder.config_records import Config
 from barnabas.connect.herder.decisions import existing
 from barnabas.connect.herder.herder import Herder
 from barnabas.connect.herder.refusals import BadRequest, Forbidden, NotFound
-from barnabas.connect.rest.calls import Answer, Call, Handler
+from barnabas.connect.rest.calls import Call, Handler, RestResponse
 from barnabas.connect.runtime.verify.comparison import Progress, Verdict
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.permissions import AccessError
@@ -29,7 +29,7 @@ class _Request(Struct, forbid_unknown_fields=True):
     max_keys: Annotated[int, Meta(ge=0, le=10_000)] = 10
 
 
-async def verify(call: Call) -> Answer:
+async def verify(call: Call) -> RestResponse:
     herder, sink = call.herder, await _owned(call, call.name)
     try:
         request = msgspec.convert(await call.body(), _Request)
@@ -65,7 +65,7 @@ async def verify(call: Call) -> Answer:
         before = list(_troubles(herder, names))
         try:
             verdicts = await verification.run(request.tables, request.max_keys, tell, partial(_is_running, herder))
-        except Exception as error:  # noqa: BLE001 - the answer shows it
+        except Exception as error:  # noqa: BLE001 - the response shows it
             last["error"] = scrubbed(str(error) or type(error).__name__)
             _log.warning("a comparison has failed", connector=call.name, reason=last["error"])
         else:
@@ -76,7 +76,7 @@ async def verify(call: Call) -> Answer:
             last["tables"] = verdicts
         await send(msgspec.json.encode(last).decode())
 
-    return Answer(200, EventStream(work))
+    return RestResponse(200, EventStream(work))
 
 
 async def _owned(call: Call, name: str) -> Config:

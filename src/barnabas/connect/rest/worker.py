@@ -10,7 +10,7 @@ import trio
 import barnabas
 from barnabas.connect.herder.refusals import BadRequest, NotFound
 from barnabas.connect.herder.rights import Rights
-from barnabas.connect.rest.calls import Answer, Call, Handler, config_of
+from barnabas.connect.rest.calls import Call, Handler, RestResponse, config_of
 from barnabas.connect.runtime.plugins import PluginError
 from barnabas.connect.runtime.validation import definition_json
 
@@ -19,38 +19,38 @@ API_VERSION: Final = "4.4.0"
 _HEALTH_SECONDS: Final = 10.0
 
 
-async def show_version(call: Call) -> Answer:
+async def show_version(call: Call) -> RestResponse:
     commit = f"barnabas-{barnabas.__version__}"
     facts = {"version": API_VERSION, "commit": commit, "kafka_cluster_id": call.herder.cluster_id}
-    return Answer(200, {**facts, "applies_acls": True} if call.caller.is_kafka_user else facts)
+    return RestResponse(200, {**facts, "applies_acls": True} if call.caller.is_kafka_user else facts)
 
 
-async def check_health(call: Call) -> Answer:
+async def check_health(call: Call) -> RestResponse:
     with trio.move_on_after(_HEALTH_SECONDS):
         await call.herder.wait_until_member()
         message = "Worker has completed startup and is ready to handle requests."
-        return Answer(200, {"status": "healthy", "message": message})
-    return Answer(500, {"status": "unhealthy", "message": "The worker has lost its group, and runs no tasks."})
+        return RestResponse(200, {"status": "healthy", "message": message})
+    return RestResponse(500, {"status": "unhealthy", "message": "The worker has lost its group, and runs no tasks."})
 
 
-async def list_plugins(call: Call) -> Answer:
+async def list_plugins(call: Call) -> RestResponse:
     plugins = call.herder.worker.plugins.all()
     if call.flag("connectorsOnly", default=True):
         plugins = [plugin for plugin in plugins if plugin.kind in ("source", "sink")]
-    return Answer(200, [{"class": each.name, "type": each.kind, "version": each.version} for each in plugins])
+    return RestResponse(200, [{"class": each.name, "type": each.kind, "version": each.version} for each in plugins])
 
 
-async def show_plugin_settings(call: Call) -> Answer:
+async def show_plugin_settings(call: Call) -> RestResponse:
     worker = call.herder.worker
     try:
         worker.plugins.find(call.name)
     except PluginError:
         raise NotFound(f"Unknown plugin {call.name}.") from None
     definitions = await worker.definitions(call.name)
-    return Answer(200, [definition_json(definition, order) for order, definition in enumerate(definitions)])
+    return RestResponse(200, [definition_json(definition, order) for order, definition in enumerate(definitions)])
 
 
-async def validate(call: Call) -> Answer:
+async def validate(call: Call) -> RestResponse:
     """A form sends the masks that it got, so they stand for the secrets of the connector that it names."""
     worker, config = call.herder.worker, config_of(await call.body())
     if (named := config.get("connector.class")) is None:
@@ -66,26 +66,26 @@ async def validate(call: Call) -> Answer:
     if stored is not None:
         config = await rights.unmasked(config, stored)
     _, validation = await rights.validated(config, stored)
-    return Answer(200, validation.to_json())
+    return RestResponse(200, validation.to_json())
 
 
-async def list_loggers(call: Call) -> Answer:
-    return Answer(200, call.herder.loggers.all())
+async def list_loggers(call: Call) -> RestResponse:
+    return RestResponse(200, call.herder.loggers.all())
 
 
-async def show_logger(call: Call) -> Answer:
+async def show_logger(call: Call) -> RestResponse:
     if (found := call.herder.loggers.all().get(call.name)) is None:
         raise NotFound(f"Logger {call.name} not found.")
-    return Answer(200, found)
+    return RestResponse(200, found)
 
 
-async def set_level(call: Call) -> Answer:
+async def set_level(call: Call) -> RestResponse:
     if (level := (await call.body()).get("level")) is None:
         raise BadRequest("Desired 'level' parameter was not specified in request.")
     if call.request.query_params.get("scope", "").lower() != "cluster":
-        return Answer(200, call.herder.loggers.set(call.name, str(level)))
+        return RestResponse(200, call.herder.loggers.set(call.name, str(level)))
     await call.herder.set_level_everywhere(call.name, str(level))
-    return Answer(204)
+    return RestResponse(204)
 
 
 ROUTES: Final[Mapping[str, Mapping[str, Handler]]] = {

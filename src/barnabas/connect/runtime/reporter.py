@@ -68,6 +68,6 @@ def _headers(outcome: Outcome, secrets: Secrets) -> list[tuple[str, bytes]]:
     }
     known = ((f"input_record_{name}", str(fact).encode()) for name, fact in facts.items() if fact is not None)
     own = dict(outcome.headers)
-    if answer := own.get("response_content"):
-        own["response_content"] = secrets.scrubbed(answer.decode(errors="backslashreplace")).encode()
+    if response := own.get("response_content"):
+        own["response_content"] = secrets.scrubbed(response.decode(errors="backslashreplace")).encode()
     return [*known, *own.items()]

@@ -1,4 +1,4 @@
-"""Keeps a connector's passwords out of answers, traces and logs.
+"""Keeps a connector's passwords out of responses, traces and logs.
 
 A mask in a new configuration stands for the stored secret, unless the change could send that secret elsewhere.
 """
@@ -75,7 +75,7 @@ class Secrets(Masker):
     def scrubbed(self, text: str, *, is_answer: bool = False) -> str:
         """The text without the secrets, and without what config providers gave.
 
-        The answer to a configuration keeps what that has sent in the clear. A mask there would confirm a guess.
+        The response to a configuration keeps what that has sent in the clear. A mask there would confirm a guess.
         """
         known = " ".join(self.masked().values())
         secrets = (secret for secret in self.secrets() if not (is_answer and secret in known))

@@ -48,7 +48,7 @@ from barnabas.service.renamed_topics import belongs_to_service
 
 Config = Mapping[str, str]
 _PATIENCE: Final = 60.0
-"""Seconds for a plugin's answer. Kafka's REST API waits for 90."""
+"""Seconds for a plugin's response. Kafka's REST API waits for 90."""
 _MAX_TASKS: Final = 10_000
 _NOTHING_TO_DO: Final = (ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.TRANSACTIONAL_ID_NOT_FOUND)
 """The task never ran, or so long ago that the brokers have forgotten it."""
@@ -166,7 +166,7 @@ class Worker:
                 await self._ask(reading.plan, "validate")
             except SettingError as error:
                 problems.append(error)
-            except Exception as error:  # noqa: BLE001 - the answer shows it
+            except Exception as error:  # noqa: BLE001 - the response shows it
                 problems.append(SettingError("connector.class", f"{type(error).__name__}: {error}"))
         secrets, name = await self._secrets(config), config.get("connector.class", "")
         shown = shown_names(config)

@@ -18,7 +18,7 @@ _NEWS_SECONDS: Final = 2.0
 
 @dataclass(frozen=True, slots=True)
 class Part(Generic[T]):
-    """An answer, or an empty value and the reason. `is_off`: the brokers have no authorizer."""
+    """A response, or an empty value and the reason. `is_off`: the brokers have no authorizer."""
 
     value: T
     problem: Problem | None = None
@@ -26,7 +26,7 @@ class Part(Generic[T]):
 
 
 async def part(answer: Awaitable[T], empty: T) -> Part[T]:
-    """The answer, unless the cluster refuses it."""
+    """The response, unless the cluster refuses it."""
     try:
         return Part(await answer)
     except BrokerError as error:

@@ -25,14 +25,14 @@ _REASONS: Final = {"super.users": "the user is in `super.users`, and may do ever
 
 
 async def check_page(visit: Visit) -> Response:
-    """The question, and the answer once the URL has a user and an operation."""
-    answer, problem = None, None
+    """The question, and the response once the URL has a user and an operation."""
+    response, problem = None, None
     if visit.query.raw("user") and visit.query.text("operation"):
         try:
-            answer = await _answer(visit)
+            response = await _answer(visit)
         except (Problem, BrokerError) as error:
             problem = explain(error)
-    return visit.render("access/check.html", fields=_FIELDS, answer=answer, problem=problem)
+    return visit.render("access/check.html", fields=_FIELDS, answer=response, problem=problem)
 
 
 async def _answer(visit: Visit) -> dict[str, Any]:

@@ -68,7 +68,9 @@ async def worker_for_edits(visit: Visit) -> ConnectClient:
 
 
 async def paste(visit: Visit) -> Response:
-    """No answer repeats the text. The page's script gets JSON, so that the text stays in its input after a mistake."""
+    """No response repeats the text. The page's script gets JSON, so that the text stays in its input after a
+    mistake.
+    """
     is_script = visit.form.flag("script")
     try:
         url = visit.action_url("connector-create", draft=keep(visit, await _pasted(visit)))

@@ -34,23 +34,23 @@ async def programs_of(visit: Visit, picture: Picture) -> tuple[dict[str, Program
         "streams applications": partial(_applications, picture),
         "queries": partial(_queries, visit),
     }
-    answers: dict[str, list[Program] | Problem] = {name: [] for name in questions}
+    responses: dict[str, list[Program] | Problem] = {name: [] for name in questions}
 
     async def ask(name: str) -> None:
-        answers[name] = await recently(visit, ("flow", name), questions[name], seconds=_SECONDS)
+        responses[name] = await recently(visit, ("flow", name), questions[name], seconds=_SECONDS)
 
     async with trio.open_nursery() as nursery:
         for name in questions:
             nursery.start_soon(ask, name)
     programs: dict[str, Program] = {}
-    for each in (each for found in answers.values() if isinstance(found, list) for each in found):
+    for each in (each for found in responses.values() if isinstance(found, list) for each in found):
         if (twin := programs.get(each.group)) is None:
             programs[each.group] = each
         elif each.kind == "query":  # it runs as an application
             programs[each.group] = replace(each, reads=twin.reads, own=twin.own)
         else:
             programs[f"{each.kind} {each.name}"] = each
-    return programs, {name: found for name, found in answers.items() if isinstance(found, Problem)}
+    return programs, {name: found for name, found in responses.items() if isinstance(found, Problem)}
 
 
 async def _applications(picture: Picture, admin: Admin) -> list[Program]:

@@ -44,7 +44,7 @@ def client_arguments(cluster: ClusterSettings, credentials: Credentials | None) 
 
 
 def gate_of(cluster: ClusterSettings) -> Gate:
-    """A link has its own rhythm of checks, so no answer of the brokers is kept."""
+    """A link has its own rhythm of checks, so no response of the brokers is kept."""
     client = {"request_timeout": cluster.timeout, **client_arguments(cluster, None)}
     brokers = None if cluster.users else Brokers(cluster.bootstrap, client, trust_seconds=0)
     return Gate("console", cluster.users, brokers, attempts=5)

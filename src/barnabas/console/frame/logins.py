@@ -62,7 +62,7 @@ def to_login(visit: Visit) -> Response:
 
 
 async def login_page(visit: Visit) -> Response:
-    """The form, and its answer."""
+    """The form, and its response."""
     then = visit.own_url(visit.query.raw("next"))
     if not visit.console.settings.login:
         return visit.redirect(then)

@@ -1,4 +1,4 @@
-"""Shares the answers that pages ask of the cluster, so that ten open browsers cost it no more than one.
+"""Shares the responses that pages ask of the cluster, so that ten open browsers cost it no more than one.
 
 A question runs in the background. A page waits for it only briefly, so a dead broker does not hold up the page.
 """
@@ -25,14 +25,14 @@ T = TypeVar("T")
 
 FRESH_SECONDS: Final = 3.0
 _PATIENCE: Final = 1 / 6
-"""The part of the cluster's timeout for which pages wait. After that, they show at once that there is no answer."""
+"""The part of the cluster's timeout for which pages wait. After that, they show at once that there is no response."""
 _UNCLAIMED_SECONDS: Final = 60.0
 """How long a slow answer is kept for the page that gave up on it, and will ask again."""
 _MAX_ANSWERS: Final = 64
 
 
-class NoAnswerYet(Problem):
-    """The question is still open. A page that is live shows the answer when it comes."""
+class NoResultYet(Problem):
+    """The question is still open. A page that is live shows the response when it comes."""
 
     def __init__(self) -> None:
         super().__init__(
@@ -40,7 +40,7 @@ class NoAnswerYet(Problem):
         )
 
 
-class _Answer:
+class _PendingResult:
     def __init__(self, awaited_until: float) -> None:
         self.awaited_until: Final = awaited_until
         self.has_come: Final = trio.Event()
@@ -57,46 +57,46 @@ class Recent:
 
     def __init__(self, link: Link) -> None:
         self._link: Final = link
-        self._answers: dict[Hashable, _Answer] = {}
+        self._answers: dict[Hashable, _PendingResult] = {}
         self._open = 0
         link.after_change.insert(0, self._forget)  # the others may use up the time
 
     async def get(self, key: Hashable, ask: Callable[[Admin], Awaitable[T]], seconds: float) -> T | Problem:
-        """The answer to `ask`, which `key` names, or why there is none."""
+        """The response to `ask`, which `key` names, or why there is none."""
         now = trio.current_time()
         self._answers = {
             name: each
             for name, each in self._answers.items()
             if each.until > now and not each.is_stale(self._link.trust)
         }
-        if (answer := self._answers.get(key)) is None:
+        if (response := self._answers.get(key)) is None:
             if self._open >= _MAX_ANSWERS:
-                return NoAnswerYet()
+                return NoResultYet()
             if len(self._answers) >= _MAX_ANSWERS:
                 del self._answers[min(self._answers, key=lambda name: self._answers[name].until)]
-            answer = self._answers[key] = _Answer(now + self._link.cluster.timeout * _PATIENCE)
+            response = self._answers[key] = _PendingResult(now + self._link.cluster.timeout * _PATIENCE)
             self._open += 1
-            self._link.start_soon(self._ask, answer, ask, seconds)
-        with trio.move_on_at(answer.awaited_until):
-            await answer.has_come.wait()
-        if not answer.has_come.is_set():
-            return NoAnswerYet()
-        answer.until = min(answer.until, trio.current_time() + seconds)
-        value: T | Problem = answer.value
+            self._link.start_soon(self._ask, response, ask, seconds)
+        with trio.move_on_at(response.awaited_until):
+            await response.has_come.wait()
+        if not response.has_come.is_set():
+            return NoResultYet()
+        response.until = min(response.until, trio.current_time() + seconds)
+        value: T | Problem = response.value
         return value
 
-    async def _ask(self, answer: _Answer, ask: Callable[[Admin], Awaitable[object]], seconds: float) -> None:
+    async def _ask(self, response: _PendingResult, ask: Callable[[Admin], Awaitable[object]], seconds: float) -> None:
         try:
-            answer.value = await ask(self._link.admin)
-            answer.age.answered()
+            response.value = await ask(self._link.admin)
+            response.age.answered()
         except Exception as error:  # to raise it would close the link, and end the jobs of all who share it
             if not is_expected(error):
                 log.exception("a question to the cluster failed")
-            answer.value = explain(error)
+            response.value = explain(error)
         finally:
             self._open -= 1
-        answer.until = trio.current_time() + max(seconds, _UNCLAIMED_SECONDS)
-        answer.has_come.set()
+        response.until = trio.current_time() + max(seconds, _UNCLAIMED_SECONDS)
+        response.has_come.set()
 
     async def _forget(self, plan: Plan) -> None:
         self._answers = {}

@@ -1,4 +1,4 @@
-"""How long an answer of the cluster may be shown. Nothing tells the console when a user loses a right."""
+"""How long a response of the cluster may be shown. Nothing tells the console when a user loses a right."""
 
 from __future__ import annotations
 

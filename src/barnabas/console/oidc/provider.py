@@ -81,13 +81,15 @@ class Provider:
 
     async def redeem(self, attempt: Attempt, code: str) -> Grant:
         with _asking():
-            answer = await self._token(
+            response = await self._token(
                 "authorization_code", code=code, code_verifier=attempt.verifier, redirect_uri=attempt.redirect_uri
             )
-            claims = await self._openid.parse_id_token(answer, attempt.nonce)
+            claims = await self._openid.parse_id_token(response, attempt.nonce)
             if claims is None:
                 raise GrantRefused("there is no ID token")
-            tokens = Tokens(*self._for_brokers(answer), answer.get("refresh_token") or None, answer["id_token"], claims)
+            tokens = Tokens(
+                *self._for_brokers(response), response.get("refresh_token") or None, response["id_token"], claims
+            )
         return Grant(tokens, self._refresh, self._settings.refresh_seconds)
 
     async def _refresh(self, old: Tokens) -> Tokens:
@@ -101,21 +103,21 @@ class Provider:
 
     async def _renewed(self, old: Tokens, **fields: str) -> Tokens:
         with _asking():
-            answer = await self._token("refresh_token", refresh_token=old.refresh_token, **fields)
-            await self._openid.parse_refreshed_id_token(answer, old.claims)
-            new = replace(old, refresh_token=answer.get("refresh_token") or old.refresh_token)
-            if self._settings.token == "id" and "id_token" not in answer:
+            response = await self._token("refresh_token", refresh_token=old.refresh_token, **fields)
+            await self._openid.parse_refreshed_id_token(response, old.claims)
+            new = replace(old, refresh_token=response.get("refresh_token") or old.refresh_token)
+            if self._settings.token == "id" and "id_token" not in response:
                 log.warning("a token was not renewed", user=old.access.name, reason="there is no new ID token")
                 return new
-            access, expires = self._for_brokers(answer)
-            return replace(new, access=access, expires=expires, id_token=answer.get("id_token", old.id_token))
+            access, expires = self._for_brokers(response)
+            return replace(new, access=access, expires=expires, id_token=response.get("id_token", old.id_token))
 
-    def _for_brokers(self, answer: Mapping[str, Any]) -> tuple[Credentials, float]:
+    def _for_brokers(self, response: Mapping[str, Any]) -> tuple[Credentials, float]:
         """The token, and when it expires. `expires_in` speaks only of the access token."""
         if self._settings.token == "id":
-            return _bearer(f"Bearer {answer['id_token']}", inf)
-        header = f"{answer.get('token_type')} {answer.get('access_token') or ''}"
-        return _bearer(header, float(answer.get("expires_in") or inf))
+            return _bearer(f"Bearer {response['id_token']}", inf)
+        header = f"{response.get('token_type')} {response.get('access_token') or ''}"
+        return _bearer(header, float(response.get("expires_in") or inf))
 
     async def revoke(self, tokens: Tokens) -> None:
         """Make the refresh token worthless, if the provider offers that."""

@@ -21,7 +21,7 @@ M = TypeVar("M", bound=ResponseMessage)
 T = TypeVar("T")
 
 PATIENCE: Final = 5.0
-"""Seconds for one answer. A broker that needs longer is not asked again in the same pass."""
+"""Seconds for one response. A broker that needs longer is not asked again in the same pass."""
 _BROKERS_AT_ONCE: Final = 4
 _SLICE_SECONDS: Final = 0.001
 _REST_SECONDS: Final = 0.002

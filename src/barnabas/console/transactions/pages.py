@@ -11,7 +11,7 @@ from starlette.responses import Response
 from barnabas.client.admin import Admin, HangingTransaction, TransactionDescription
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.console.frame import Problem, Visit, listing
-from barnabas.console.frame.recent import NoAnswerYet, recently
+from barnabas.console.frame.recent import NoResultYet, recently
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.notation import parse_duration, parse_places
 from barnabas.operations.transactions import search_hanging
@@ -105,7 +105,7 @@ async def hanging(visit: Visit) -> Response:
         "transactions/hanging.html",
         topics=topics,
         age=age,
-        is_waiting=isinstance(found, NoAnswerYet),
+        is_waiting=isinstance(found, NoResultYet),
         problem=found if isinstance(found, Problem) else None,
         has_any=bool(rows),
         rows=listing(

@@ -10,7 +10,7 @@ class ApiError(Exception):
 
 
 class Unreachable(ApiError):
-    """No answer came. A write may have taken effect all the same."""
+    """No response came. A write may have taken effect all the same."""
 
     def __init__(self, message: str) -> None:
         super().__init__(0, message)

@@ -48,18 +48,18 @@ class HttpTransport:
 
     async def stream(self, request: Request, receive: Callable[[Object], None]) -> Response:
         with _reaching():
-            async with aclosing(await self._http.send(self._build(request), stream=True)) as answer:
-                if not answer.is_success:
-                    await answer.aread()
-                    return _response(answer)
+            async with aclosing(await self._http.send(self._build(request), stream=True)) as response:
+                if not response.is_success:
+                    await response.aread()
+                    return _response(response)
                 rest = b""
                 # `aiter_lines` would also split at Unicode's line breaks, which JSON allows inside a string.
-                async with aclosing(cast(Any, answer.aiter_bytes())) as chunks:
+                async with aclosing(cast(Any, response.aiter_bytes())) as chunks:
                     async for chunk in chunks:
                         *lines, rest = (rest + chunk).split(b"\n")
                         for line in filter(None, lines):
                             receive(msgspec.json.decode(line, type=dict))
-        return Response(answer.status_code, {})
+        return Response(response.status_code, {})
 
     def _build(self, request: Request) -> httpx2.Request:
         return self._http.build_request(
@@ -136,15 +136,15 @@ def _encoded(body: Object) -> str:
     return _NOT_IN_YAML.sub(lambda match: f"\\u{ord(match[0]):04x}", msgspec.json.encode(body).decode())
 
 
-def _response(answer: httpx2.Response) -> Response:
+def _response(response: httpx2.Response) -> Response:
     try:
-        body = msgspec.json.decode(answer.content, type=dict)
+        body = msgspec.json.decode(response.content, type=dict)
     except msgspec.DecodeError:
-        if answer.is_success:
+        if response.is_success:
             raise
-        body = {"message": answer.text[:200].strip()}
-    pause = answer.headers.get("Retry-After", "")
-    return Response(answer.status_code, body, int(pause) if pause.isdecimal() else None)
+        body = {"message": response.text[:200].strip()}
+    pause = response.headers.get("Retry-After", "")
+    return Response(response.status_code, body, int(pause) if pause.isdecimal() else None)
 
 
 @contextmanager

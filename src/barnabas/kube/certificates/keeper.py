@@ -25,7 +25,7 @@ Ask: TypeAlias = Callable[[str, int, ssl.SSLContext], Awaitable[str | None]]
 
 
 async def ask_certificate(host: str, port: int, context: ssl.SSLContext) -> str | None:
-    """The certificate at this address, or None if there is no answer."""
+    """The certificate at this address, or None if there is no response."""
     found = None
     with trio.move_on_after(_HANDSHAKE_SECONDS), suppress(trio.BrokenResourceError, OSError):
         async with await trio.open_ssl_over_tcp_stream(
@@ -64,7 +64,7 @@ async def keep(
     await write_all()
     own = entries(secrets[names.operator_secret(wanted.cluster)])
     context = client_context({"ssl_certfile": own[names.KEYSTORE], "ssl_cafile": own[names.CLUSTER_TRUST]})
-    # The answer counts only if it is the very certificate of the pod's Secret, and the handshake proves the key.
+    # The response counts only if it is the very certificate of the pod's Secret, and the handshake proves the key.
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     async with trio.open_nursery() as nursery:
         for pod in running:

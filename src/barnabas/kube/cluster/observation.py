@@ -45,8 +45,8 @@ async def _partitions(admin: Admin, brokers: Collection[int]) -> list[Partition]
     found: dict[tuple[str, int], Partition] = {}
     for broker in brokers:
         request = MetadataRequest(topics=None, allow_auto_topic_creation=False)
-        answer = await admin.cluster.ask(request, MetadataResponse, broker=broker)
-        topics = {topic.name: topic for topic in answer.topics if topic.name}
+        response = await admin.cluster.ask(request, MetadataResponse, broker=broker)
+        topics = {topic.name: topic for topic in response.topics if topic.name}
         least |= await _min_isrs(admin, topics.keys() - least)
         for name, topic in topics.items():
             for each in topic.partitions:

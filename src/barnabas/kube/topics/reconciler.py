@@ -57,12 +57,12 @@ class Topics(Reconciler[TopicSpec, TopicStatus]):
         if resource.status.topic_id is None:
             self._batches.forget(rights.cluster, name)
         wanted = WantedTopic(name, spec.partitions, spec.replicas, texts_of(spec.config))
-        [(plan, result)] = answers = await self._batches.keep(rights.cluster, resource.key, [wanted])
+        [(plan, result)] = responses = await self._batches.keep(rights.cluster, resource.key, [wanted])
         topic_id = plan.real.topic_id if plan.real else result.topic_id or resource.status.topic_id
         if resource.status.topic_id not in (None, topic_id):
             text = f"the topic {name} was deleted in Kafka, and the new one lacks its records"
             await self.context.event(resource, "Replaced", text, warning=True)
-        return await outcome_of(self.context, resource, replace(resource.status, topic_id=topic_id), answers)
+        return await outcome_of(self.context, resource, replace(resource.status, topic_id=topic_id), responses)
 
     def needs_cleanup(self, resource: Topic) -> bool:
         return resource.spec.deletion_policy == "Delete" and _is_managed(resource)

@@ -89,11 +89,11 @@ class Users(Reconciler[UserSpec, UserStatus]):
             version = version_of(secret)
             is_new = version != resource.status.secret_version
             wanted = replace(wanted, password=texts_in(secret)["password"], password_is_new=is_new)
-        answers = await self._batches.keep(rights.cluster, resource.key, [wanted, other])
-        if any(result.refusals or result.waits for _, result in answers):
+        responses = await self._batches.keep(rights.cluster, resource.key, [wanted, other])
+        if any(result.refusals or result.waits for _, result in responses):
             version = resource.status.secret_version
         status = UserStatus(str(rights.cluster), wanted.name, resource.name if secret else None, version)
-        outcome = await outcome_of(self.context, resource, status, answers)
+        outcome = await outcome_of(self.context, resource, status, responses)
         note = Condition("ConnectAcls", True, "Added", "; ".join(sorted(map(str, added))))
         return replace(outcome, conditions=[*outcome.conditions, note]) if added else outcome
 

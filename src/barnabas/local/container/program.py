@@ -72,16 +72,16 @@ def health_address(environment: Mapping[str, str]) -> str | None:
 
 
 def _health() -> int:
-    """Ask the node or service in this container whether it is ready, and print its answer. Returns the exit code."""
+    """Ask the node or service in this container whether it is ready, and print its response. Returns the exit code."""
     address = health_address(os.environ)
     if address is None:
         print("http.listener is none, so the node's health cannot be checked")
         return 0
     host, port = parse_host_port(address)
     try:
-        answer = ask(("127.0.0.1" if host in ("", "0.0.0.0") else host, port), _READY, _HEALTH_SECONDS)
+        response = ask(("127.0.0.1" if host in ("", "0.0.0.0") else host, port), _READY, _HEALTH_SECONDS)
     except OSError as error:
         print(f"{address}: {error}")
         return EXIT_FAILED
-    print(answer.body.decode().strip())
-    return 0 if answer.status == HTTPStatus.OK else EXIT_FAILED
+    print(response.body.decode().strip())
+    return 0 if response.status == HTTPStatus.OK else EXIT_FAILED

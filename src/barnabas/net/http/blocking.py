@@ -18,33 +18,33 @@ Address = tuple[str, int]
 
 
 def ask(address: Address, request: Request, seconds: float) -> Response:
-    """Send the request without encryption, and block until the answer has come. Raises OSError."""
-    answer = ask_at_once([address], request, seconds)[address]
-    if isinstance(answer, OSError):
-        raise answer
-    return answer
+    """Send the request without encryption, and block until the response has come. Raises OSError."""
+    response = ask_at_once([address], request, seconds)[address]
+    if isinstance(response, OSError):
+        raise response
+    return response
 
 
 def ask_at_once(addresses: Iterable[Address], request: Request, seconds: float) -> dict[Address, Response | OSError]:
-    """The answer or the error from each address. Silent ones cost `seconds` only once, however many there are."""
-    answers: dict[Address, Response | OSError] = dict.fromkeys(addresses, TimeoutError("timed out"))
+    """The response or the error from each address. Silent ones cost `seconds` only once, however many there are."""
+    responses: dict[Address, Response | OSError] = dict.fromkeys(addresses, TimeoutError("timed out"))
     deadline = real_time.monotonic() + seconds
     with selectors.DefaultSelector() as selector, ExitStack() as calls:
-        due = [calls.enter_context(closing(_Call(address, request, selector))) for address in answers]
+        due = [calls.enter_context(closing(_Call(address, request, selector))) for address in responses]
         while True:
             for call in due:
                 try:
                     response = call.advance()
                 except OSError as error:
-                    answers[call.address] = error
+                    responses[call.address] = error
                     call.close()
                 else:
                     if response is not None:
-                        answers[call.address] = response
+                        responses[call.address] = response
                         call.close()
             left = deadline - real_time.monotonic()
             if left <= 0 or not selector.get_map():
-                return answers
+                return responses
             due = [key.data for key, _ in selector.select(left)]
 
 

@@ -13,7 +13,7 @@ from barnabas.net.transport import Transport
 
 
 async def exchange(transport: Transport, host: str, request: Request, *, patience: float = inf) -> Response:
-    """Send the request with this `Host` header, and return the answer.
+    """Send the request with this `Host` header, and return the response.
 
     `patience` limits each wait for the other side, in seconds. The caller limits the time for the whole.
     """
@@ -33,17 +33,17 @@ async def exchange(transport: Transport, host: str, request: Request, *, patienc
 
 
 async def download(transport: Transport, host: str, request: Request) -> Download:
-    """Send the request, and return as soon as the answer's head has arrived. The caller limits the time."""
+    """Send the request, and return as soon as the response's head has arrived. The caller limits the time."""
     conversation = Conversation(host, request)
     await _send(transport, conversation, inf)
-    answer = Download(transport, conversation)
+    response = Download(transport, conversation)
     while conversation.status is None:
-        await answer._receive()
-    return answer
+        await response._receive()
+    return response
 
 
 class Download:
-    """An answer whose body is read piece by piece, and may be endless."""
+    """A response whose body is read piece by piece, and may be endless."""
 
     def __init__(self, transport: Transport, conversation: Conversation) -> None:
         self._transport, self._conversation = transport, conversation

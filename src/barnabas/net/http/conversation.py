@@ -1,4 +1,4 @@
-"""A request as bytes, and the reader of its answer, with the limits on its size. Pure."""
+"""A request as bytes, and the reader of its response, with the limits on its size. Pure."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PIECE: Final = 16 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """A request, and the size of the longest body that is accepted as its answer."""
+    """A request, and the size of the longest body that is accepted as its response."""
 
     method: str
     target: str
@@ -27,7 +27,7 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """An answer. It `is_exact` if it declared its length, and nothing came with it beyond that length."""
+    """A response. It `is_exact` if it declared its length, and nothing came with it beyond that length."""
 
     status: int
     reason: str
@@ -38,7 +38,7 @@ class Response:
 
 
 class Conversation:
-    """The bytes of one request, and the reader of its answer. No I/O."""
+    """The bytes of one request, and the reader of its response. No I/O."""
 
     def __init__(self, host: str, request: Request) -> None:
         self._h11: Final = h11.Connection(h11.CLIENT, max_incomplete_event_size=_MAX_HEAD_BYTES)
@@ -56,17 +56,17 @@ class Conversation:
 
     @property
     def status(self) -> int | None:
-        """That of the answer, once its head has arrived."""
+        """That of the response, once its head has arrived."""
         return None if self._head is None else self._head.status_code
 
     def take_body(self) -> bytes:
-        """The part of the body that has arrived. It no longer counts for the limit, and the answer will lack it."""
+        """The part of the body that has arrived. It no longer counts for the limit, and the response will lack it."""
         body = bytes(self._body)
         self._body.clear()
         return body
 
     def receive(self, data: bytes) -> Response | None:
-        """Take the next bytes, or b"" at the end of the stream. Returns the answer once it is whole."""
+        """Take the next bytes, or b"" at the end of the stream. Returns the response once it is whole."""
         self._h11.receive_data(data)
         try:
             while (event := self._h11.next_event()) is not h11.NEED_DATA:

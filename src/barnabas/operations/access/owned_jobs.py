@@ -54,8 +54,8 @@ async def queries_of(user: str, server: SqlServer) -> list[OwnedJob]:
         text = "server" if owner is None else f"User:{owner}"
         return await server.execute(f"ALTER QUERY {_quoted(id, '`')} OWNER TO {_quoted(text, chr(39))};")
 
-    answers = await server.execute("SHOW QUERIES;")
-    ids = [query["id"] for answer in answers for query in answer["queries"] if query.get("owner") == user]
+    responses = await server.execute("SHOW QUERIES;")
+    ids = [query["id"] for response in responses for query in response["queries"] if query.get("owner") == user]
     return [OwnedJob("query", id, partial(give, id)) for id in sorted(ids)]
 
 

@@ -62,8 +62,8 @@ async def plan_apply(
             _failures(plan, "group", await admin.alter_configs(GROUP, steps.groups, validate_only=True))
         )
     if quotas := {QuotaEntity(user=each.wanted.name): each.quotas for each in steps.users if each.quotas}:
-        answers = await admin.alter_quotas(quotas, validate_only=True)
-        plan.refusals.extend(_failures(plan, "user", {entity.user: error for entity, error in answers.items()}))
+        responses = await admin.alter_quotas(quotas, validate_only=True)
+        plan.refusals.extend(_failures(plan, "user", {entity.user: error for entity, error in responses.items()}))
     if steps.quotas:
         plan.refusals.extend(_failures(plan, "quota", await admin.alter_quotas(steps.quotas, validate_only=True)))
     for name, connector in steps.connectors.items():

@@ -18,7 +18,7 @@ class Result:
     """The id of a topic that was created."""
 
     def note(self, error: BrokerError | None) -> None:
-        """Add the cluster's answer to one change."""
+        """Add the cluster's response to one change."""
         if error is not None:
             passes = error.retriable or error.code == ErrorCode.TOPIC_ALREADY_EXISTS
             (self.waits if passes else self.refusals).append(str(error))

@@ -53,16 +53,16 @@ async def objections_to(registry: SchemaRegistry, plan: ApplyPlan, version: Want
     if (schema := await _resolved(registry, version, real.numbers)) is None:
         return []
     try:
-        answer = await _if_found(registry.check(name, schema))
+        response = await _if_found(registry.check(name, schema))
     except SchemaRegistryError as error:
         if error.retriable:
             raise
         return [str(error)]
     is_next = version.entry == 1 or (name, version.entry - 1) in real.numbers
     is_binding = name not in real.latest or (is_next and version.checked and name not in plan.steps.levels)
-    if answer is None or answer.is_compatible or not is_binding:
+    if response is None or response.is_compatible or not is_binding:
         return []
-    reasons = read_reasons(answer.reasons, schema.text).reasons
+    reasons = read_reasons(response.reasons, schema.text).reasons
     return [f"the registry refuses it: {'; '.join(map(str, reasons)) or 'it is not compatible'}"]
 
 

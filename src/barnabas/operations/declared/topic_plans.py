@@ -86,7 +86,7 @@ def plan_topic(wanted: WantedTopic, real: RealTopic | None) -> TopicPlan:
 
 
 def plan_found(wanted: WantedTopic, found: RealTopic | BrokerError | None) -> TopicPlan:
-    """The plan for the cluster's answer about a topic."""
+    """The plan for the cluster's response about a topic."""
     if not isinstance(found, BrokerError):
         return plan_topic(wanted, found)
     if found.code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:

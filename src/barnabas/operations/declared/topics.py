@@ -99,15 +99,15 @@ async def _create(
     admin: Admin, wanted: Sequence[WantedTopic], results: Mapping[str, Result], *, validate_only: bool = False
 ) -> None:
     new = [NewTopic(each.name, each.partitions or -1, each.replicas or -1, each.config) for each in wanted]
-    answers = await admin.create_topics(new, validate_only=validate_only)
+    responses = await admin.create_topics(new, validate_only=validate_only)
     for topic in wanted:
-        if not isinstance(answer := answers[topic.name], BrokerError):
-            results[topic.name].topic_id = answer.topic_id
-        elif answer.code == ErrorCode.POLICY_VIOLATION and len(wanted) > 1:
+        if not isinstance(response := responses[topic.name], BrokerError):
+            results[topic.name].topic_id = response.topic_id
+        elif response.code == ErrorCode.POLICY_VIOLATION and len(wanted) > 1:
             # too many partitions in one request fail all of its topics
             await _create(admin, [topic], results, validate_only=validate_only)
         else:
-            results[topic.name].note(answer)
+            results[topic.name].note(response)
 
 
 async def mirror_copies(admin: Admin) -> dict[str, str]:

@@ -1,5 +1,5 @@
-"""Asks all brokers to describe the quorum, concurrently. A broker that gets no answer is cut off from the controllers.
-If no broker gets an answer, the controllers have no leader.
+"""Asks all brokers to describe the quorum, concurrently. A broker that gets no response is cut off from the
+controllers. If no broker gets a response, the controllers have no leader.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ _TIMES_SLOWER: Final = 20
 
 @dataclass(slots=True)
 class ControllersSeen:
-    """The brokers' answers. `lost`: no broker got an answer from the controllers. `without`: the brokers that got none,
-    though others did.
+    """The brokers' answers. `lost`: no broker got a response from the controllers. `without`: the brokers that got
+    none, though others did.
     """
 
     quorum: QuorumDescription | None = None

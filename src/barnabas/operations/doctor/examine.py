@@ -240,11 +240,11 @@ async def _doors(configs: Settings) -> tuple[ControllerDoor, ...]:
 async def _configs(admin: Admin, kind: int, names: Iterable[str], failures: list[str]) -> Settings:
     found: Settings = {}
     try:
-        answers = await admin.describe_configs(kind, names)
+        responses = await admin.describe_configs(kind, names)
     except ClientError as error:
         failures.append(f"settings: {error}")
         return found
-    for name, values in answers.items():
+    for name, values in responses.items():
         if isinstance(values, BrokerError):
             if not is_gone(values):
                 failures.append(f"settings: {values}")

@@ -89,11 +89,11 @@ class Examination:
     controller_clock: ClockReading | None = None
     """The clock of the active controller."""
     without_controller: frozenset[int] = frozenset()
-    """Brokers that got no answer from the active controller, though others did."""
+    """Brokers that got no response from the active controller, though others did."""
     certificate_ends: Mapping[int, CertificateEnd] = field(default_factory=dict)
     """When the certificate of each broker's listener expires."""
     controllers: tuple[ControllerDoor, ...] | None = None
-    """Checked only if no broker got an answer from the active controller."""
+    """Checked only if no broker got a response from the active controller."""
     share_group_configs: Mapping[str, Mapping[str, str | None]] = field(default_factory=dict)
     tiers: tuple[TopicTiers, ...] = ()
     mirrors: tuple[LinkStatus, ...] = ()

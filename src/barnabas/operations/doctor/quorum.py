@@ -62,7 +62,7 @@ def check(seen: Examination) -> Iterator[Finding]:
 
 
 def _lost(controllers: Sequence[ControllerDoor]) -> Finding:
-    """No broker got an answer from an active controller."""
+    """No broker got a response from an active controller."""
     away = [f"{each.address} ({each.why})" for each in controllers if each.why is not None]
     majority = len(controllers) // 2 + 1
     return Finding(

@@ -56,7 +56,7 @@ async def check_services(
     obstacle: _Obstacle | None = None,
     reads_metrics: bool = False,
 ) -> list[ServiceReport]:
-    """Each service is a role and its address. `patience` is the seconds that one answer may take.
+    """Each service is a role and its address. `patience` is the seconds that one response may take.
 
     Without `quotes`, errors' texts stay out, because they may have records. `obstacle(role)` tells why the user must
     not look into a service that is ready, and whether a permission is all that lacks. No login is sent before it has
@@ -89,8 +89,8 @@ class _Visit:
             end = await ask_certificate_end(*parse_host_port(self._endpoint.authority))
             self.report.findings += () if end is None else expiring(self.name, end)
         try:
-            if (answer := await self.ask("/health/ready", logs_in=self._obstacle is None)).status == 503:
-                lacks = self.read(answer, _Readiness, 503).missing or ["its start"]
+            if (response := await self.ask("/health/ready", logs_in=self._obstacle is None)).status == 503:
+                lacks = self.read(response, _Readiness, 503).missing or ["its start"]
                 raise _Trouble("unready", f"waits for {reason_line(listed(lacks))}", _READ_LOG)
             if self._obstacle is not None and (reason := await self._obstacle(self._role)) is not None:
                 raise _Trouble("not checked", reason[0], _ASK_FOR_ACCESS, is_forbidden=reason[1])
@@ -172,14 +172,14 @@ async def _bridge(visit: _Visit) -> str:
 
 
 async def _console(visit: _Visit) -> str:
-    answer = await visit.ask("/health/ready")
-    if (answer.status, answer.body) != (200, b"ok\n"):
-        visit.read(answer, _Readiness)
+    response = await visit.ask("/health/ready")
+    if (response.status, response.body) != (200, b"ok\n"):
+        visit.read(response, _Readiness)
     return "ready"
 
 
 def _note_ownerless(visit: _Visit, owners: Mapping[str, str | None]) -> None:
-    """An owner is empty if the answer has none. Only Kafka's users are told None."""
+    """An owner is empty if the response has none. Only Kafka's users are told None."""
     if names := [job for job, owner in owners.items() if owner is None or (visit.has_users_file and not owner)]:
         problem = f"runs {reason_line(listed(sorted(names)))} with its own permissions"
         why = "what an administrator or an earlier release has created goes on when its creator is removed"
@@ -281,8 +281,8 @@ async def _sql(visit: _Visit) -> str:
         )
     elif not health.is_healthy:
         raise _Trouble("unready", f"fails its health check: {reason_line(', '.join(ailing))}", _READ_LOG)
-    answers = visit.read(await visit.ask("/ksql", b'{"ksql": "SHOW QUERIES;"}'), list[_Queries])
-    queries = [query for answer in answers for query in answer.queries]
+    responses = visit.read(await visit.ask("/ksql", b'{"ksql": "SHOW QUERIES;"}'), list[_Queries])
+    queries = [query for response in responses for query in response.queries]
     _note_ownerless(visit, {query.id: query.owner for query in queries if query.query_type == "PERSISTENT"})
     for query in queries:
         explain = f"`barnabas sql -e {shlex.quote(f'EXPLAIN {query.id};')}` shows what helps"

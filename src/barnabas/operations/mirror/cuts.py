@@ -245,7 +245,7 @@ async def _common_end(cluster: Cluster, topic: TopicView, copy: PartitionStatus)
         asked = {place: LastRead(cluster.view.leader_epoch(*place), copy.last_source_epoch)}
         found = (await ask_where_epochs_end(cluster, leader, asked))[place]
         if not isinstance(found, ClientError):
-            # With another epoch in the answer, the logs may differ before that epoch's end too.
+            # With another epoch in the response, the logs may differ before that epoch's end too.
             return min(end, found.offset) if found.leader_epoch == copy.last_source_epoch else 0
         if not found.retriable:
             raise found

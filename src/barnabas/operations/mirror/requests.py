@@ -106,7 +106,7 @@ async def compacted_among(admin: Admin, names: Sequence[str]) -> set[str]:
 
 
 async def sync(cluster: Cluster, name: str, *, inspects: bool = False) -> SyncMirrorLinkResponse:
-    """Make the link follow its source now. If the source is silent, the answer has only that problem."""
+    """Make the link follow its source now. If the source is silent, the response has only that problem."""
     what = f"mirror link {name}"
     request = SyncMirrorLinkRequest(link=name, inspects=inspects, timeout_ms=_timeout_ms(cluster))
     backoff = cluster.backoff(what)

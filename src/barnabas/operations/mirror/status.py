@@ -1,4 +1,4 @@
-"""The state of mirror links, put together from the answers of all brokers."""
+"""The state of mirror links, put together from the responses of all brokers."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _PATIENCE: Final = 5.0
 """Seconds after which a silent broker is left out."""
 _PAUSE: Final = 0.1
 _STALE_SECONDS: Final = 3.0
-_Answer = DescribeMirrorLinksResponse
+_Response = DescribeMirrorLinksResponse
 
 
 class NoMirrorLinks(OperationError):
@@ -227,18 +227,18 @@ async def list_links(
 
     async def ask(broker: int) -> DescribeMirrorLinksResponse:
         with trio.move_on_after(_PATIENCE):
-            answer = await cluster.ask(request, _Answer, broker=broker)
-            check(answer.error_code, "mirror links", answer.error_message)
-            return answer
+            response = await cluster.ask(request, _Response, broker=broker)
+            check(response.error_code, "mirror links", response.error_message)
+            return response
         raise TimedOut(f"broker {broker}: no answer within {_PATIENCE:g} s")
 
     backoff = cluster.backoff("mirror links")
     while True:
         outcomes = await for_each(brokers or sorted((await cluster.refresh()).nodes), ask)
-        answers = {broker: each for broker, each in outcomes.items() if not isinstance(each, ClientError)}
-        if answers:
-            base = (min if as_all_know else max)(answers.values(), key=lambda each: each.metadata_offset)
-            return [_link(link, answers) for link in base.links]
+        responses = {broker: each for broker, each in outcomes.items() if not isinstance(each, ClientError)}
+        if responses:
+            base = (min if as_all_know else max)(responses.values(), key=lambda each: each.metadata_offset)
+            return [_link(link, responses) for link in base.links]
         error = next(iter(outcomes.values()), None)
         if isinstance(error, BrokerError) and error.code == ErrorCode.UNSUPPORTED_VERSION:
             raise NoMirrorLinks("this cluster has no mirror links: it is not Barnabas, or an earlier release")
@@ -263,8 +263,10 @@ async def wait_for(cluster: Cluster, name: str, is_reached: Callable[[LinkStatus
         await trio.sleep(_PAUSE)
 
 
-def _link(link: DescribeMirrorLinksResponse.Link, answers: Mapping[int, DescribeMirrorLinksResponse]) -> LinkStatus:
-    views = {broker: each for broker, answer in answers.items() for each in answer.links if each.name == link.name}
+def _link(link: DescribeMirrorLinksResponse.Link, responses: Mapping[int, DescribeMirrorLinksResponse]) -> LinkStatus:
+    views = {
+        broker: each for broker, response in responses.items() for each in response.links if each.name == link.name
+    }
     led = {
         (broker, topic.topic_id, each.partition_index): each
         for broker, view in views.items()
@@ -313,7 +315,7 @@ def _link(link: DescribeMirrorLinksResponse.Link, answers: Mapping[int, Describe
 def _partition(
     state: DescribeMirrorLinksResponse.Partition, led: DescribeMirrorLinksResponse.Partition | None
 ) -> PartitionStatus:
-    led = led or _Answer.Partition()
+    led = led or _Response.Partition()
     return PartitionStatus(
         index=state.partition_index,
         leader=state.leader_id,

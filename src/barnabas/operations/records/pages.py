@@ -115,8 +115,8 @@ async def read_all(
     """
     for number, span in spans.items():
         while span:
-            answer = (await reader.fetch({number: span})).get(number)
-            found = None if answer is None else await reader.unpack(answer, span)
+            response = (await reader.fetch({number: span})).get(number)
+            found = None if response is None else await reader.unpack(response, span)
             if number in reader.troubles:
                 raise reader.troubles[number].again()
             if found is None:
@@ -127,5 +127,5 @@ async def read_all(
                 entries = entries[count:]
                 yield matches
                 matches.clear()
-            del answer, found
+            del response, found
             release_large()

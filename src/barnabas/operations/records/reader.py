@@ -85,18 +85,18 @@ class TopicReader:
             await self._pause_after_failure(wanted)
             places: dict[TopicPartition, OffsetSpec] = {(self.topic, number): spec for number in wanted}
             began = trio.current_time()
-            answers = await ask_for_offsets(
+            responses = await ask_for_offsets(
                 self._cluster, places, read_committed=self._read_committed, patience=patience
             )
-            for (_, number), answer in answers.items():
-                if isinstance(answer, ClientError):
-                    self._failed([number], answer, is_last=trio.current_time() - began >= patience)
+            for (_, number), response in responses.items():
+                if isinstance(response, ClientError):
+                    self._failed([number], response, is_last=trio.current_time() - began >= patience)
                 else:
-                    found[number] = answer.offset
+                    found[number] = response.offset
         return found
 
     async def fetch(self, spans: Mapping[int, range]) -> dict[int, FetchResponse.PartitionData]:
-        """Ask each leader once. A partition may get no answer, because a response has a limited size."""
+        """Ask each leader once. A partition may get no response, because a response has a limited size."""
         await self._pause_after_failure(spans)
         view, now = self._cluster.view, trio.current_time()
         if any(view.leader(self.topic, number) is None for number in spans):
@@ -108,19 +108,19 @@ class TopicReader:
                 groups.setdefault(leader, {})[number] = spans[number].start
             else:
                 self._failed([number], BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, f"{self.topic}-{number}"))
-        answers: dict[int, FetchResponse.PartitionData] = {}
+        responses: dict[int, FetchResponse.PartitionData] = {}
         async with trio.open_nursery() as nursery:
             for leader, offsets in groups.items():
-                nursery.start_soon(self._fetch_from, leader, offsets, answers)
+                nursery.start_soon(self._fetch_from, leader, offsets, responses)
         for first, *_ in groups.values():
-            if first in answers and not answers[first].records:
+            if first in responses and not responses[first].records:
                 if now - self._progress_at.setdefault(first, now) > self._cluster.request_timeout:
                     self._failed([first], TimedOut(f"{self.topic}-{first}: its leader sends no records"), is_last=True)
                 await trio.sleep(_PAUSE)
-        return answers
+        return responses
 
     async def unpack(self, answer: FetchResponse.PartitionData, span: range) -> Slice | None:
-        """The first entries of the span, or None if the answer has no whole batch."""
+        """The first entries of the span, or None if the response has no whole batch."""
         number = answer.partition_index
         if not answer.records:
             return None
@@ -138,9 +138,9 @@ class TopicReader:
         self._failures.pop(number, None)
         return found if self._screen is None else await self._screen(found)
 
-    def _slice(self, answer: FetchResponse.PartitionData, span: range, *, large: bool) -> Slice | None:
+    def _slice(self, response: FetchResponse.PartitionData, span: range, *, large: bool) -> Slice | None:
         try:
-            found = read_slice(answer, span, self._limits.batch, large=large)
+            found = read_slice(response, span, self._limits.batch, large=large)
         except LargeBatch:
             return None
         if self._shows is None:
@@ -148,7 +148,7 @@ class TopicReader:
         return Slice([maybe_hidden(entry, self._shows) for entry in found.entries], found.end)
 
     async def _fetch_from(
-        self, leader: Node, offsets: Mapping[int, int], answers: dict[int, FetchResponse.PartitionData]
+        self, leader: Node, offsets: Mapping[int, int], responses: dict[int, FetchResponse.PartitionData]
     ) -> None:
         request, patience = self._request(offsets), self._cluster.request_timeout
         version = LAST_VERSION_WITH_NAMES if request.topics[0].topic_id == ZERO_UUID else None
@@ -170,7 +170,7 @@ class TopicReader:
                 if answer.error_code:
                     self._failed([number], BrokerError(answer.error_code, f"{self.topic}-{number}"))
                 else:
-                    answers[number] = answer
+                    responses[number] = answer
                     self.fetched_bytes += len(answer.records or b"")
 
     def _request(self, offsets: Mapping[int, int]) -> FetchRequest:

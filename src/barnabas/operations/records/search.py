@@ -190,9 +190,9 @@ class Search:
         if query.where and (records := [each for each, _ in looks if isinstance(each, Decoded)]):
             verdicts, findings = await query.where.test(records)
             self.findings.add(findings)
-        matches, answers = list[Entry](), iter(verdicts)
+        matches, responses = list[Entry](), iter(verdicts)
         for done, (look, is_undecoded) in enumerate(looks):
-            if (verdict := next(answers, None) if isinstance(look, Decoded) else look) is None:
+            if (verdict := next(responses, None) if isinstance(look, Decoded) else look) is None:
                 return matches, done
             self.undecoded += is_undecoded
             if verdict:

@@ -28,7 +28,7 @@ class Decoded(msgspec.Struct, frozen=True):
 
 
 class Findings(msgspec.Struct):
-    """What a user must know to trust the answer. `seen` has the fields that some tested record had."""
+    """What a user must know to trust the response. `seen` has the fields that some tested record had."""
 
     tested: int = 0
     seen: set[str] = msgspec.field(default_factory=set)

@@ -207,8 +207,8 @@ class _Planner:
         except WireError as error:
             return replace(plan, action="refuse", reason=error.message)
         plan = replace(plan, replication_factor=factor, settings=settings, notes=notes)
-        answer = (await self.admin.create_topics([plan.new_topic], validate_only=True))[plan.name]
-        return replace(plan, action="refuse", reason=str(answer)) if isinstance(answer, BrokerError) else plan
+        response = (await self.admin.create_topics([plan.new_topic], validate_only=True))[plan.name]
+        return replace(plan, action="refuse", reason=str(response)) if isinstance(response, BrokerError) else plan
 
     def _suspend_retention(self, settings: dict[str, str], source: StoredTopic, edges: Sequence[Edges]) -> list[str]:
         """Lift the limits that would delete restored records at once, unless the caller has set them."""

@@ -160,10 +160,10 @@ class _Restore:
         for number, view in sorted(topic.partitions.items()):
             usable = [each for each in view.replicas if each in live and each not in view.offline_replicas]
             for broker in sorted({*view.isr, *usable} or view.replicas):
-                answer = disks.get(broker, "it is down")
-                replica = answer.tiers.get((topic.name, number)) if isinstance(answer, BrokerDisks) else None
+                response = disks.get(broker, "it is down")
+                replica = response.tiers.get((topic.name, number)) if isinstance(response, BrokerDisks) else None
                 if replica is None or replica.awaits_restore:
-                    why = answer if not isinstance(answer, BrokerDisks) else replica and replica.error
+                    why = response if not isinstance(response, BrokerDisks) else replica and replica.error
                     waiting.append(f"{topic.name}-{number} on broker {broker}" + (f" ({why})" if why else ""))
         return waiting
 

@@ -85,11 +85,11 @@ async def tier_status(admin: Admin, topics: Sequence[str] | None = None) -> list
             raise values
     tiered = [each for each in described if is_tiered(settings.get(each.name, {}))]
     leaders = {partition.leader for each in tiered for partition in each.partitions.values() if partition.leader >= 0}
-    answers = await admin.describe_log_dirs(sorted(leaders)) if leaders else {}
-    disks = {broker: each for broker, each in answers.items() if isinstance(each, BrokerDisks)}
-    for answer in () if disks else answers.values():
-        if isinstance(answer, ClientError):
-            raise answer
+    responses = await admin.describe_log_dirs(sorted(leaders)) if leaders else {}
+    disks = {broker: each for broker, each in responses.items() if isinstance(each, BrokerDisks)}
+    for response in () if disks else responses.values():
+        if isinstance(response, ClientError):
+            raise response
     return await tiers_of(admin, tiered, settings, disks)
 
 
@@ -130,11 +130,13 @@ async def _estimated(
     disks: Mapping[int, BrokerDisks],
 ) -> dict[TopicPartition, ReplicaTiers]:
     """From offsets alone. Local records are taken to be of equal size, and the active segment to be full."""
-    answers = [await admin.list_offsets(dict.fromkeys(leaders, point), patience=ELECTION_SECONDS) for point in _POINTS]
+    responses = [
+        await admin.list_offsets(dict.fromkeys(leaders, point), patience=ELECTION_SECONDS) for point in _POINTS
+    ]
     sizes, found = replica_sizes(disks), {}
     for place, leader in leaders.items():
-        offsets = [listed.offset for answer in answers if isinstance(listed := answer[place], ListedOffset)]
-        if len(offsets) < len(answers):
+        offsets = [listed.offset for response in responses if isinstance(listed := response[place], ListedOffset)]
+        if len(offsets) < len(responses):
             continue
         start, local_start, last_tiered, end = offsets
         size, segment = sizes.get((leader, place), 0), int(settings[place[0]].get("segment.bytes") or _SEGMENT_BYTES)

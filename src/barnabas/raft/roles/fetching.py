@@ -103,7 +103,7 @@ def _maybe_fetch_part(
 
 
 def take(state: QuorumState, message: Message, response: Response, now: float) -> bool:
-    """Applies the leader's answer to Fetch or FetchSnapshot. Returns False if the answer is unusable."""
+    """Applies the leader's response to Fetch or FetchSnapshot. Returns False if the response is unusable."""
     request = message.request
     if isinstance(request, FetchSnapshotRequest) and isinstance(response, FetchSnapshotResponse):
         if response.error in _GONE:
@@ -132,10 +132,10 @@ def _take_part(state: QuorumState, request: FetchSnapshotRequest, part: FetchSna
 
 
 def apply(state: QuorumState, request: FetchRequest, response: FetchResponse, now: float) -> bool:
-    """Applies the leader's answer. Returns False if the answer is unusable and the fetch must be retried later.
+    """Applies the leader's response. Returns False if the response is unusable and the fetch must be retried later.
 
     A follower reconciles its log with the leader's from the end backwards (KIP-595). The leader reports where the
-    epochs diverge, and the follower truncates and fetches again until its log is a prefix of the leader's. An answer
+    epochs diverge, and the follower truncates and fetches again until its log is a prefix of the leader's. A response
     counts only if the log still ends where it did in the `request`, because another answer may have arrived meanwhile.
     """
     if (request.last_epoch, request.offset) != state.log.end:

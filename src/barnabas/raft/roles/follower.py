@@ -1,12 +1,13 @@
 """Follower: a voter that fetches from the leader of its epoch.
 
 A fetch offset tells the leader what is durable here. So the next fetch is sent only when the records of the last one
-are on disk. If that takes long, fetches without records show the leader that this voter is alive, and their answers
+are on disk. If that takes long, fetches without records show the leader that this voter is alive, and their responses
 show that the leader is. So a slow disk does not cause an election.
 
-Every answer from the leader restarts the fetch timeout. When it expires, the follower becomes prospective. It does not
-wait that long if the leader is surely gone: the connection broke, nothing listens at its address, or it has resigned.
-While the follower hears the leader, it refuses pre-votes. This protects the leader from voters that do not hear it.
+Every response from the leader restarts the fetch timeout. When it expires, the follower becomes prospective. It does
+not wait that long if the leader is surely gone: the connection broke, nothing listens at its address, or it has
+resigned. While the follower hears the leader, it refuses pre-votes. This protects the leader from voters that do not
+hear it.
 """
 
 from __future__ import annotations

@@ -156,7 +156,8 @@ class Leader(Role):
         return progress is None or progress.last_fetch is None or progress.last_fetch <= now - self._announce_interval
 
     def handle_response(self, message: Message, response: Response, now: float) -> None:
-        # Whatever the answer was, the voter knows the leader now. If it does not fetch, it is told again after a while.
+        # Whatever the response was, the voter knows the leader now. If it does not fetch, it is told again after a
+        # while.
         if isinstance(response, BeginQuorumEpochResponse):
             self._unannounced = {key for key in self._unannounced if key.id != message.peer_id}
         elif isinstance(response, VersionsResponse):
@@ -236,7 +237,7 @@ class Leader(Role):
             self.update_high_watermark()
 
     def _note_life(self, replica: ReplicaKey, now: float) -> None:
-        """Any fetch in this epoch, whatever the answer, shows that the voter is alive and follows this leader."""
+        """Any fetch in this epoch, whatever the response, shows that the voter is alive and follows this leader."""
         voters = self.state.voters.latest
         if replica in voters:
             self._recently_heard.add(replica)

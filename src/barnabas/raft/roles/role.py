@@ -57,10 +57,10 @@ class Role:
         return False
 
     def handle_response(self, message: Message, response: Response, now: float) -> None:
-        """Handles an answer in this epoch to a request that this role sent. The default ignores it."""
+        """Handles a response in this epoch to a request that this role sent. The default ignores it."""
 
     def handle_failure(self, message: Message, unreachable: bool, now: float) -> None:
-        """Takes note that a request of this role will get no answer."""
+        """Takes note that a request of this role will get no response."""
 
     def granted(self, request: VoteRequest, now: float) -> None:
         """A vote or pre-vote was granted. The role may let the candidate go first."""

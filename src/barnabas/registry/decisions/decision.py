@@ -1,4 +1,4 @@
-"""A decision: the records to write, and the answer to send once they are committed."""
+"""A decision: the records to write, and the response to send once they are committed."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Decision(Generic[T]):
-    """See the module's text. Without records there is nothing to write, and the answer is valid at once."""
+    """See the module's text. Without records there is nothing to write, and the response is valid at once."""
 
     answer: T
     records: Sequence[Record] = ()

@@ -34,7 +34,7 @@ class LogWriter:
         self._workers: Final = workers or Workers()
 
     async def write(self, decide: Callable[[State], Decision[T]]) -> T:
-        """Decide, and return the answer once the decision is committed. `decide` may be called several times.
+        """Decide, and return the response once the decision is committed. `decide` may be called several times.
 
         Raises the RegistryError of `decide`, or one that says why nothing can be written.
         """

@@ -91,7 +91,7 @@ class Call:
 
 @dataclass(frozen=True, slots=True)
 class Plain:
-    """An answer that is not JSON, but the text of a schema itself."""
+    """A response that is not JSON, but the text of a schema itself."""
 
     text: str
 
@@ -134,7 +134,7 @@ class Api:
                 await self._learn(call, undecided.permission)
 
     async def _learn(self, call: Call, permission: Permission) -> None:
-        """A request that goes through many subjects gets the answers for all of them at once."""
+        """A request that goes through many subjects gets the responses for all of them at once."""
         assert isinstance(call.rights, TopicRights)
         wanted, known = {permission}, call.rights.known
         if len(known) >= _SINGLE_QUESTIONS:
@@ -154,7 +154,7 @@ class Api:
         return schema
 
     def _check_references(self, call: Call, subject: Subject, schema: Schema) -> None:
-        """Before an answer that may quote what a schema refers to, directly or not."""
+        """Before a response that may quote what a schema refers to, directly or not."""
         waiting, seen = [(subject, schema)] if call.rights.are_limited else [], set[tuple[Subject, int]]()
         while waiting:
             subject, schema = waiting.pop()
@@ -402,7 +402,7 @@ def _readable(call: Call, find: Callable[[State], list[SchemaVersion]], state: S
 
 
 def _may_know_ids(call: Call, state: State) -> bool:
-    """The first question keeps the answer for most users the same, whichever subjects exist."""
+    """The first question keeps the response for most users the same, whichever subjects exist."""
     allow = partial(call.rights.allow, Operation.READ)
     return not call.rights.are_limited or (allow(Subject.read("*")) and all(map(allow, state.subjects)))
 

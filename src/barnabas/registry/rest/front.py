@@ -12,7 +12,7 @@ from barnabas.net.addresses import host_of, is_loopback
 from barnabas.registry.permissions import EVERYBODY, EVERYTHING, Rights, Rule, TopicRights, read_rule, rights_of
 from barnabas.registry.settings import RegistrySettings
 from barnabas.runtime.failure import NodeFailure
-from barnabas.runtime.http.server import Answer, Handler, HttpRequest, json_answer
+from barnabas.runtime.http.server import Handler, HttpRequest, HttpResponse, json_answer
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.settings.properties import read_properties
 from barnabas.service.access.callers import Authority, Caller
@@ -54,7 +54,7 @@ def guarded(
             raise AccessError(403, "Forbidden")
         return of_users[caller.name]
 
-    async def handle(request: HttpRequest) -> Answer:
+    async def handle(request: HttpRequest) -> HttpResponse:
         try:
             if checks_programs or is_from_browser(request.header):
                 hosts.check(request.header("host") or "localhost")
@@ -65,8 +65,8 @@ def guarded(
             message = "Unauthorized" if error.status == 401 else str(error)
             if str(error) == NOT_IN_FILE:
                 message += f". {error}"
-            answer = json_answer(error.status, {"error_code": error.status, "message": message})
-            return Answer(answer.status, answer.content_type, answer.body, tuple(error.headers.items()))
+            response = json_answer(error.status, {"error_code": error.status, "message": message})
+            return HttpResponse(response.status, response.content_type, response.body, tuple(error.headers.items()))
 
     return handle
 

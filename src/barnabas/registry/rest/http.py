@@ -11,23 +11,28 @@ from barnabas.registry.errors import RegistryError
 from barnabas.registry.permissions import EVERYTHING, Rights
 from barnabas.registry.rest.api import Api, Call, Plain, read_json
 from barnabas.registry.rest.apicurio import pages as apicurio
-from barnabas.registry.rest.response_cache import KeptAnswers
+from barnabas.registry.rest.response_cache import ResponseCache
 from barnabas.runtime.http.router import path_parts
-from barnabas.runtime.http.server import Answer, Handler, HttpError, HttpRequest
+from barnabas.runtime.http.server import Handler, HttpError, HttpRequest, HttpResponse
 from barnabas.service.access.callers import NOBODY, Caller
 
 _TYPE: Final = "application/vnd.schemaregistry.v1+json"
 
 
 def handler(
-    api: Api, most_bytes: int, rights: Rights = EVERYTHING, caller: Caller = NOBODY, *, kept: KeptAnswers | None = None
+    api: Api,
+    most_bytes: int,
+    rights: Rights = EVERYTHING,
+    caller: Caller = NOBODY,
+    *,
+    kept: ResponseCache | None = None,
 ) -> Handler:
     """Answers the requests of a user with these rights. A larger body is refused.
 
     `kept`: a response cache that all users share. Without it, every response is computed.
     """
 
-    async def answer(request: HttpRequest) -> Answer:
+    async def answer(request: HttpRequest) -> HttpResponse:
         path = [unquote(part) for part in path_parts(request.path.strip("/"))]
         query = parse_qs(request.query, keep_blank_values=True)
         try:
@@ -45,7 +50,7 @@ def handler(
     if kept is None or caller.is_kafka_user:  # ACLs change while the state stays the same
         return answer
 
-    async def answer_or_repeat(request: HttpRequest) -> Answer:
+    async def answer_or_repeat(request: HttpRequest) -> HttpResponse:
         if request.method != "GET":
             return await answer(request)
         question = (id(rights), request.path, request.query)  # whatever these rights are, they are the same next time
@@ -59,6 +64,6 @@ def handler(
     return answer_or_repeat
 
 
-def _answer(status: int, found: Any) -> Answer:
+def _answer(status: int, found: Any) -> HttpResponse:
     text = found.text if isinstance(found, Plain) else json.dumps(found, ensure_ascii=False, separators=(",", ":"))
-    return Answer(status, _TYPE, text.encode("utf-8", "replace"))
+    return HttpResponse(status, _TYPE, text.encode("utf-8", "replace"))

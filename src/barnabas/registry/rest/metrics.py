@@ -10,7 +10,7 @@ from barnabas.registry.errors import RegistryError
 from barnabas.registry.log.reader import LogReader
 from barnabas.registry.rest.routes import find_route
 from barnabas.runtime.http.router import path_parts
-from barnabas.runtime.http.server import Answer, Handler, HttpError, HttpRequest
+from barnabas.runtime.http.server import Handler, HttpError, HttpRequest, HttpResponse
 from barnabas.runtime.monitoring.metrics import Histogram, Metrics
 
 _OTHER: Final = "other"
@@ -18,7 +18,7 @@ _OTHER: Final = "other"
 
 
 class RequestStatistics:
-    """The time and the status of each answer, by route."""
+    """The time and the status of each response, by route."""
 
     def __init__(self) -> None:
         self.seconds: Final[defaultdict[str, Histogram]] = defaultdict(Histogram)
@@ -28,12 +28,12 @@ class RequestStatistics:
     def measured(self, handle: Handler) -> Handler:
         """The same handler, whose requests are counted here."""
 
-        async def measured(request: HttpRequest) -> Answer:
+        async def measured(request: HttpRequest) -> HttpResponse:
             began, status = time.perf_counter(), 500
             try:
-                answer = await handle(request)
-                status = answer.status
-                return answer
+                response = await handle(request)
+                status = response.status
+                return response
             except HttpError as error:
                 status = error.answer.status
                 raise

@@ -9,32 +9,32 @@ from collections.abc import Hashable
 from typing import Final
 
 from barnabas.registry.state import State
-from barnabas.runtime.http.server import Answer
+from barnabas.runtime.http.server import HttpResponse
 
 _MAX_BYTES: Final = 4 * 1024 * 1024
 _OVERHEAD: Final = 500
-"""Bytes that an answer takes besides its body."""
+"""Bytes that a response takes besides its body."""
 
 
-class KeptAnswers:
-    """See the module's text. The answers must follow from the state alone."""
+class ResponseCache:
+    """See the module's text. The responses must follow from the state alone."""
 
     def __init__(self, state: State, most_bytes: int = _MAX_BYTES) -> None:
         self._state: Final = state
         self._most_bytes: Final = most_bytes
-        self._answers: Final[dict[Hashable, Answer]] = {}
+        self._answers: Final[dict[Hashable, HttpResponse]] = {}
         self._bytes = 0
         self.changes = state.changes
         """The state's `changes` count that the cached answers belong to."""
 
-    def find(self, question: Hashable) -> Answer | None:
+    def find(self, question: Hashable) -> HttpResponse | None:
         """The cached answer, if it is still valid."""
         if self.changes != self._state.changes:
             self._forget()
         return self._answers.get(question)
 
-    def keep(self, question: Hashable, answer: Answer, changes: int) -> None:
-        """`changes`: the state's count from before the answer was computed. The answer may be outdated by now."""
+    def keep(self, question: Hashable, answer: HttpResponse, changes: int) -> None:
+        """`changes`: the state's count from before the response was computed. The response may be outdated by now."""
         size = len(answer.body) + _OVERHEAD
         if changes != self._state.changes or size > self._most_bytes:
             return

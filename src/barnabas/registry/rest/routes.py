@@ -14,9 +14,9 @@ from barnabas.runtime.http.router import Match, Router
 
 READ, WRITE, DELETE, CONFIGURE = Operation
 SHOWN: Final = None
-"""Every user may ask. The answer covers only the subjects that the user may read."""
+"""Every user may ask. The response covers only the subjects that the user may read."""
 ANYBODY: Final = None
-"""Every user may ask, and the answer says nothing about subjects."""
+"""Every user may ask, and the response says nothing about subjects."""
 
 ROUTES: Final[Mapping[str, Operation | None]] = {
     "GET /": ANYBODY,

@@ -9,9 +9,9 @@ import msgspec
 
 from barnabas.compiled import compiled
 from barnabas.protocol.errors import WireError
-from barnabas.replicated.answers import Answer, Decision, Waiter
 from barnabas.replicated.groups.events import GroupEvent, GroupListener, nobody_listens
 from barnabas.replicated.records import CoordinatorRecord
+from barnabas.replicated.responses import Decision, PendingResponse, Waiter
 from barnabas.replicated.runtime import Result
 
 
@@ -28,11 +28,11 @@ class Draft(msgspec.Struct, eq=False):
     records: list[CoordinatorRecord] = msgspec.field(default_factory=list)
     may_be_split: bool = False
     """Whether the records may take several batches, because a crash between them does no harm."""
-    answers: list[Answer] = msgspec.field(default_factory=list)
+    answers: list[PendingResponse] = msgspec.field(default_factory=list)
 
     @compiled
     def answer(self, waiter: Waiter, response: Any) -> None:
-        """Send this answer once the decision is committed."""
+        """Send this response once the decision is committed."""
         self.answers.append((waiter, response))
 
     @compiled

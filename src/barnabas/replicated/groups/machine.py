@@ -34,7 +34,6 @@ from barnabas.protocol.messages.offset_delete import OffsetDeleteRequest
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest
 from barnabas.protocol.messages.sync_group import SyncGroupRequest
 from barnabas.protocol.messages.txn_offset_commit import TxnOffsetCommitRequest
-from barnabas.replicated.answers import Decision, Waiter
 from barnabas.replicated.groups.classic.group import ClassicGroup
 from barnabas.replicated.groups.classic.join import ClassicJoins, Join, check_join, refusal
 from barnabas.replicated.groups.classic.membership import ClassicMembers, left
@@ -55,6 +54,7 @@ from barnabas.replicated.groups.offsets.fetch import fetch_offsets
 from barnabas.replicated.groups.offsets.state import Offsets
 from barnabas.replicated.groups.streams.deadline_kinds import OF_STREAMS_MEMBER, STREAMS_DEADLINES, STREAMS_SESSION
 from barnabas.replicated.records import CoordinatorRecord, Record
+from barnabas.replicated.responses import Decision, Waiter
 from barnabas.replicated.runtime import Result
 from barnabas.replicated.stall_grace import CONTACT_SECONDS, HEARTBEAT_SECONDS
 
@@ -418,7 +418,7 @@ class GroupCoordinator:
     def lost(self, group_id: str, member_id: str, now: float) -> Decision:
         """The last connection of a member has closed, so the member must make contact again.
 
-        Requests that waited for an answer there no longer wait.
+        Requests that waited for a response there no longer wait.
         """
         for what in _SESSIONS:
             self._hurry((what, group_id, member_id), now + CONTACT_SECONDS)

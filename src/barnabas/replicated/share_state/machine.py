@@ -29,8 +29,8 @@ from barnabas.protocol.messages.share_snapshot_key import ShareSnapshotKey
 from barnabas.protocol.messages.share_snapshot_value import ShareSnapshotValue
 from barnabas.protocol.messages.share_update_key import ShareUpdateKey
 from barnabas.protocol.messages.share_update_value import ShareUpdateValue
-from barnabas.replicated.answers import Decision, Waiter
 from barnabas.replicated.records import CoordinatorRecord, Record
+from barnabas.replicated.responses import Decision, Waiter
 from barnabas.replicated.runtime import Result
 from barnabas.replicated.share_state.batches import combine
 from barnabas.replicated.share_state.calls import Call, Delete, Initialize, Read, Summarize, Write
@@ -268,7 +268,7 @@ class ShareCoordinator:
                 self.states[key] = Stored.from_snapshot(record.value, offset, before)
 
     def commit(self, offset: int) -> None:
-        """Nothing to do: every answer waits for the records before it."""
+        """Nothing to do: every response waits for the records before it."""
 
     def revert(self) -> None:
         """Nothing to do: a machine is thrown away when its leader epoch ends."""

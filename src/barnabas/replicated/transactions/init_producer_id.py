@@ -1,8 +1,8 @@
 """InitProducerId with a transactional id: a producer takes over the id, and the one before is fenced.
 
 A producer may name the id and epoch that it has (KIP-360). With the current epoch it gets the next one. With the
-previous epoch it repeats its request, and gets the same answer. With any other epoch it is fenced. If a transaction is
-open, the coordinator first aborts it, in an epoch that no producer gets, and tells the producer to ask again.
+previous epoch it repeats its request, and gets the same response. With any other epoch it is fenced. If a transaction
+is open, the coordinator first aborts it, in an epoch that no producer gets, and tells the producer to ask again.
 """
 
 from __future__ import annotations

@@ -35,8 +35,8 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.transaction_log_key import TransactionLogKey
 from barnabas.protocol.messages.transaction_log_value import TransactionLogValue
 from barnabas.protocol.types import TopicPartition
-from barnabas.replicated.answers import Answer, Decision, Waiter
 from barnabas.replicated.records import CoordinatorRecord, Record
+from barnabas.replicated.responses import Decision, PendingResponse, Waiter
 from barnabas.replicated.runtime import Result
 from barnabas.replicated.stall_grace import CONTACT_SECONDS, Clocks
 from barnabas.replicated.transactions import ending, init_producer_id
@@ -152,8 +152,8 @@ class TransactionCoordinator:
         self, transactional_id: str, producer: ProducerIdentity, partitions: Iterable[TopicPartition], waiter: Waiter
     ) -> Decision:
         """Answers with an error code for each partition. Raises WireError like `check_producer`."""
-        answer = verify_partitions(self.get(transactional_id), *producer, partitions)
-        return self._decide(None, waiter, answer)
+        response = verify_partitions(self.get(transactional_id), *producer, partitions)
+        return self._decide(None, waiter, response)
 
     def end_needs_producer_id(self, transactional_id: str, epoch: int, version: int) -> bool:
         """Whether `handle_end_transaction` wants a new producer id."""
@@ -237,7 +237,7 @@ class TransactionCoordinator:
         return Result(records, [(waiter, [])], atomic=False)
 
     def _decide(
-        self, changed: TransactionMetadata | None, waiter: Waiter | None = None, answer: object = None
+        self, changed: TransactionMetadata | None, waiter: Waiter | None = None, response: object = None
     ) -> Decision:
         """Write the new state, if there is one. Answer once everything that the decision was based on is committed."""
         records: list[CoordinatorRecord] = []
@@ -245,8 +245,8 @@ class TransactionCoordinator:
             records.append(changed.record())
             identity = (changed.producer_id, changed.producer_epoch, changed.last_producer_epoch)
             self._last_epochs[changed.transactional_id] = identity
-        answers: list[Answer] = [] if waiter is None else [(waiter, answer)]
-        return Result(records, answers)
+        responses: list[PendingResponse] = [] if waiter is None else [(waiter, response)]
+        return Result(records, responses)
 
     # Deadlines
 
@@ -317,7 +317,7 @@ class TransactionCoordinator:
 
     def woke(self, now: float) -> None:
         """See `CoordinatorMachine`. A producer may have ended its transaction in time, and be waiting for the
-        answer.
+        response.
         """
         self._next_abort = max(self._next_abort, now + CONTACT_SECONDS)
 

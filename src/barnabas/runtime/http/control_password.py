@@ -14,7 +14,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from barnabas.runtime.http.server import Answer, Handler, HttpRequest, text_answer
+from barnabas.runtime.http.server import Handler, HttpRequest, HttpResponse, text_answer
 from barnabas.runtime.settings.settings import Settings, SettingsError
 
 SETTING: Final = "barnabas.test.controls.password.file"
@@ -38,7 +38,7 @@ def with_private_names(full: Handler, public: Handler, password: bytes) -> Handl
     """`public` answers probes, which send no login. `/metrics` refuses, so that a scrape fails in plain sight."""
     guarded = _guarded(full, password)
 
-    async def handle(request: HttpRequest) -> Answer:
+    async def handle(request: HttpRequest) -> HttpResponse:
         needs_it = request.path == "/metrics" or (request.path == "/status" and request.header("authorization"))
         return await (guarded if needs_it else public)(request)
 
@@ -46,7 +46,7 @@ def with_private_names(full: Handler, public: Handler, password: bytes) -> Handl
 
 
 def _guarded(handler: Handler, password: bytes) -> Handler:
-    async def handle(request: HttpRequest) -> Answer:
+    async def handle(request: HttpRequest) -> HttpResponse:
         if hmac.compare_digest(_password_of(request), password):
             return await handler(request)
         refusal = text_answer(401, "the password is missing or wrong; send it as curl -u admin:PASSWORD does")

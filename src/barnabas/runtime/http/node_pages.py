@@ -9,13 +9,13 @@ from typing import Final
 from msgspec.structs import replace
 
 from barnabas.runtime.http.router import Router, path_parts
-from barnabas.runtime.http.server import Answer, Handler, HttpRequest, json_answer, text_answer
+from barnabas.runtime.http.server import Handler, HttpRequest, HttpResponse, json_answer, text_answer
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.runtime.settings.provided_values import hidden, hidden_within
 
 _PROMETHEUS: Final = "text/plain; version=0.0.4; charset=utf-8"
 
-Page = Callable[[], Answer | Awaitable[Answer]]
+Page = Callable[[], HttpResponse | Awaitable[HttpResponse]]
 
 
 def node_pages(
@@ -45,21 +45,21 @@ def _figures(status: Mapping[str, object]) -> dict[str, object]:
 def probe_pages(metrics: Metrics, missing: Callable[[], Sequence[str]]) -> dict[str, Page]:
     """The pages that a service also has on the port of its API."""
 
-    async def metrics_page() -> Answer:
-        return Answer(200, _PROMETHEUS, await metrics.page())
+    async def metrics_page() -> HttpResponse:
+        return HttpResponse(200, _PROMETHEUS, await metrics.page())
 
     return {"/metrics": metrics_page, **health_pages(missing)}
 
 
-def health_pages(missing: Callable[[], Sequence[str]]) -> dict[str, Callable[[], Answer]]:
-    def ready() -> Answer:
+def health_pages(missing: Callable[[], Sequence[str]]) -> dict[str, Callable[[], HttpResponse]]:
+    def ready() -> HttpResponse:
         lacks = [hidden(reason) for reason in missing()]
         return json_answer(503 if lacks else 200, {"ready": not lacks, "missing": lacks})
 
     return {**live_page(lambda: True), "/health/ready": ready}
 
 
-def live_page(is_live: Callable[[], bool]) -> dict[str, Callable[[], Answer]]:
+def live_page(is_live: Callable[[], bool]) -> dict[str, Callable[[], HttpResponse]]:
     return {"/health/live": lambda: json_answer(200 if is_live() else 503, {"live": is_live()})}
 
 
@@ -70,7 +70,7 @@ def show(pages: Mapping[str, Page], controls: Mapping[str, Handler] | None = Non
         | {f"* {path}": partial(_show_page, page) for path, page in pages.items()}
     )
 
-    async def handle(request: HttpRequest) -> Answer:
+    async def handle(request: HttpRequest) -> HttpResponse:
         found = router.find(request.method, path_parts(request.path))
         if found is None:
             return text_answer(404, f"not found; there are {', '.join(sorted(pages))}")
@@ -79,8 +79,8 @@ def show(pages: Mapping[str, Page], controls: Mapping[str, Handler] | None = Non
     return handle
 
 
-async def _show_page(page: Page, request: HttpRequest) -> Answer:
+async def _show_page(page: Page, request: HttpRequest) -> HttpResponse:
     if request.method not in ("GET", "HEAD"):
         return replace(text_answer(405, "only GET and HEAD"), headers=(("Allow", "GET, HEAD"),))
-    answer = page()
-    return answer if isinstance(answer, Answer) else await answer
+    response = page()
+    return response if isinstance(response, HttpResponse) else await response

@@ -5,7 +5,7 @@
         return json_answer(200, {"id": register(schema)})
 
 A handler is called when a request's head has arrived. The body is received only if the handler reads it, up to a limit.
-If the body is not read to its end, the connection closes after the answer. The requests on a connection are answered
+If the body is not read to its end, the connection closes after the response. The requests on a connection are answered
 one after another.
 
 `HttpLimits` bounds the connections, the size of bodies, and the time that a client may take.
@@ -48,10 +48,10 @@ class HttpLimits(msgspec.Struct, frozen=True):
     """Further connections are closed at once."""
     max_body_bytes: int = 1024 * 1024
     patience: float = 30.0
-    """The time a client gets to send a head or a body, or to read an answer. It is renewed for each 256 KiB."""
+    """The time a client gets to send a head or a body, or to read a response. It is renewed for each 256 KiB."""
 
 
-class Answer(msgspec.Struct, frozen=True):
+class HttpResponse(msgspec.Struct, frozen=True):
     """A response's status, type and body, and any other headers."""
 
     status: int
@@ -60,16 +60,16 @@ class Answer(msgspec.Struct, frozen=True):
     headers: tuple[tuple[str, str], ...] = ()
 
 
-def text_answer(status: int, text: str) -> Answer:
-    return Answer(status, "text/plain; charset=utf-8", f"{text}\n".encode())
+def text_answer(status: int, text: str) -> HttpResponse:
+    return HttpResponse(status, "text/plain; charset=utf-8", f"{text}\n".encode())
 
 
-def json_answer(status: int, content: Mapping[str, object]) -> Answer:
-    return Answer(status, "application/json", json.dumps(content).encode() + b"\n")
+def json_answer(status: int, content: Mapping[str, object]) -> HttpResponse:
+    return HttpResponse(status, "application/json", json.dumps(content).encode() + b"\n")
 
 
 class HttpError(Exception):
-    """Ends the handling of a request with this answer."""
+    """Ends the handling of a request with this response."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -101,14 +101,14 @@ class HttpRequest:
         """The body. `limit` in bytes overrides `HttpLimits.max_body_bytes`.
 
         Raises HttpError if the body is too large or malformed, or if the client stalls. Let the error propagate: it
-        becomes the answer.
+        becomes the response.
         """
         if self._body is None:
             self._body = await self._read(limit)
         return self._body
 
 
-Handler: TypeAlias = Callable[[HttpRequest], Awaitable[Answer]]
+Handler: TypeAlias = Callable[[HttpRequest], Awaitable[HttpResponse]]
 
 
 class Tls(Protocol):
@@ -187,7 +187,7 @@ class HttpServer:
                 transport = accepted[0]
             await _HttpConnection(transport, self._handle, self._limits).run()
         except (OSError, trio.TooSlowError):
-            pass  # the client has gone, or does not read its answer, so no error can be sent
+            pass  # the client has gone, or does not read its response, so no error can be sent
         finally:
             self._open -= 1
             transport.close()
@@ -229,14 +229,14 @@ class _HttpConnection:
             return False
         if head is None:
             return False
-        answer = await self._answer(HttpRequest(head, self._read_body, self._transport.peer.rpartition(":")[0]))
+        response = await self._answer(HttpRequest(head, self._read_body, self._transport.peer.rpartition(":")[0]))
         close = not isinstance(self._next, h11.EndOfMessage)
-        await self._send(answer, head_only=head.method == b"HEAD", close=close)
-        if close and answer.status != 408:
+        await self._send(response, head_only=head.method == b"HEAD", close=close)
+        if close and response.status != 408:
             await self._linger()
         return self._h11.our_state is h11.DONE and self._h11.their_state is h11.DONE
 
-    async def _answer(self, request: HttpRequest) -> Answer:
+    async def _answer(self, request: HttpRequest) -> HttpResponse:
         try:
             return await self._handle(request)
         except HttpError as error:
@@ -284,7 +284,7 @@ class _HttpConnection:
         except trio.TooSlowError:
             raise HttpError(408, "the body did not come in time") from None
         except OSError:
-            raise HttpError(400, "the connection was lost") from None  # the answer will not arrive either
+            raise HttpError(400, "the connection was lost") from None  # the response will not arrive either
         return bytes(body)
 
     def _begin(self) -> None:
@@ -306,16 +306,16 @@ class _HttpConnection:
 
     # -- out -----------------------------------------------------------------------------------------------------
 
-    async def _send(self, answer: Answer, *, head_only: bool, close: bool) -> None:
+    async def _send(self, response: HttpResponse, *, head_only: bool, close: bool) -> None:
         headers = [
-            ("Content-Type", answer.content_type),
-            ("Content-Length", str(len(answer.body))),
-            *answer.headers,
+            ("Content-Type", response.content_type),
+            ("Content-Length", str(len(response.body))),
+            *response.headers,
             *([("Connection", "close")] if close else []),
         ]
-        reason = HTTPStatus(answer.status).phrase
-        head = h11.Response(status_code=answer.status, headers=headers, reason=reason)
-        body = [] if head_only else [h11.Data(data=answer.body)]
+        reason = HTTPStatus(response.status).phrase
+        head = h11.Response(status_code=response.status, headers=headers, reason=reason)
+        body = [] if head_only else [h11.Data(data=response.body)]
         await self._send_events(head, *body, h11.EndOfMessage())
 
     async def _send_events(self, *events: h11.Event) -> None:
@@ -333,7 +333,7 @@ class _HttpConnection:
 
     async def _linger(self) -> None:
         """Keep reading for a moment. Closing while the client is sending would reset the connection, and the client
-        would lose the answer.
+        would lose the response.
         """
         self._transport.end_sending()
         with trio.move_on_after(_LINGER_SECONDS):

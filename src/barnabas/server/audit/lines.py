@@ -133,9 +133,9 @@ def login_refusal(connection: Connection, refused: LoginRefused) -> dict[str, An
 
 
 def act(request: Request[Any], answer: Any, names: Mapping[bytes, str] | None = None) -> dict[str, Any]:
-    """The event for a change or attempted change to the cluster. `errors` lists the errors in the answer.
+    """The event for a change or attempted change to the cluster. `errors` lists the errors in the response.
 
-    Without an answer, the change may or may not have happened. `names` is from `names_for`.
+    Without a response, the change may or may not have happened. `names` is from `names_for`.
     """
     return _act(_sender(request), request.body, answer, names or {})
 
@@ -145,13 +145,13 @@ def creation_on_demand(user: str, host: str, client: str | None, body: Any, answ
     return _act({"user": user, "host": host, "client": client, "request": "CreateTopics"}, body, answer, {})
 
 
-def _act(sender: dict[str, Any], body: Any, answer: Any, names: Mapping[bytes, str]) -> dict[str, Any]:
+def _act(sender: dict[str, Any], body: Any, response: Any, names: Mapping[bytes, str]) -> dict[str, Any]:
     words = _ACL_WORDS if body.API_KEY in (ApiKey.CREATE_ACLS, ApiKey.DELETE_ACLS) else {}
     event = {"event": "act", **sender, "asked": _contents(body, words, names)}
-    if answer is None:
+    if response is None:
         return {**event, "answer": None, "errors": []}
-    errors = sorted({ErrorCode.of(code).name for code in errors_of(answer) if code})
-    return {**event, "answer": _contents(answer, words, names), "errors": errors}
+    errors = sorted({ErrorCode.of(code).name for code in errors_of(response) if code})
+    return {**event, "answer": _contents(response, words, names), "errors": errors}
 
 
 def names_for(body: Any, image: MetadataImage, token_secret: str | None) -> dict[bytes, str]:

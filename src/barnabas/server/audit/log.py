@@ -187,15 +187,15 @@ class AuditLog:
         return handle_soon if iscoroutinefunction(handler) else handle
 
     def _begin_act(self, request: Request[Any]) -> Callable[[Any], None]:
-        """Log the act when it is answered. Returns a function that logs it without an answer. It is logged once."""
+        """Log the act when it is answered. Returns a function that logs it without a response. It is logged once."""
         names, is_logged = names_for(request.body, self._image(), self._token_secret), False
 
-        def end(answer: Any) -> None:
+        def end(response: Any) -> None:
             nonlocal is_logged
             if is_logged:
                 return
             is_logged = True
-            self._add_act(act(request, answer, names or names_for(request.body, self._image(), self._token_secret)))
+            self._add_act(act(request, response, names or names_for(request.body, self._image(), self._token_secret)))
 
         request.amend(end)
         return end

@@ -256,7 +256,7 @@ class Login:
 
 
 class _Refusal:
-    """An attempt that cannot succeed. Kafka says so only in its answer to the next message."""
+    """An attempt that cannot succeed. Kafka says so only in its response to the next message."""
 
     expires: float | None = None
 

@@ -1,4 +1,4 @@
-"""The filters in requests for ACLs, and the answer to DescribeAcls. Brokers and controllers serve it alike."""
+"""The filters in requests for ACLs, and the response to DescribeAcls. Brokers and controllers serve it alike."""
 
 from __future__ import annotations
 

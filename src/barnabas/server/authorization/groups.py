@@ -67,7 +67,7 @@ def consumer_group_heartbeat(request: Request[ConsumerGroupHeartbeatRequest]) ->
 
 @rule()
 def group_operations(request: Request) -> bool:
-    """The answer says what the client may do with each group."""
+    """The response says what the client may do with each group."""
     subject = subject_of(request)
 
     def describe(answer: Any) -> None:
@@ -135,7 +135,7 @@ def streams_group_describe(request: Request) -> bool:
 
 @rule("group_id", "topics/name", "groups/group_id", "groups/topics/name", "groups/topics/topic_id")
 def offset_fetch(request: Request[OffsetFetchRequest]) -> bool:
-    """DESCRIBE on each group and each topic. Before v8, the request and the answer are themselves the only group."""
+    """DESCRIBE on each group and each topic. Before v8, the request and the response are themselves the only group."""
     body, of_many = request.body, request.version >= _FIRST_OFFSETS_OF_MANY
     if not (_EACH_GROUP if of_many else _ONE_GROUP)(request):
         return False
@@ -164,11 +164,11 @@ def _show_offsets(
     request: Request,
     named: Collection[str | None],
     refusals: list[dict[ErrorCode, list[Any]]],
-    answer: OffsetFetchResponse,
+    response: OffsetFetchResponse,
 ) -> None:
     """`named` topics stay even if their permission has just been revoked. Without them, a consumer would start over."""
     may = subject_of(request).may
-    groups: list[Any] = answer.groups if request.version >= _FIRST_OFFSETS_OF_MANY else [answer]
+    groups: list[Any] = response.groups if request.version >= _FIRST_OFFSETS_OF_MANY else [response]
     for group in groups:
         group.topics = [
             topic
@@ -243,12 +243,12 @@ def add_partitions_to_txn(request: Request[AddPartitionsToTxnRequest]) -> bool:
     denied = {name for name in named_topics if not asks(request, (AclOperation.WRITE, AclResource.TOPIC, name))}
     if not denied:
         return True
-    answer = cast("AddPartitionsToTxnResponse", error_reply(body, request.version, ErrorCode.OPERATION_NOT_ATTEMPTED))
-    for topic in answer.results_by_topic_v3_and_below:
+    response = cast("AddPartitionsToTxnResponse", error_reply(body, request.version, ErrorCode.OPERATION_NOT_ATTEMPTED))
+    for topic in response.results_by_topic_v3_and_below:
         for partition in topic.results_by_partition:
             if topic.name in denied:
                 partition.partition_error_code = ErrorCode.TOPIC_AUTHORIZATION_FAILED
-    request.reply(answer)
+    request.reply(response)
     return False
 
 

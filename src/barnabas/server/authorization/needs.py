@@ -2,7 +2,7 @@
 
 A need sees a request before the handler does, and returns whether the handler may run. If it returns False, it has
 already answered. Many requests name several resources. The need then resolves each entry to one name, and decides on
-that name. The handler gets only the allowed entries, and the errors for the rest are added to its answer.
+that name. The handler gets only the allowed entries, and the errors for the rest are added to its response.
 
 Whether a resource exists never lets an entry through. Permissions are on names, and a topic id never gets another name.
 So the decision still holds if the handler waits, or sees a newer image than the need did.
@@ -179,7 +179,9 @@ class UsualTopics(Topics):
 
 
 class Shown:
-    """The answer has only the entries that the sender may describe. `groups/topics/name` names each group's topics."""
+    """The response has only the entries that the sender may describe. `groups/topics/name` names each group's
+    topics.
+    """
 
     def __init__(self, resource: AclResource, path: str, *, unless: AclOperation | None = None) -> None:
         self.covers: Final = ()
@@ -192,8 +194,8 @@ class Shown:
             request.amend(partial(self._filter, subject_of(request)))
         return True
 
-    def _filter(self, subject: Subject, answer: ResponseMessage) -> None:
-        holders: list[Any] = [answer]
+    def _filter(self, subject: Subject, response: ResponseMessage) -> None:
+        holders: list[Any] = [response]
         for field in self._outer:
             holders = [inner for holder in holders for inner in getattr(holder, field)]
         for holder in holders:
@@ -275,7 +277,7 @@ def refuse(request: Request, code: ErrorCode) -> None:
 
 
 def add_to_answer(request: Request, part: ResponseMessage) -> None:
-    """Add the entries of this answer to the one that the handler will give."""
+    """Add the entries of this response to the one that the handler will give."""
 
     def add(answer: ResponseMessage) -> None:
         if getattr(answer, "error_code", ErrorCode.NONE):

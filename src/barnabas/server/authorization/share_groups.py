@@ -45,7 +45,9 @@ def share_group_describe(request: Request) -> bool:
 
 @rule("groups/group_id", "groups/topics/topic_name")
 def describe_share_group_offsets(request: Request[DescribeShareGroupOffsetsRequest]) -> bool:
-    """DESCRIBE on each group and each named topic. Without names, the answer has the topics that the client may see."""
+    """DESCRIBE on each group and each named topic. Without names, the response has the topics that the client may
+    see.
+    """
     if not _EACH_GROUP(request):
         return False
     refusals: list[list[Any]] = []
@@ -61,10 +63,10 @@ def describe_share_group_offsets(request: Request[DescribeShareGroupOffsetsReque
 def _show_offsets(
     request: Request[DescribeShareGroupOffsetsRequest],
     refusals: list[list[Any]],
-    answer: DescribeShareGroupOffsetsResponse,
+    response: DescribeShareGroupOffsetsResponse,
 ) -> None:
     may = subject_of(request).may
-    for asked, refused, group in zip(request.body.groups, refusals, answer.groups, strict=False):  # refused come last
+    for asked, refused, group in zip(request.body.groups, refusals, response.groups, strict=False):  # refused come last
         if asked.topics is None:
             group.topics = [topic for topic in group.topics if may(_describing(topic.topic_name))]
         elif not group.error_code:

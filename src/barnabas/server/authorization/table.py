@@ -6,7 +6,7 @@ For example:
     Whole(READ, GROUP, "group_id")       READ on the group that the field names
     Each(DELETE, GROUP, "groups_names")  DELETE on each group. The handler gets only the allowed ones.
     Topics(WRITE, "topic_data/name")     The same for topics that are named by name or by id.
-    Shown(GROUP, "groups/group_id")      The answer leaves out what the client may not describe.
+    Shown(GROUP, "groups/group_id")      The response leaves out what the client may not describe.
 
 A line must check every resource that its request can name (`coverage.py`). The controller checks forwarded requests,
 with the client's principal. If a broker does more than forward a request, it needs a line too.

@@ -81,13 +81,13 @@ class Metadata(Topics):
         return AclOperation.CREATE, AclResource.TOPIC, verdict[2]
 
 
-def _describe(request: Request, answer: MetadataResponse, *, wants_all: bool, without: bool) -> None:
+def _describe(request: Request, response: MetadataResponse, *, wants_all: bool, without: bool) -> None:
     """Hide the topics that the client may not see, and add its allowed operations. Topics in answers are shared, so
     they are not modified.
     """
     subject, body = subject_of(request), request.body
     shown = []
-    for each in answer.topics:
+    for each in response.topics:
         denied = each.error_code == ErrorCode.TOPIC_AUTHORIZATION_FAILED
         if not denied and (without or (wants_all and not subject.may(_describing(each.name)))):
             continue
@@ -96,9 +96,9 @@ def _describe(request: Request, answer: MetadataResponse, *, wants_all: bool, wi
             each = copy(each)
             each.topic_authorized_operations = operations
         shown.append(each)
-    answer.topics = shown
-    if answer.cluster_authorized_operations == ON_CLUSTER:
-        answer.cluster_authorized_operations = cluster_operations(request)
+    response.topics = shown
+    if response.cluster_authorized_operations == ON_CLUSTER:
+        response.cluster_authorized_operations = cluster_operations(request)
 
 
 def cluster_operations(request: Request) -> int:
@@ -111,7 +111,7 @@ def cluster_operations(request: Request) -> int:
 
 @rule()
 def describe_cluster(request: Request) -> bool:
-    """Everybody may know the brokers, but not the names of their hosts. The answer says what the client may do."""
+    """Everybody may know the brokers, but not the names of their hosts. The response says what the client may do."""
 
     def describe(answer: Any) -> None:
         if answer.cluster_authorized_operations == ON_CLUSTER:
@@ -208,11 +208,11 @@ class DeleteTopics(Topics):
         return verdict
 
 
-def _without_deleted(answer: DeleteTopicsResponse) -> None:
-    """A request that a broker has sent again gets its first answer. The ids that it deleted are unknown by now."""
-    deleted = {each.topic_id for each in answer.responses if each.error_code == ErrorCode.NONE}
-    answer.responses = [
-        each for each in answer.responses if each.error_code == ErrorCode.NONE or each.topic_id not in deleted
+def _without_deleted(response: DeleteTopicsResponse) -> None:
+    """A request that a broker has sent again gets its first response. The ids that it deleted are unknown by now."""
+    deleted = {each.topic_id for each in response.responses if each.error_code == ErrorCode.NONE}
+    response.responses = [
+        each for each in response.responses if each.error_code == ErrorCode.NONE or each.topic_id not in deleted
     ]
 
 

@@ -205,7 +205,7 @@ class Quorum:
     def high_watermark(self) -> int | None:
         """The end of the committed part of this node's log. None until a leader has reported it.
 
-        The core knows it earlier. A new leader's first answer may contain records, and this node must record its new
+        The core knows it earlier. A new leader's first response may contain records, and this node must record its new
         leader on disk before it writes them.
         """
         return self._committed
@@ -277,7 +277,7 @@ class Quorum:
         await self._stepped.park()
 
     def receive(self, request: Request, message: RaftRequest) -> None:
-        """A request from a peer, with `message` as its content. The answer goes to `request`."""
+        """A request from a peer, with `message` as its content. The response goes to `request`."""
         self._feed(RequestReceived(request, message))
 
     # --- running ---
@@ -446,8 +446,8 @@ class Quorum:
             self._feed(ResponseReceived(correlation, response))
 
     def _refused(self, message: ResponseMessage, reason: str) -> None:
-        """A peer's answer shows that it is in another quorum. A node that does not belong here must stop, but a member
-        continues.
+        """A peer's response shows that it is in another quorum. A node that does not belong here must stop, but a
+        member continues.
         """
         is_stranger = isinstance(self._node.role, Observer) and not self._is_known
         if is_stranger and getattr(message, "error_code", None) == ErrorCode.INCONSISTENT_CLUSTER_ID:

@@ -51,8 +51,8 @@ class QuorumHandlers:
     # --- DescribeQuorum ---
 
     def describe_quorum(self, body: DescribeQuorumRequest, version: int) -> DescribeQuorumResponse:
-        """The answer to any client. Only the leader knows the progress of the others. Its high watermark is -1 until it
-        has committed something itself, as in Apache Kafka.
+        """The response to any client. Only the leader knows the progress of the others. Its high watermark is -1 until
+        it has committed something itself, as in Apache Kafka.
         """
         asked = {topic.topic_name: [p.partition_index for p in topic.partitions] for topic in body.topics}
         role = self._quorum.role
@@ -122,8 +122,8 @@ class QuorumHandlers:
                 leader_id=-1 if leader is None else leader.id, leader_epoch=quorum.epoch
             ),
         )
-        answer = FetchSnapshotResponse.TopicSnapshot(name=topic.name, partitions=[partition])
-        request.reply(FetchSnapshotResponse(topics=[answer]))
+        response = FetchSnapshotResponse.TopicSnapshot(name=topic.name, partitions=[partition])
+        request.reply(FetchSnapshotResponse(topics=[response]))
 
 
 def _described(

@@ -84,7 +84,7 @@ def snapshot_part_to_wire(
 
 
 def snapshot_part_from_wire(message: FetchSnapshotResponse, listener: str) -> raft.FetchSnapshotResponse:
-    """The peer's answer. Raises RemoteProtocolError if it refuses the whole request, or makes no sense."""
+    """The peer's response. Raises RemoteProtocolError if it refuses the whole request, or makes no sense."""
     if message.error_code != ErrorCode.NONE:
         raise RemoteProtocolError(f"the peer refuses the request: {ErrorCode.of(message.error_code).name}")
     if len(message.topics) != 1 or len(message.topics[0].partitions) != 1:

@@ -100,7 +100,7 @@ def voter_request_from_wire(message: RequestMessage) -> raft.VoterRequest | None
 
 
 def voter_response_to_wire(response: raft.VoterChangeResponse, request: RequestMessage) -> ResponseMessage:
-    """The answer to `request`."""
+    """The response to `request`."""
     if isinstance(request, UpdateRaftVoterRequest):
         leader = UpdateRaftVoterResponse.CurrentLeader(
             leader_id=-1 if response.leader_id is None else response.leader_id, leader_epoch=response.epoch
@@ -114,7 +114,9 @@ def voter_response_to_wire(response: raft.VoterChangeResponse, request: RequestM
 
 
 def voter_response_from_wire(message: ResponseMessage) -> raft.Response | None:
-    """The answer of a peer, or None if it answers another kind of request. RemoteProtocolError if it makes no sense."""
+    """The response of a peer, or None if it answers another kind of request. RemoteProtocolError if it makes no
+    sense.
+    """
     match message:
         case ApiVersionsResponse():
             if message.error_code:

@@ -64,7 +64,7 @@ class _NamedEndpoint(Protocol):
 
 
 def request_to_wire(request: raft.Request, max_bytes: int) -> RequestMessage:
-    """The request in wire format. `max_bytes` limits the answer to a fetch."""
+    """The request in wire format. `max_bytes` limits the response to a fetch."""
     match request:
         case raft.VoteRequest():
             return _vote_to_wire(request)
@@ -313,9 +313,9 @@ def _id(node_id: int | None) -> int:
 
 
 def response_from_wire(message: ResponseMessage, listener: str) -> raft.Response:
-    """The peer's answer. `listener` is the name of the quorum's listener.
+    """The peer's response. `listener` is the name of the quorum's listener.
 
-    Raises RemoteProtocolError if the answer refuses the whole request, or makes no sense.
+    Raises RemoteProtocolError if the response refuses the whole request, or makes no sense.
     """
     if isinstance(message, fetch.FetchResponse):
         return _fetched_from_wire(message, listener)

@@ -4,7 +4,7 @@ Of all entities that match a client, the most specific one with a limit applies,
 shared by all of that user's clients. A client id's limit is shared by all users with that id. A default gives each user
 or client id a separate limit.
 
-A pause holds up only one connection, and a client can open another. So a consumer's quota also limits each answer
+A pause holds up only one connection, and a client can open another. So a consumer's quota also limits each response
 before it is read. A producer's request has already arrived when it is counted, so each new connection gets one request
 through, as in Apache Kafka.
 """
@@ -171,7 +171,7 @@ class ClientQuotas:
 
     @compiled
     def may_consume(self, account: Account, now: float, *, has_paused: bool) -> int | None:
-        """The most bytes of records for a consumer's next answer. 0: none, not even one batch. None: it has no quota.
+        """The most bytes of records for a consumer's next response. 0: none, not even one batch. None: it has no quota.
 
         A consumer that has used up its quota gets nothing on a new connection. A connection that `has_paused` gets its
         turn even if another one was quicker, so that consumers who share a quota do not starve each other.
@@ -193,8 +193,8 @@ class ClientQuotas:
         consumed: int | None = None,
         asked: float = 0.0,
     ) -> float:
-        """The seconds for which a client must pause after an answer. `consumed` is the size of an answer to Fetch. The
-        controller may have `asked` for a pause.
+        """The seconds for which a client must pause after a response. `consumed` is the size of a response to Fetch.
+        The controller may have `asked` for a pause.
         """
         key, longest = CONTROLLER_MUTATION_RATE, asked
         if has_produced and (bucket := account.produced) is not None and (pause := bucket.pause(now)) > longest:

@@ -30,7 +30,7 @@ class Served(msgspec.Struct, frozen=True):
     forwarded: bool = False
     """Whether brokers may forward clients' requests to the active controller."""
     tells_of_brokers: bool = False
-    """The answer needs no replicas, but depends on the list of brokers."""
+    """The response needs no replicas, but depends on the list of brokers."""
     shared: bool = False
     """Both roles use the same module, which is in `server/handlers`."""
 

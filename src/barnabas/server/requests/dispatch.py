@@ -141,12 +141,12 @@ class Request(Slot, Generic[M]):
         self.admitted_api = self.header.api_key
 
     def amend(self, change: Callable[[Any], None]) -> None:
-        """Let `change` complete the answer before it is sent."""
+        """Let `change` complete the response before it is sent."""
         self._amendments = [*(self._amendments or ()), change]
 
     def amended(self, message: ResponseMessage | None) -> bool:
-        """Apply the amendments to the answer. If no answer is sent, the client cannot learn what was refused, so the
-        connection closes.
+        """Apply the amendments to the response. If no response is sent, the client cannot learn what was refused, so
+        the connection closes.
         """
         if message is None:
             self.close(f"a part of {self.api.name} was refused, and the client wants no answer")
@@ -368,7 +368,7 @@ class ApiTable:
         )
 
     def _known_api_versions(self) -> ResponseMessage:
-        """The answer to ApiVersions in an unknown version: in v0, with the versions of ApiVersions itself."""
+        """The response to ApiVersions in an unknown version: in v0, with the versions of ApiVersions itself."""
         api = self._apis[ApiKey.API_VERSIONS]
         own = ApiVersionsResponse.ApiVersion(api_key=api.key, min_version=api.min_version, max_version=api.max_version)
         return ApiVersionsResponse(error_code=ErrorCode.UNSUPPORTED_VERSION, api_keys=[own])
@@ -381,7 +381,7 @@ def _login_handler(name: str) -> Handler:
 
 
 def _take_bare(connection: Connection, login: Login, frame: memoryview) -> None:
-    """Handle a SASL message without a header. The answer has no header either, and no field for an error."""
+    """Handle a SASL message without a header. The response has no header either, and no field for an error."""
     from barnabas.server.authentication.oauthbearer import (  # noqa: PLC0415 - logins and TLS cost 50 ms at start
         KeysAreOld,
     )

@@ -1,4 +1,4 @@
-"""Makes client requests fail for tests: with an error, a late answer, no answer, or a closed connection.
+"""Makes client requests fail for tests: with an error, a late response, no response, or a closed connection.
 
     failures.add(ChosenFailure(ApiKey.PRODUCE, error=ErrorCode.NOT_LEADER_OR_FOLLOWER, times=2, topic="orders"))
 
@@ -41,7 +41,7 @@ class ChosenFailure(msgspec.Struct, eq=False):
     times: int | None = 1
     """How many requests. None: all, until `ChosenFailures.clear`."""
     error: ErrorCode = ErrorCode.NONE
-    """The answer's error."""
+    """The response's error."""
     closes: bool = False
     """Close the connection instead of answering."""
     is_silent: bool = False

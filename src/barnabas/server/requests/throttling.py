@@ -1,7 +1,7 @@
-"""Applies quotas to requests (KIP-219). The answer leaves at once, and says how long the client must pause.
+"""Applies quotas to requests (KIP-219). The response leaves at once, and says how long the client must pause.
 
-The client's connection is not read for that time, so it pauses whether it heeds the answer or not. A Produce request
-counts when it arrives, because its client may send many more, or leave, before the answer.
+The client's connection is not read for that time, so it pauses whether it heeds the response or not. A Produce request
+counts when it arrives, because its client may send many more, or leave, before the response.
 """
 
 from __future__ import annotations
@@ -89,7 +89,7 @@ def throttled(request: Charged, quotas: ClientQuotas, message: ResponseMessage |
 
 @compiled
 def _consumed(message: Any, parts: list[Part]) -> int:
-    """An answer without records is free. Otherwise consumers that wait for their quota would use it up by asking."""
+    """A response without records is free. Otherwise consumers that wait for their quota would use it up by asking."""
     for topic in message.responses:
         for data in topic.partitions:
             if data.records:

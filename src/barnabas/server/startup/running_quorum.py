@@ -67,7 +67,7 @@ class _Verdict(Enum):
 _OF_A_LEADER: Final = {_Verdict.YES, _Verdict.NO_VOTER, _Verdict.REMOVED, _Verdict.VOTER}
 
 
-class _Answer(NamedTuple):
+class _ProbeResult(NamedTuple):
     verdict: _Verdict
     reason: str = ""
     leader: VoterEndpoint | None = None
@@ -175,18 +175,18 @@ async def _is_followed(connection: ClientConnection, node_id: int) -> bool:
 
 async def _ask_all(
     network: Network, settings: Settings, log_end: EpochOffset, on_wait: Callable[[str], object]
-) -> dict[_Verdict, _Answer]:
+) -> dict[_Verdict, _ProbeResult]:
     """Repeats the question until a leader has answered, or no server is in doubt. Raises NodeFailure."""
     servers, node_id = {*bootstrap_servers(settings, listener="")}, settings.int("node.id")
     network = network_to(controller_listener(settings), settings, network)
     patience_ends = trio.current_time() + _PROBE_SECONDS
     deadline = patience_ends + _ANSWER_SECONDS
     while True:
-        answers: list[_Answer] = []
+        responses: list[_ProbeResult] = []
         async with trio.open_nursery() as nursery:
             for server in servers:
-                nursery.start_soon(_ask, network, server, node_id, log_end, answers)
-        verdicts = {answer.verdict: answer for answer in answers}
+                nursery.start_soon(_ask, network, server, node_id, log_end, responses)
+        verdicts = {response.verdict: response for response in responses}
         if _Verdict.NO in verdicts:
             raise NodeFailure(verdicts[_Verdict.NO].reason)
         doubt = verdicts.get(_Verdict.UNKNOWN)
@@ -197,7 +197,7 @@ async def _ask_all(
         if trio.current_time() >= patience_ends:
             on_wait(f"waiting to find out whether node {node_id} is a voter already: {doubt.reason}")
             patience_ends = deadline
-        servers.update(answer.leader for answer in answers if answer.leader is not None)
+        servers.update(response.leader for response in responses if response.leader is not None)
         await trio.sleep(_PAUSE_SECONDS)
 
 
@@ -206,19 +206,19 @@ def _cannot_find_out(node_id: int, reason: object) -> str:
 
 
 async def _ask(
-    network: Network, server: VoterEndpoint, node_id: int, log_end: EpochOffset, answers: list[_Answer]
+    network: Network, server: VoterEndpoint, node_id: int, log_end: EpochOffset, responses: list[_ProbeResult]
 ) -> None:
     async with trio.open_nursery() as nursery:
         try:
             connection = await _connect(network, server, nursery)
-            answer = await _ask_leader(connection, node_id) or await _ask_voter(connection, log_end)
+            response = await _ask_leader(connection, node_id) or await _ask_voter(connection, log_end)
         except CannotConnect:
-            answer = _Answer(_Verdict.DOWN)
+            response = _ProbeResult(_Verdict.DOWN)
         except AuthenticationFailed as error:
-            answer = _Answer(_Verdict.NO, _cannot_find_out(node_id, error))
+            response = _ProbeResult(_Verdict.NO, _cannot_find_out(node_id, error))
         except (ConnectionLost, WireError, RemoteProtocolError) as error:
-            answer = _Answer(_Verdict.UNKNOWN, f"{server}: {error}")
-        answers.append(answer)
+            response = _ProbeResult(_Verdict.UNKNOWN, f"{server}: {error}")
+        responses.append(response)
         nursery.cancel_scope.cancel()
 
 
@@ -245,20 +245,22 @@ async def _describe_quorum(connection: ClientConnection) -> DescribeQuorumRespon
     return None if partition is None or partition.error_code or partition.leader_id < 0 else partition
 
 
-async def _ask_leader(connection: ClientConnection, node_id: int) -> _Answer | None:
+async def _ask_leader(connection: ClientConnection, node_id: int) -> _ProbeResult | None:
     """Returns None if the server is not the leader."""
     if (partition := await _describe_quorum(connection)) is None:
         return None
     own = next((voter for voter in partition.current_voters if voter.replica_id == node_id), None)
     if own is None:
-        return _Answer(_Verdict.REMOVED if node_id in await _registered_controllers(connection) else _Verdict.NO_VOTER)
+        return _ProbeResult(
+            _Verdict.REMOVED if node_id in await _registered_controllers(connection) else _Verdict.NO_VOTER
+        )
     if own.log_end_offset < 0 and node_id not in await _registered_controllers(connection):
         if partition.high_watermark < 0:
-            return _Answer(_Verdict.UNKNOWN, f"leader {partition.leader_id} has not committed anything yet")
+            return _ProbeResult(_Verdict.UNKNOWN, f"leader {partition.leader_id} has not committed anything yet")
         # A majority of the other voters has every committed record.
-        return _Answer(_Verdict.YES)
+        return _ProbeResult(_Verdict.YES)
     directory = own.replica_directory_id
-    return _Answer(
+    return _ProbeResult(
         _Verdict.VOTER,
         f"node {node_id} is a voter of the quorum that runs at {connection.address} (leader {partition.leader_id}, "
         f"committed up to offset {partition.high_watermark}"
@@ -283,7 +285,7 @@ async def _describe_cluster(connection: ClientConnection) -> DescribeClusterResp
     return response
 
 
-async def _ask_voter(connection: ClientConnection, log_end: EpochOffset) -> _Answer:
+async def _ask_voter(connection: ClientConnection, log_end: EpochOffset) -> _ProbeResult:
     """Whether the server would vote for a log with this end. It would not if it is in contact with a leader."""
     epoch, end = 0, FIRST
     while True:
@@ -291,13 +293,13 @@ async def _ask_voter(connection: ClientConnection, log_end: EpochOffset) -> _Ans
         response = response_from_wire(await connection.request(request_to_wire(question, max_bytes=0)), listener="")
         assert isinstance(response, VoteResponse)
         if response.granted:
-            return _Answer(_Verdict.NO_QUORUM)
+            return _ProbeResult(_Verdict.NO_QUORUM)
         if response.error is not ErrorCode.FENCED_LEADER_EPOCH or response.epoch <= epoch:
-            return _Answer(
+            return _ProbeResult(
                 _Verdict.UNKNOWN,
                 f"the controller at {connection.address} has metadata already, and its quorum has no leader now",
                 response.endpoint,
             )
         epoch, end = response.epoch, log_end  # asking in a later epoch would disturb the server
         if end.epoch > epoch:
-            return _Answer(_Verdict.NO_QUORUM)
+            return _ProbeResult(_Verdict.NO_QUORUM)

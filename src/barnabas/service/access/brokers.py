@@ -36,7 +36,7 @@ from barnabas.service.access.permissions import AccessError, Permission
 log = get_logger("barnabas.access")
 
 TRUST_SECONDS: Final = 5.0
-"""How long an answer of the brokers is used."""
+"""How long a response of the brokers is used."""
 _ANSWER_SECONDS: Final = 15.0
 _MAX_ANSWERS: Final = 100_000
 _ANY: Final = 1
@@ -134,15 +134,15 @@ async def granted_to(cluster: Cluster, wanted: Collection[Permission]) -> set[Pe
 
 
 async def _own_name(cluster: Cluster) -> str:
-    """Only this answer names the sender. A renewer who is no user makes sure that it is a refusal."""
+    """Only this response names the sender. A renewer who is no user makes sure that it is a refusal."""
     renewer = CreateDelegationTokenRequest.CreatableRenewers(principal_type="Nobody", principal_name="nobody")
     request = CreateDelegationTokenRequest(
         owner_principal_type=None, owner_principal_name=None, renewers=[renewer], max_lifetime_ms=1
     )
-    answer = await cluster.ask(request, CreateDelegationTokenResponse)
-    if answer.error_code not in _NAMING_REFUSALS or answer.principal_type != "User" or not answer.principal_name:
-        raise BrokerError(answer.error_code, "the user of a token")
-    return answer.principal_name
+    response = await cluster.ask(request, CreateDelegationTokenResponse)
+    if response.error_code not in _NAMING_REFUSALS or response.principal_type != "User" or not response.principal_name:
+        raise BrokerError(response.error_code, "the user of a token")
+    return response.principal_name
 
 
 async def _topic_operations(cluster: Cluster, names: Collection[str]) -> dict[str | None, int]:

@@ -17,7 +17,7 @@ READING: Final = ("GET", "HEAD")
 class Access(Enum):
     PUBLIC = auto()
     LOGIN = auto()
-    """The answer says nothing that an ACL protects."""
+    """The response says nothing that an ACL protects."""
     BY_RESOURCE = auto()
     """The handler learns which resources the request is about, and requires the permissions for them."""
 

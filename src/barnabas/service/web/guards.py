@@ -97,8 +97,8 @@ class Guards:
                 return
             await send(message)
 
-        answer = await self._own_answer(scope, most) or self._app
-        await answer(scope, body.receive, send_with_headers)
+        response = await self._own_answer(scope, most) or self._app
+        await response(scope, body.receive, send_with_headers)
 
     async def _own_answer(self, scope: Scope, most: int | None) -> Response | None:
         headers = Headers(scope=scope)

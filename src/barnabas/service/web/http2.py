@@ -3,7 +3,7 @@
 - A client gets credit for a request's body only as the application reads it. So a request holds one window at most.
 - The application waits until the client has given credit for its response, and until the socket has taken what came
   before. A request that waits holds back no other request.
-- Nothing is read while the answers to pings and settings pile up.
+- Nothing is read while the responses to pings and settings pile up.
 - A request counts against the limit until its task ends, even if the client has reset it.
 """
 

@@ -224,11 +224,11 @@ class Engine:
         }
 
     async def health(self) -> dict[str, Any]:
-        """The answer of /healthcheck."""
+        """The response of /healthcheck."""
         return await monitoring.health(self.context)
 
     async def cluster_status(self, session: Session) -> dict[str, Any]:
-        """The answer of /clusterStatus."""
+        """The response of /clusterStatus."""
         with translated():
             async with self.context.users.acting_as(session.user) as link:
                 return await monitoring.cluster_status(Request(self.context, session, link, self._plain, ""))

@@ -1,7 +1,7 @@
 """Acts as a user. The brokers check the password, and say what the user may do with a topic.
 
 Push queries, PRINT, inserts and changes of topics use the user's own connections, so the brokers judge them. Persistent
-queries and their state belong to the server. For those, the engine asks the brokers first, and keeps to their answer.
+queries and their state belong to the server. For those, the engine asks the brokers first, and keeps to their response.
 """
 
 from __future__ import annotations

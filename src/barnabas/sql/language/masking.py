@@ -1,4 +1,4 @@
-"""Keeps the secrets of CREATE CONNECTOR out of answers. Only the worker knows which values are none."""
+"""Keeps the secrets of CREATE CONNECTOR out of responses. Only the worker knows which values are none."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Checks a statement against the catalog, and says what it does: a change of the catalog, a row, or a query's plan.
 
-Planning is pure. The shell asks `needs` what to look up in the cluster, and passes the answers to `plan` as `Facts`.
+Planning is pure. The shell asks `needs` what to look up in the cluster, and passes the responses to `plan` as `Facts`.
 """
 
 from barnabas.sql.planning.explain import explain

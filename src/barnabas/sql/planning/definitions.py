@@ -54,7 +54,9 @@ def _topic_and_formats(statement: tree.CreateSource, session: Mapping[str, objec
 
 
 def already_there(statement: tree.CreateSource | tree.CreateAsSelect, catalog: Catalog) -> Change | None:
-    """The answer to IF NOT EXISTS, if the name is taken. Without that clause or OR REPLACE, a taken name is refused."""
+    """The response to IF NOT EXISTS, if the name is taken. Without that clause or OR REPLACE, a taken name is
+    refused.
+    """
     if not _SOURCE_NAME.fullmatch(statement.name):
         raise SqlError(f"A {statement.kind.lower()}'s name has up to 160 letters, digits, dashes or underscores.")
     existing = catalog.sources.get(statement.name)

@@ -65,7 +65,7 @@ class Needs(msgspec.Struct, frozen=True):
 
 
 class Facts(msgspec.Struct, frozen=True, kw_only=True):
-    """The answers to `Needs`. What does not exist is left out."""
+    """The responses to `Needs`. What does not exist is left out."""
 
     topics: Mapping[str, Topic] = {}
     """Also those of the samples."""

@@ -1,4 +1,4 @@
-"""Prints what statements answer: tables for people, or a line of JSON for each row and each answer."""
+"""Prints what statements answer: tables for people, or a line of JSON for each row and each response."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ from barnabas.storage.bucket.bucket import (
     check_name,
     pieces_of,
 )
-from barnabas.storage.bucket.cloud_errors import OF_LIBRARY, Answer, is_panic, our_error
+from barnabas.storage.bucket.cloud_errors import OF_LIBRARY, StoreResponse, is_panic, our_error
 from barnabas.storage.bucket.errors import BucketError, Conflict, Missing, Refused, Unavailable
 from barnabas.storage.bucket.location import BucketLocation
 
@@ -132,7 +132,7 @@ class CloudBucket:
         return sorted(name for name in found if name > after and not _is_hidden(name))[:limit]
 
     def copy(self, name: str, new_name: str) -> None:
-        # Stores differ in their answer to a copy of nothing. Azure may answer before the copy is whole.
+        # Stores differ in their response to a copy of nothing. Azure may answer before the copy is whole.
         size = self._size(name)
         self._ask(name, lambda: self._patient_store.copy(name, check_name(new_name)), reads=True)
         deadline = time.monotonic() + _COPY_SECONDS
@@ -214,7 +214,7 @@ class CloudBucket:
         try:
             result = self._store.get(check_name(name), options={"range": (start, start + size)})
         except OF_LIBRARY as error:
-            if Answer.of(error).status == _BEYOND_THE_END:
+            if StoreResponse.of(error).status == _BEYOND_THE_END:
                 return
             raise
         for piece in result.stream(PIECE):
@@ -237,7 +237,7 @@ class CloudBucket:
                 try:
                     return put_once()
                 except OF_LIBRARY as error:
-                    if Answer.of(error).status != _TOO_MANY_REQUESTS:
+                    if StoreResponse.of(error).status != _TOO_MANY_REQUESTS:
                         raise
                 time.sleep(pause)
             return put_once()

@@ -1,6 +1,6 @@
 """Turns obstore's errors into ours.
 
-No text of the store or the library is passed on. S3's answer to a wrong signature quotes the key's id and the session
+No text of the store or the library is passed on. S3's response to a wrong signature quotes the key's id and the session
 token, and a URL of Azure can hold a signature. Only the HTTP status, the error's code and known phrases are kept.
 """
 
@@ -49,14 +49,14 @@ _PHRASES: Final = (
 )
 
 
-class Answer(NamedTuple):
+class StoreResponse(NamedTuple):
     """What the store said. The status is 0 and the code empty where that is not known."""
 
     status: int
     code: str
 
     @classmethod
-    def of(cls, error: Exception) -> Answer:
+    def of(cls, error: Exception) -> StoreResponse:
         status, code = _STATUS.search(str(error)), _CODE.search(str(error))
         return cls(int(status[1]) if status else 0, (code[1] or code[2]) if code else "")
 
@@ -69,35 +69,35 @@ def is_panic(error: BaseException) -> bool:
     return type(error).__name__ == "PanicException"
 
 
-def _lasting_reason(error: Exception, answer: Answer) -> str | None:
-    if answer.status == 400 and answer.code in ("InvalidRequest", "") and _WANTS_CHECKSUM.search(str(error)):
+def _lasting_reason(error: Exception, response: StoreResponse) -> str | None:
+    if response.status == 400 and response.code in ("InvalidRequest", "") and _WANTS_CHECKSUM.search(str(error)):
         return (
             "the store demands checksums, as Object Lock does. On brokers, set barnabas.remote.storage.checksum=sha256"
         )
-    return next((reason for codes, reason in _LASTING if re.match(codes, answer.code)), None)
+    return next((reason for codes, reason in _LASTING if re.match(codes, response.code)), None)
 
 
 def our_error(error: Exception, url: str, name: str, *, reads: bool) -> BucketError:
     """`reads`: the request needs the object to exist."""
-    answer = Answer.of(error)
-    if reason := _lasting_reason(error, answer):
-        return Refused(url, name, f"{reason} ({answer})")
+    response = StoreResponse.of(error)
+    if reason := _lasting_reason(error, response):
+        return Refused(url, name, f"{reason} ({response})")
     # A proxy that has lost its store answers 404 too, but without a code. Answers to HEAD and in batches have none.
-    is_from_store = answer.code in _NO_OBJECT or _WITHOUT_CODE.search(str(error))
+    is_from_store = response.code in _NO_OBJECT or _WITHOUT_CODE.search(str(error))
     if isinstance(error, FileNotFoundError) and reads and is_from_store:
         return Missing(url, name)
     # S3 answers 409 while another conditional write is under way, which may yet fail. Only Azure means a conflict.
     if isinstance(error, exceptions.PreconditionError) or (
         isinstance(error, exceptions.AlreadyExistsError)
-        and (answer.status != 409 or answer.code == "BlobAlreadyExists")
+        and (response.status != 409 or response.code == "BlobAlreadyExists")
     ):
         return Conflict(url, name)
-    if answer.status in (401, 403) or answer.code in ("AccessDenied", "ExpiredToken"):
-        return Refused(url, name, f"the store refuses the keys, or their permissions do not suffice ({answer})")
-    if answer.status in (400, 404, 405, 501) and answer.code not in _PASSING:
-        return Refused(url, name, f"the store refuses the request ({answer})")
-    if answer.status or answer.code:
-        return Unavailable(url, name, f"the store answered with {answer}")
+    if response.status in (401, 403) or response.code in ("AccessDenied", "ExpiredToken"):
+        return Refused(url, name, f"the store refuses the keys, or their permissions do not suffice ({response})")
+    if response.status in (400, 404, 405, 501) and response.code not in _PASSING:
+        return Refused(url, name, f"the store refuses the request ({response})")
+    if response.status or response.code:
+        return Unavailable(url, name, f"the store answered with {response}")
     text = str(error).replace(url.partition("://")[2], "")
     for phrase, kind, reason in _PHRASES:
         if phrase in text:

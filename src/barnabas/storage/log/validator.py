@@ -59,7 +59,7 @@ _MIN_RECORD_BYTES = 7
 _MIN_LEGACY_BYTES = 14
 """The minimum length of a batch of any magic."""
 _MAX_RECORD_ERRORS = 100
-"""Clients show only the first few. A million of them would make the answer larger than the request."""
+"""Clients show only the first few. A million of them would make the response larger than the request."""
 _RECORD_COST = 256
 """A record that Python code handles takes about as long as this many bytes take to decompress."""
 _MAX_HELD_RATIO = 16

@@ -4,7 +4,7 @@ again.
 For each producer id the log keeps the epoch and the last five batches (sequence numbers, offsets, timestamp). A new
 batch is
 
-- a duplicate, if one of the five has the same epoch, and the same first and last sequence number. The answer has that
+- a duplicate, if one of the five has the same epoch, and the same first and last sequence number. The response has that
   batch's offsets.
 - refused with INVALID_PRODUCER_EPOCH, if its epoch is older.
 - refused with OUT_OF_ORDER_SEQUENCE_NUMBER, unless its first sequence number follows the last one (0 follows 2^31 - 1),

@@ -1,8 +1,8 @@
 """The transactions that a partition's leader is checking with their coordinator before they begin there (KIP-890).
 
 Before the first batch of a transaction is written, the leader makes sure that the coordinator knows the partition.
-Otherwise the transaction would never end there. If a marker arrives before the coordinator's answer, the answer is no
-longer valid. So a verification is an object of its own. The waiting batch keeps it, and a marker or the first batch
+Otherwise the transaction would never end there. If a marker arrives before the coordinator's response, the response is
+no longer valid. So a verification is an object of its own. The waiting batch keeps it, and a marker or the first batch
 removes it from here. Only a verification that is still here is valid.
 """
 
@@ -25,7 +25,7 @@ class Verification:
         """The producer epoch that the coordinator has confirmed, or -1."""
 
     def add(self, epoch: int, sequence: int) -> None:
-        """Another batch waits for the answer."""
+        """Another batch waits for the response."""
         if epoch > self.epoch:
             self.epoch, self.lowest_sequence = epoch, sequence
         elif epoch == self.epoch:

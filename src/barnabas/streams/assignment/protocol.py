@@ -80,7 +80,7 @@ class Peer(msgspec.Struct, frozen=True):
     address: str | None = None
 
 
-class Answer(msgspec.Struct, frozen=True):
+class GroupAssignment(msgspec.Struct, frozen=True):
     """The leader's words, which are the same for all members. `peers` are by the instance's name.
 
     `outdated` names the instances that get no work because their tasks differ.
@@ -99,7 +99,9 @@ def youngest(offers: Collection[Offer]) -> Offer:
     return max(offers, key=lambda offer: (offer.started_at, offer.name))
 
 
-def decide(members: Sequence[tuple[Offer, Collection[TopicPartition]]], logs: Mapping[TopicPartition, Span]) -> Answer:
+def decide(
+    members: Sequence[tuple[Offer, Collection[TopicPartition]]], logs: Mapping[TopicPartition, Span]
+) -> GroupAssignment:
     """`members` come with the input partitions that they own.
 
     A changelog that is not in `logs`, because its leader is away, is taken to end where the best store does.
@@ -112,7 +114,7 @@ def decide(members: Sequence[tuple[Offer, Collection[TopicPartition]]], logs: Ma
     sizes = {task: _lag(places, {}, logs) if (places := layout.changelogs(task)) else None for task in layout.tasks}
     shares = plan(sizes, candidates, model.rules)
     peers = {offer.name: Peer(shares.get(offer.name, Share()), offer.address) for offer, _ in members}
-    return Answer(peers, sorted(peers.keys() - shares.keys()))
+    return GroupAssignment(peers, sorted(peers.keys() - shares.keys()))
 
 
 def _candidate(offer: Offer, owned: Collection[TopicPartition], logs: Mapping[TopicPartition, Span]) -> Candidate:

@@ -37,7 +37,7 @@ class Table(Generic[K, V]):
     """A value of type V for each key of type K. `App.table`, `Stream.to_table` and the aggregates make one.
 
     Functions never see a deleted key. They are also called for the value that an update replaces, and for look-ups by a
-    join, so they must give the same answer each time.
+    join, so they must give the same response each time.
     """
 
     def __init__(self, flow: Flow, view: View) -> None:

@@ -1,7 +1,7 @@
 """Carries questions to other instances over HTTP, and answers theirs.
 
 Both sides prove that they know the application's secret, which itself never travels. A request is signed together with
-its time and a random number, and an answer together with the request's signature. Only TLS hides the contents.
+its time and a random number, and a response together with the request's signature. Only TLS hides the contents.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from barnabas.net.http.conversation import Request, Response
 from barnabas.net.tls import TlsNetwork, TlsTransport
 from barnabas.net.transport import Network, TlsError, Transport
 from barnabas.runtime.failure import NodeFailure
-from barnabas.runtime.http.server import Answer, HttpError, HttpLimits, HttpRequest, HttpServer
+from barnabas.runtime.http.server import HttpError, HttpLimits, HttpRequest, HttpResponse, HttpServer
 from barnabas.streams.errors import QueryError, StateUnavailable
 from barnabas.streams.queries.listener import Listening
 from barnabas.streams.queries.questions import Found, Question
@@ -134,7 +134,7 @@ class Channel(Generic[Q]):
         except OSError as error:
             raise StateUnavailable(f"its owner at {address} does not answer: {error.strerror or error}") from None
 
-    async def _handle(self, request: HttpRequest) -> Answer:
+    async def _handle(self, request: HttpRequest) -> HttpResponse:
         if (request.method, request.path) != ("POST", _PATH):
             raise HttpError(404, "this port answers only the instances of a streams application")
         body = await request.read()
@@ -149,7 +149,7 @@ class Channel(Generic[Q]):
         except QueryError as error:
             reply = _Reply(error=str(error), is_temporary=isinstance(error, StateUnavailable))
         signed = self._signed(body[:_SIGNATURE_SIZE], msgspec.msgpack.encode(reply))
-        return Answer(200, "application/octet-stream", signed)
+        return HttpResponse(200, "application/octet-stream", signed)
 
     def _signed(self, purpose: bytes, content: bytes) -> bytes:
         return self._signature(purpose, content) + content

@@ -47,7 +47,7 @@ _RECORD_OVERHEAD: Final = 120
 """The bytes that a record takes in Python's lists and objects, besides its key and value."""
 
 
-class Answered(msgspec.Struct, frozen=True):
+class CallEnded(msgspec.Struct, frozen=True):
     """An async call has ended."""
 
     task: TaskId
@@ -62,7 +62,7 @@ class News(msgspec.Struct):
     records: list[RawColumns] = []
     progress: dict[TopicPartition, tuple[int | None, int | None]] = {}
     """The consumer's lag and position after these records, where it knows them."""
-    answers: list[Answered] = []
+    answers: list[CallEnded] = []
     wants_commit: bool = False
     ends: dict[TopicPartition, tuple[int, float]] = {}
     """Where inputs ended, and when the brokers were asked."""
@@ -83,7 +83,7 @@ class Turn(msgspec.Struct):
 
     warnings: list[RecordError] = []
     calls: list[tuple[TaskId, Call]] = []
-    """Start them, and report each as `Answered`."""
+    """Start them, and report each as `CallEnded`."""
     wanted_ends: set[TopicPartition] = set()
     """Ask where these partitions end, and report that in `News.ends`."""
     needs: dict[str, dict[int, Need]] = {}
@@ -189,8 +189,8 @@ class Cycle:
         for task_id, watermark in news.watermarks.items():
             if task_id in self.running:
                 self.running[task_id].task.governor.offer(watermark)
-        for answer in news.answers:
-            self.running[answer.task].task.answered(answer.call, answer.result, answer.error)
+        for response in news.answers:
+            self.running[response.task].task.answered(response.call, response.result, response.error)
 
     def _process(self, now: float) -> None:
         """A task that is ahead pauses while another works off a backlog: its results would only wait further on."""

@@ -1,7 +1,7 @@
 """An instance's membership in the group of its application: which tasks it has, and which it must give up.
 
 Only the ownership of partitions lets a task run, because only that is what the brokers check at a commit. The leader's
-answer adds the standbys, and tells where the other tasks are.
+response adds the standbys, and tells where the other tasks are.
 
 In a program on asyncio, the consumer runs async callbacks on that loop. Those here go back with `on_trio`.
 """
@@ -21,7 +21,7 @@ from barnabas.client.either_loop import on_trio
 from barnabas.client.groups.assignor import Assignor, MemberAssignment, MemberSubscription
 from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.plan import Share, TaskId
-from barnabas.streams.assignment.protocol import SEAL, Answer, Layout, Offer, decide, youngest
+from barnabas.streams.assignment.protocol import SEAL, GroupAssignment, Layout, Offer, decide, youngest
 from barnabas.streams.runtime.logs import known_spans
 from barnabas.streams.runtime.settings import Settings
 from barnabas.streams.runtime.waiting import Wakeup, log
@@ -57,14 +57,14 @@ class Group(Assignor):
         self._is_sealed = is_sealed
         self._patience: Final = settings.session_timeout
         self.layout: Final[Layout] = offer().layout
-        self.answer = Answer()
+        self.answer = GroupAssignment()
         """The leader's last one."""
         self.has_news = False
         """Whether `roles` may have changed."""
         self.has_lost_tasks = False
         """Whether another instance may have a task that still runs here. No commit until `dropped_all`."""
         self.answered = trio.Event()
-        """Set with the next answer."""
+        """Set with the next response."""
         self.stirred = trio.Event()
         """Set when tasks may next start or stop."""
         self._owned: frozenset[TopicPartition] = frozenset()
@@ -92,7 +92,7 @@ class Group(Assignor):
 
     @property
     def share(self) -> Share:
-        """This instance's part of the answer."""
+        """This instance's part of the response."""
         peer = self.answer.peers.get(self._cluster.client_id)
         return Share() if peer is None else peer.share
 
@@ -145,17 +145,17 @@ class Group(Assignor):
         layout = youngest(offers.values()).layout
         changelogs = [place for task in layout.tasks for place in layout.changelogs(task)]
         spans = await on_trio(partial(known_spans, self._cluster, changelogs))
-        answer = decide([(offers[each], owned[each]) for each in alive.values()], spans)
-        words = SEAL * is_sealed + msgspec.json.encode(answer)
+        response = decide([(offers[each], owned[each]) for each in alive.values()], spans)
+        words = SEAL * is_sealed + msgspec.json.encode(response)
         places = {
-            each: [place for task in answer.peers[name].share.active for place in layout.inputs(task)]
+            each: [place for task in response.peers[name].share.active for place in layout.inputs(task)]
             for name, each in alive.items()
         }
         return {each: MemberAssignment(places.get(each, ()), words) for each in said}
 
     def on_assignment(self, assignment: MemberAssignment, generation: int) -> None:
         words = bytes(assignment.user_data or b"{}").removeprefix(SEAL)
-        before, self.answer = self.share, msgspec.json.decode(words, type=Answer)
+        before, self.answer = self.share, msgspec.json.decode(words, type=GroupAssignment)
         if self.layout.is_exclusive and self._cluster.client_id in self.answer.peers.keys() - self.answer.outdated:
             self._is_sealed = True
         self.answered.set()

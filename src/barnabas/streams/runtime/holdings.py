@@ -30,12 +30,12 @@ class SessionHoldings:
         if store in self._global_stores:
             return [None]
         context, part = self._current().context, self._parts[store]
-        answer, owners = context.group.answer, list[Owner | None]()
+        response, owners = context.group.answer, list[Owner | None]()
         for partition in range(part.task_count(context.topics.counts)):
-            name = answer.owner((part.name, partition))
+            name = response.owner((part.name, partition))
             if name is None:
                 raise StateUnavailable(_REBALANCING)
-            owners.append(None if name == context.cluster.client_id else Owner(name, answer.peers[name].address))
+            owners.append(None if name == context.cluster.client_id else Owner(name, response.peers[name].address))
         return owners
 
     async def read(self, store: str, partitions: list[int], function: Callable[[list[Store[Any, Any]]], T]) -> T:

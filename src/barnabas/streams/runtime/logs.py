@@ -44,15 +44,15 @@ async def log_ends(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[T
 async def known_spans(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[TopicPartition, Span]:
     """Those that can be had in a short time."""
     with trio.move_on_after(3 * _LEADERS_PATIENCE):
-        answers = await _ask(cluster, places, _LEADERS_PATIENCE)
-        return {place: found for place, found in answers.items() if not isinstance(found, ClientError)}
+        responses = await _ask(cluster, places, _LEADERS_PATIENCE)
+        return {place: found for place, found in responses.items() if not isinstance(found, ClientError)}
     return {}
 
 
 async def known_ends(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
     """Those of the partitions whose leaders answer."""
-    answers = await list_offsets(cluster, dict.fromkeys(places, "latest"), patience=_LEADERS_PATIENCE)
-    return {place: found.offset for place, found in answers.items() if not isinstance(found, ClientError)}
+    responses = await list_offsets(cluster, dict.fromkeys(places, "latest"), patience=_LEADERS_PATIENCE)
+    return {place: found.offset for place, found in responses.items() if not isinstance(found, ClientError)}
 
 
 async def _ask(

@@ -15,7 +15,7 @@ from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.plan import TaskId
 from barnabas.streams.runtime.calls import outcome_of
 from barnabas.streams.runtime.context import Context
-from barnabas.streams.runtime.cycle import Answered, Commit, Cycle, News, Turn
+from barnabas.streams.runtime.cycle import CallEnded, Commit, Cycle, News, Turn
 from barnabas.streams.runtime.intake import Intake
 from barnabas.streams.runtime.logs import known_ends
 from barnabas.streams.runtime.old_results import OldResults
@@ -47,7 +47,7 @@ class Processor(Waiter):
         self._intake: Final = intake
         self._cycle = self._new_cycle()
         self._turn_ended = context.clock()
-        self._answers: list[Answered] = []
+        self._answers: list[CallEnded] = []
         self._ends: dict[TopicPartition, tuple[int, float]] = {}
         self._asking: Final[set[TopicPartition]] = set()
         program = context.program
@@ -161,11 +161,11 @@ class Processor(Waiter):
         context.wakeup.clear()
         if context.group.has_lost_tasks:
             raise CommitLost("the group has taken the tasks away")
-        answers, self._answers = self._answers, []
+        responses, self._answers = self._answers, []
         ends, self._ends = self._ends, {}
         found, self._found = self._found, {}
         self._looking.difference_update(name for name, _ in found)
-        return News(records, self._intake.progress(), answers, self.is_stopping or self._has_changes, ends, found)
+        return News(records, self._intake.progress(), responses, self.is_stopping or self._has_changes, ends, found)
 
     def _start_looks(self, calls: trio.Nursery) -> float:
         """Returns the seconds until the next one is due."""
@@ -196,7 +196,7 @@ class Processor(Waiter):
 
     async def _call(self, task: TaskId, call: Call) -> None:
         outcome = await outcome_of(call)
-        self._answers.append(Answered(task, call.id, *outcome))
+        self._answers.append(CallEnded(task, call.id, *outcome))
         self._context.wakeup.set()
 
     async def _commit(self, writer: Writer, commit: Commit) -> None:

@@ -60,10 +60,10 @@ class Filter(FunctionStep):
     """Keeps the records for which the function is true."""
 
     def process(self, batch: Batch) -> None:
-        batch, answers = self.results(batch)
-        if set(map(type, answers)) != {bool}:
-            batch, answers = self.apply(truth, batch, answers)
-        self.forward(batch.where(answers))
+        batch, responses = self.results(batch)
+        if set(map(type, responses)) != {bool}:
+            batch, responses = self.apply(truth, batch, responses)
+        self.forward(batch.where(responses))
 
 
 class Map(FunctionStep):

@@ -8,8 +8,8 @@ from msgspec.structs import force_setattr
 from barnabas.broker.coordinators.coordinators import java_hash, partition_of
 from barnabas.protocol.errors import ErrorCode, LocalProtocolError, WireError
 from barnabas.protocol.records.batch import end_txn_marker, iter_batches
-from barnabas.replicated.answers import Decision, OnceWaiter
 from barnabas.replicated.records import OFFSETS, TransactionEnd
+from barnabas.replicated.responses import Decision, OnceWaiter
 from barnabas.replicated.runtime import Result
 from barnabas.storage.disk.disk import StorageError
 from tests.support.coordinators.ledger import TOPIC, WRITE_TIMEOUT, Ledger, LedgerHarness, entry

@@ -13,7 +13,7 @@ from barnabas.broker.channels.peer_channels import PeerUnavailable
 from barnabas.broker.transactions.marker_sender import MarkerSender
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.write_txn_markers import WriteTxnMarkersRequest, WriteTxnMarkersResponse
-from barnabas.replicated.answers import Waiter
+from barnabas.replicated.responses import Waiter
 from barnabas.replicated.transactions.marker_order import MarkerOrder
 from barnabas.replicated.transactions.marker_queue import NO_LEADER, MarkerQueue
 from tests.support.nodes.broker_harness import FakeBackground, FakeTimers

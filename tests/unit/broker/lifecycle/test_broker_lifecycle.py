@@ -12,9 +12,9 @@ from barnabas.broker.lifecycle.heartbeats import (
     QUORUM_SILENCE,
     TRANSITIONS,
     Beat,
-    BeatAnswer,
     BrokerLifecycle,
     BrokerState,
+    HeartbeatResult,
     Register,
 )
 from barnabas.protocol.errors import ErrorCode
@@ -44,10 +44,10 @@ def beat(core: BrokerLifecycle, now: float) -> Beat:
 def running(now: float = 0.0) -> BrokerLifecycle:
     core = registered()
     beat(core, now)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True), now)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True), now)
     core.ready_to_unfence(now)
     beat(core, now)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False), now)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False), now)
     assert core.state is BrokerState.RUNNING
     return core
 
@@ -73,10 +73,10 @@ def test_one_request_at_a_time() -> None:
 def test_not_running_until_ready_even_when_the_controller_unfenced_an_earlier_incarnation() -> None:
     core = registered()
     beat(core, 0.0)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 0.0)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 0.0)
     assert core.state is BrokerState.RECOVERY
     beat(core, 0.01)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 0.01)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 0.01)
     assert core.state is BrokerState.RECOVERY
     assert not core.ready
 
@@ -84,11 +84,11 @@ def test_not_running_until_ready_even_when_the_controller_unfenced_an_earlier_in
 def test_ready_asks_to_be_unfenced_at_once() -> None:
     core = registered()
     beat(core, 0.0)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True), 0.0)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True), 0.0)
     assert core.state is BrokerState.RECOVERY
     core.ready_to_unfence(0.001)
     assert beat(core, 0.001).want_fence is False
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 0.002)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 0.002)
     assert core.ready
     assert core.next_deadline() == 2.002
 
@@ -97,14 +97,14 @@ def test_ready_while_a_beat_is_under_way_beats_again_after_it() -> None:
     core = registered()
     beat(core, 0.0)
     core.ready_to_unfence(0.5)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True), 1.0)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True), 1.0)
     assert beat(core, 1.0).want_fence is False
 
 
 def test_a_stale_epoch_registers_again() -> None:
     core = running()
     beat(core, 2.0)
-    core.handle_beat(BeatAnswer(ErrorCode.STALE_BROKER_EPOCH), 2.0)
+    core.handle_beat(HeartbeatResult(ErrorCode.STALE_BROKER_EPOCH), 2.0)
     assert not core.ready
     assert core.next_request(2.0 + MIN_BACKOFF) == Register(7)
     core.handle_registration(ErrorCode.NONE, 200, 3.0)
@@ -115,7 +115,7 @@ def test_a_stale_epoch_registers_again() -> None:
 def test_a_starting_broker_whose_id_another_process_keeps_gives_up() -> None:
     core = registered()
     beat(core, 1.0)
-    core.handle_beat(BeatAnswer(ErrorCode.STALE_BROKER_EPOCH), 1.0)
+    core.handle_beat(HeartbeatResult(ErrorCode.STALE_BROKER_EPOCH), 1.0)
     assert core.next_request(1.0 + MIN_BACKOFF) == Register(7)
     core.handle_registration(ErrorCode.DUPLICATE_BROKER_REGISTRATION, -1, 2.0)
     assert core.next_request(60.0) == Register(7)
@@ -163,13 +163,13 @@ def test_another_cluster_is_fatal_at_once() -> None:
 def test_fenced_while_running_beats_fast_until_unfenced() -> None:
     core = running()
     beat(core, 2.0)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=False, is_fenced=True), 2.0)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=False, is_fenced=True), 2.0)
     assert not core.ready
     deadline = core.next_deadline()
     assert deadline is not None
     assert deadline < 2.2
     beat(core, deadline)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False), deadline)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False), deadline)
     assert core.ready
 
 
@@ -204,10 +204,10 @@ def test_controlled_shutdown_waits_for_the_controller() -> None:
     core = running()
     core.begin_controlled_shutdown(1.0)
     assert beat(core, 1.0).want_shut_down
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 1.0)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 1.0)
     assert core.state is BrokerState.PENDING_CONTROLLED_SHUTDOWN
     assert beat(core, 1.05).want_shut_down
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False, should_shut_down=True), 1.06)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False, should_shut_down=True), 1.06)
     assert core.state is BrokerState.SHUTTING_DOWN
     assert core.failure is None
     assert core.next_deadline() is None
@@ -231,7 +231,7 @@ def test_controlled_shutdown_has_a_limit_while_the_controller_keeps_answering() 
     now = 1.0
     while core.state is BrokerState.PENDING_CONTROLLED_SHUTDOWN:
         if core.next_request(now) is not None:
-            core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False), now)
+            core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False), now)
         deadline = core.next_deadline()
         now = deadline if deadline is not None else now
     assert now == pytest.approx(4.0)
@@ -247,9 +247,9 @@ def test_a_failed_directory_is_told_until_it_is_known() -> None:
     core = running()
     core.log_dir_failed(DIR, 1.0)
     assert beat(core, 1.0).offline_log_dirs == (DIR,)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 1.0)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 1.0)
     assert beat(core, 3.0).offline_log_dirs == (DIR,)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 3.0)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 3.0)
     assert core.next_request(31.5) is not None
     assert core.failure is None
 
@@ -269,7 +269,7 @@ def test_a_directory_that_works_again_is_registered_until_the_controller_has_ans
     core.log_dir_failed(DIR, 1.0)
     beat(core, 1.0)
     core.log_dir_returned(DIR, 1.1)
-    core.handle_beat(BeatAnswer(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 1.2)
+    core.handle_beat(HeartbeatResult(ErrorCode.NONE, is_caught_up=True, is_fenced=False), 1.2)
     assert core.next_request(1.2) == Register(7)
     core.handle_connection_lost(1.3)
     assert core.next_request(1.3) == Register(7)
@@ -331,7 +331,7 @@ def test_a_broker_is_never_silent(seed: int) -> None:
                 pending = None
             case Beat():
                 caught_up, fenced = chance.random() < 0.7, chance.random() < 0.5
-                core.handle_beat(BeatAnswer(chance.choice(errors), caught_up, fenced), now)
+                core.handle_beat(HeartbeatResult(chance.choice(errors), caught_up, fenced), now)
                 pending = None
             case None:
                 event = chance.choice(events)

@@ -14,8 +14,8 @@ from barnabas.broker.transactions.verification import Question, TransactionVerif
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.describe_producers import DescribeProducersRequest
 from barnabas.protocol.messages.write_txn_markers import WriteTxnMarkersRequest
-from barnabas.replicated.answers import OnceWaiter
 from barnabas.replicated.records import TransactionEnd
+from barnabas.replicated.responses import OnceWaiter
 from tests.support.nodes.broker_harness import BrokerHarness, FakeRequest, batch, fetched, produced, values
 
 ERRORS_TRIED_AGAIN = [

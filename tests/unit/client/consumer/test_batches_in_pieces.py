@@ -16,7 +16,7 @@ from barnabas.client import Producer
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import BrokerError, ClientClosed, TimedOut
 from barnabas.client.producer import CompressionName, Receipt
-from barnabas.client.producer.accumulator import Answer, Batcher, BatcherConfig, Verdict
+from barnabas.client.producer.accumulator import Batcher, BatcherConfig, BatchResponse, Verdict
 from barnabas.client.producer.producer_batch import Batch, InPieces, Written, record_size
 from barnabas.protocol.api_keys import ApiKey
 from barnabas.protocol.errors import ErrorCode
@@ -24,7 +24,7 @@ from barnabas.protocol.records.batch import RecordBatch, parse_batch
 from barnabas.protocol.records.compression import Compression
 from tests.support.client.fake_brokers import FakeCluster
 
-TOO_LARGE = Answer(ErrorCode.MESSAGE_TOO_LARGE, message="too large")
+TOO_LARGE = BatchResponse(ErrorCode.MESSAGE_TOO_LARGE, message="too large")
 SIZE = record_size(None, bytes(100), ())
 
 
@@ -73,7 +73,7 @@ def test_a_batch_that_is_too_large_goes_on_in_smaller_ones_with_its_sequences(co
         assert numbers(seen) == expected
         before = 2 * len([each for each in pieces_of(whole) if each.ended])
         assert (seen.producer_epoch, seen.base_sequence, seen.compression) == (0, before, compression)
-        batcher.answered(batch, Answer(ErrorCode.NONE, base_offset=50 + before), 1.0)
+        batcher.answered(batch, BatchResponse(ErrorCode.NONE, base_offset=50 + before), 1.0)
     assert whole.ended
     assert later.outcome == Written(54)
     assert [whole.find(number) for number in range(4)] == [
@@ -94,7 +94,7 @@ def test_it_goes_on_down_to_single_records_and_the_one_that_is_too_large_fails_a
         batch, seen = send(batcher)
         asked += 1
         refused = seen.records_count > 1 or numbers(seen) == [2]
-        batcher.answered(batch, TOO_LARGE if refused else Answer(ErrorCode.NONE, base_offset=len(written)), 0.0)
+        batcher.answered(batch, TOO_LARGE if refused else BatchResponse(ErrorCode.NONE, base_offset=len(written)), 0.0)
         written += [] if refused else numbers(seen)
     assert written == [0, 1, 3]
     assert asked == 7
@@ -111,7 +111,7 @@ def test_what_follows_is_made_smaller_and_grows_again() -> None:
     for _ in range(2):
         batch, seen = send(batcher)
         assert seen.records_count == 4
-        batcher.answered(batch, Answer(ErrorCode.NONE, base_offset=0), 0.0)
+        batcher.answered(batch, BatchResponse(ErrorCode.NONE, base_offset=0), 0.0)
     sizes: list[int] = []
     while not sizes or sizes[-1] < 8:
         batch, _, _ = batcher.append("t", 0, 1000, None, bytes(100), (), SIZE, 0.0)
@@ -120,7 +120,7 @@ def test_what_follows_is_made_smaller_and_grows_again() -> None:
         sizes.append(batch.count)
         for _ in range(2):
             sent, _ = send(batcher)
-            batcher.answered(sent, Answer(ErrorCode.NONE, base_offset=0), 0.0)
+            batcher.answered(sent, BatchResponse(ErrorCode.NONE, base_offset=0), 0.0)
     assert sizes == sorted(sizes)
     assert (sizes[0], sizes[-1]) == (4, 8)
     assert len(sizes) > 10
@@ -132,7 +132,7 @@ def be_unsure(batcher: Batcher, batch: Batch, how: str) -> None:
     if how == "lost":
         batcher.lost(batch, "connection lost", 0.0)
     else:
-        batcher.answered(batch, Answer(ErrorCode[how]), 0.0)
+        batcher.answered(batch, BatchResponse(ErrorCode[how]), 0.0)
 
 
 @pytest.mark.parametrize("how", ["lost", "REQUEST_TIMED_OUT", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"])
@@ -146,12 +146,12 @@ def test_of_what_may_be_written_already_the_first_piece_tells(how: str, code: Er
     assert batcher.answered(whole, TOO_LARGE, 1.0) is Verdict.IN_PIECES
     first, seen = send(batcher, 1.0)
     assert seen.records_count == 1
-    assert batcher.answered(first, Answer(code), 1.0) is Verdict.ENDED
+    assert batcher.answered(first, BatchResponse(code), 1.0) is Verdict.ENDED
     assert batcher.drain(10.0) == []
     assert {getattr(whole.find(number)[0], "code", None) for number in range(3)} == {code}
     later = fill(batcher, 1)
     assert send(batcher)[1].producer_epoch == 1
-    batcher.answered(later, Answer(ErrorCode.NONE), 0.0)
+    batcher.answered(later, BatchResponse(ErrorCode.NONE), 0.0)
     assert (batcher.buffered, batcher.pending) == (0, 0)
 
 
@@ -162,7 +162,11 @@ def test_once_a_piece_is_written_the_others_are_on_their_own(how: str) -> None:
     be_unsure(batcher, whole, how)
     send(batcher, 1.0)
     batcher.answered(whole, TOO_LARGE, 1.0)
-    for answer in (Answer(ErrorCode.NONE, base_offset=0), TOO_LARGE, Answer(ErrorCode.NONE, base_offset=1)):
+    for answer in (
+        BatchResponse(ErrorCode.NONE, base_offset=0),
+        TOO_LARGE,
+        BatchResponse(ErrorCode.NONE, base_offset=1),
+    ):
         batcher.answered(send(batcher, 1.0)[0], answer, 1.0)
     assert [type(whole.find(number)[0]) for number in range(3)] == [Written, BrokerError, Written]
 
@@ -173,7 +177,7 @@ def test_without_idempotence_every_piece_is_on_its_own() -> None:
     be_unsure(batcher, whole, "lost")
     send(batcher, 1.0)
     batcher.answered(whole, TOO_LARGE, 1.0)
-    for answer in (TOO_LARGE, Answer(ErrorCode.NONE, base_offset=1)):
+    for answer in (TOO_LARGE, BatchResponse(ErrorCode.NONE, base_offset=1)):
         batcher.answered(send(batcher, 1.0)[0], answer, 1.0)
     assert [type(whole.find(number)[0]) for number in range(2)] == [BrokerError, Written]
 
@@ -206,7 +210,7 @@ def test_records_that_are_at_fault_are_left_out() -> None:
     batcher = make()
     whole = fill(batcher, 5)
     send(batcher)
-    answer = Answer(ErrorCode.INVALID_RECORD, message="bad records", record_errors=((1, "no key"), (2, None)))
+    answer = BatchResponse(ErrorCode.INVALID_RECORD, message="bad records", record_errors=((1, "no key"), (2, None)))
     assert batcher.answered(whole, answer, 0.0) is Verdict.IN_PIECES
     assert [str(whole.find(number)[0]) for number in (1, 2)] == [
         "t-0: INVALID_RECORD: no key",
@@ -216,7 +220,7 @@ def test_records_that_are_at_fault_are_left_out() -> None:
     for expected in ([0], [3, 4]):
         batch, seen = send(batcher)
         assert (numbers(seen), seen.producer_epoch, seen.base_sequence) == (expected, 0, sequence)
-        batcher.answered(batch, Answer(ErrorCode.NONE, base_offset=sequence), 0.0)
+        batcher.answered(batch, BatchResponse(ErrorCode.NONE, base_offset=sequence), 0.0)
         sequence += len(expected)
     assert [whole.find(number) for number in (0, 3, 4)] == [(Written(0), 0), (Written(1), 0), (Written(1), 1)]
 
@@ -226,7 +230,7 @@ def test_in_a_transaction_one_record_at_fault_is_the_end_of_it() -> None:
     batcher.begin_transaction(joins_by_writing=True)
     whole = fill(batcher, 2)
     send(batcher)
-    batcher.answered(whole, Answer(ErrorCode.INVALID_RECORD, record_errors=((1, "no key"),)), 0.0)
+    batcher.answered(whole, BatchResponse(ErrorCode.INVALID_RECORD, record_errors=((1, "no key"),)), 0.0)
     assert "no key" in str(batcher.failure)
 
 
@@ -255,7 +259,7 @@ def test_every_record_ends_and_those_that_fit_are_written_in_order(
                 sequence, epoch = 0, epoch_before + 1
             continue
         assert (seen.producer_epoch, seen.base_sequence) == (epoch, sequence)
-        batcher.answered(batch, Answer(ErrorCode.NONE, base_offset=len(written)), 0.0)
+        batcher.answered(batch, BatchResponse(ErrorCode.NONE, base_offset=len(written)), 0.0)
         written += [bytes(record.value or b"") for record in seen.records()]
         sequence += seen.records_count
     assert batcher.buffered == 0

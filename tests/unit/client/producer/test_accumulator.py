@@ -3,12 +3,20 @@ from __future__ import annotations
 import pytest
 
 from barnabas.client.errors import BrokerError, ClientClosed, TimedOut
-from barnabas.client.producer.accumulator import Answer, Batch, Batcher, BatcherConfig, Verdict, Written, record_size
+from barnabas.client.producer.accumulator import (
+    Batch,
+    Batcher,
+    BatcherConfig,
+    BatchResponse,
+    Verdict,
+    Written,
+    record_size,
+)
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.records.batch import BATCH_OVERHEAD, RecordBatch, parse_batch
 from barnabas.protocol.records.compression import Compression
 
-OK = Answer(ErrorCode.NONE, base_offset=100)
+OK = BatchResponse(ErrorCode.NONE, base_offset=100)
 
 
 def make(producer_id: int | None = 7, **config: object) -> Batcher:
@@ -111,13 +119,13 @@ def test_a_retry_is_the_same_bytes_before_anything_later() -> None:
     batcher.drain(0.0)
     data = bytes(first.data or b"")
     append(batcher)
-    answer = Answer(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    answer = BatchResponse(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     assert batcher.answered(first, answer, 0.0) is Verdict.RETRY_ELSEWHERE
     assert batcher.drain(0.04) == []
     assert batcher.next_deadline() == pytest.approx(0.05)
     assert batcher.drain(0.06) == [first]
     assert first.data == data
-    assert batcher.answered(first, Answer(ErrorCode.NOT_ENOUGH_REPLICAS), 0.1) is Verdict.RETRY
+    assert batcher.answered(first, BatchResponse(ErrorCode.NOT_ENOUGH_REPLICAS), 0.1) is Verdict.RETRY
     batcher.drain(10.0)
     batcher.lost(first, "connection lost", 10.0)
     assert batcher.next_deadline() == pytest.approx(10.2)
@@ -138,7 +146,7 @@ def test_a_duplicate_counts_as_written() -> None:
     batcher = make()
     batch, _, _ = append(batcher)
     batcher.drain(0.0)
-    batcher.answered(batch, Answer(ErrorCode.DUPLICATE_SEQUENCE_NUMBER), 0.0)
+    batcher.answered(batch, BatchResponse(ErrorCode.DUPLICATE_SEQUENCE_NUMBER), 0.0)
     assert batch.outcome == Written(-1, -1)
 
 
@@ -147,7 +155,7 @@ def test_a_refusal_ends_the_batch_and_the_partition_goes_on_with_a_new_epoch() -
     refused, _, _ = append(batcher)
     other, _, _ = append(batcher, partition=1)
     batcher.drain(0.0)
-    answer = Answer(ErrorCode.MESSAGE_TOO_LARGE, message="too large")
+    answer = BatchResponse(ErrorCode.MESSAGE_TOO_LARGE, message="too large")
     assert batcher.answered(refused, answer, 0.0) is Verdict.ENDED
     assert isinstance(refused.outcome, BrokerError)
     assert str(refused.outcome) == "t-0: MESSAGE_TOO_LARGE: too large"
@@ -190,7 +198,7 @@ def test_after_the_last_epoch_comes_another_producer_id() -> None:
     batcher.set_producer_id(7, 0x7FFF)
     batch, _, _ = append(batcher)
     batcher.drain(0.0)
-    batcher.answered(batch, Answer(ErrorCode.INVALID_RECORD), 0.0)
+    batcher.answered(batch, BatchResponse(ErrorCode.INVALID_RECORD), 0.0)
     following, _, _ = append(batcher)
     assert batcher.needs_producer_id
     batcher.set_producer_id(8, 0)
@@ -232,7 +240,7 @@ def test_a_retry_to_a_leader_that_was_told_does_not_wait() -> None:
     batcher = make()
     batch, _, _ = append(batcher)
     batcher.drain(0.0)
-    answer = Answer(ErrorCode.NOT_LEADER_OR_FOLLOWER, leader_told=True)
+    answer = BatchResponse(ErrorCode.NOT_LEADER_OR_FOLLOWER, leader_told=True)
     assert batcher.answered(batch, answer, 1.0) is Verdict.RETRY
     assert batcher.drain(1.0) == [batch]
 
@@ -249,7 +257,7 @@ def test_a_broker_that_lost_what_came_before_gets_the_batch_in_a_higher_epoch(se
     if sent_before:
         batcher.lost(batch, "gone", 0.0)
         assert batcher.drain(1.0) == [batch]
-    assert batcher.answered(batch, Answer(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER), 1.0) is Verdict.RETRY
+    assert batcher.answered(batch, BatchResponse(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER), 1.0) is Verdict.RETRY
     assert batcher.drain(2.0) == [batch]
     assert (sent(batch).producer_epoch, sent(batch).base_sequence) == (1, 0)
     assert [record.value for record in sent(batch).records()] == [b"b"]
@@ -265,5 +273,5 @@ def test_a_batch_that_may_be_written_is_not_sent_anew_to_a_broker_that_forgot_it
     batcher.drain(0.0)
     batcher.lost(batch, "gone", 0.0)
     batcher.drain(1.0)
-    assert batcher.answered(batch, Answer(ErrorCode.UNKNOWN_PRODUCER_ID), 1.0) is Verdict.ENDED
+    assert batcher.answered(batch, BatchResponse(ErrorCode.UNKNOWN_PRODUCER_ID), 1.0) is Verdict.ENDED
     assert isinstance(batch.outcome, BrokerError)

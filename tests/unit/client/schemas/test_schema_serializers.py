@@ -16,7 +16,7 @@ from barnabas.client.errors import NoRegistryAvailable
 from barnabas.client.schemas import AvroSerializer, Schema, SchemaDeserializer, SchemaRegistry
 from barnabas.client.schemas.framing import prefix
 from barnabas.protocol.records.builder import build_batch
-from barnabas.runtime.http.server import Answer, HttpRequest
+from barnabas.runtime.http.server import HttpRequest, HttpResponse
 from tests.support.client.fake_brokers import FakeCluster
 from tests.support.client.fake_group import FakeGroup
 from tests.support.registry.registry_server import REGISTRY, registry_handler, serving
@@ -59,7 +59,7 @@ class Counting:
         self.lines: list[str] = []
         self._handle = registry_handler()
 
-    async def __call__(self, request: HttpRequest) -> Answer:
+    async def __call__(self, request: HttpRequest) -> HttpResponse:
         self.lines.append(f"{request.method} {request.path}")
         await trio.sleep(0.1)
         return await self._handle(request)

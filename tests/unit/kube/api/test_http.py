@@ -13,7 +13,7 @@ from barnabas.kube.api.objects import SECRET
 from barnabas.kube.api.transport import Request, Response
 from barnabas.net.transport import TcpNetwork
 from barnabas.runtime.failure import NodeFailure
-from barnabas.runtime.http.server import Answer, HttpServer, json_answer, text_answer
+from barnabas.runtime.http.server import HttpResponse, HttpServer, json_answer, text_answer
 
 GET = Request("get", SECRET, "default", "a")
 
@@ -58,7 +58,7 @@ async def test_a_name_leads_to_no_other_path(server):
 
 async def test_answers_that_are_not_json(server):
     async with connect(server.config) as transport:
-        server.answer = Answer(429, "text/plain", b"Too many requests\n", (("Retry-After", "3"),))
+        server.answer = HttpResponse(429, "text/plain", b"Too many requests\n", (("Retry-After", "3"),))
         assert await transport.send(GET) == Response(429, {"message": "Too many requests"}, 3)
         server.answer = text_answer(200, "a proxy's page")
         with pytest.raises(Unreachable):

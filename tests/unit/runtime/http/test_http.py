@@ -15,14 +15,14 @@ from barnabas.net.transport import Transport
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.http.node_listener import bind_pages
 from barnabas.runtime.http.node_pages import Page, node_pages, show
-from barnabas.runtime.http.server import Answer, HttpServer, json_answer
+from barnabas.runtime.http.server import HttpResponse, HttpServer, json_answer
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.runtime.settings.endpoints import http_address
 from barnabas.runtime.settings.settings import Settings
 
 PAGES: dict[str, Page] = {
-    "/ok": lambda: Answer(200, "text/plain", b"fine\n"),
-    "/big": lambda: Answer(200, "text/plain", b"x" * 1_000_000),
+    "/ok": lambda: HttpResponse(200, "text/plain", b"fine\n"),
+    "/big": lambda: HttpResponse(200, "text/plain", b"x" * 1_000_000),
     "/broken": lambda: json_answer(200, {"x": 1 / 0}),
 }
 

@@ -10,7 +10,7 @@ import trio.testing
 
 from barnabas.net.memory import MemoryNetwork
 from barnabas.net.transport import Network, TcpNetwork, Transport
-from barnabas.runtime.http.server import Answer, HttpLimits, HttpRequest, HttpServer
+from barnabas.runtime.http.server import HttpLimits, HttpRequest, HttpResponse, HttpServer
 
 LIMITS = HttpLimits(max_body_bytes=1000)
 
@@ -21,16 +21,16 @@ class Echo:
     def __init__(self) -> None:
         self.requests: list[HttpRequest] = []
 
-    async def handle(self, request: HttpRequest) -> Answer:
+    async def handle(self, request: HttpRequest) -> HttpResponse:
         self.requests.append(request)
         if request.path == "/unread":
-            return Answer(200, "text/plain", b"unread")
+            return HttpResponse(200, "text/plain", b"unread")
         if request.path == "/broken":
             raise FileNotFoundError("schemas")
         limit = 2 if request.path == "/two" else None
         if request.path == "/twice":
             await request.read()
-        return Answer(201, "text/plain", await request.read(limit), (("X-Echo", "yes"),))
+        return HttpResponse(201, "text/plain", await request.read(limit), (("X-Echo", "yes"),))
 
 
 class Client:

@@ -1,4 +1,4 @@
-"""Some servers repeat a request's URL or headers, and their answers go into reports, dead letters and traces."""
+"""Some servers repeat a request's URL or headers, and their responses go into reports, dead letters and traces."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ from barnabas.connect.api import Offsets, SettingError, Settings, Source, settin
 from barnabas.connect.data import Header, Schema, SourceRecord
 from barnabas.net.addresses import host_port_text, is_loopback, parse_host_port
 from barnabas.net.transport import TcpNetwork
-from barnabas.runtime.http.server import Answer, HttpError, HttpLimits, HttpRequest, HttpServer, text_answer
+from barnabas.runtime.http.server import HttpError, HttpLimits, HttpRequest, HttpResponse, HttpServer, text_answer
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.settings.settings import Given
 from barnabas.runtime.settings.settings import Settings as NodeSettings
@@ -25,7 +25,9 @@ _log: Final = get_logger("barnabas.connect")
 _TEXT: Final = Schema("string", optional=True)
 _SCHEMAS: Final = {"json": None, "string": Schema("string"), "bytes": Schema("bytes")}
 _STORED: Final = text_answer(200, "stored")
-_TRY_AGAIN: Final = Answer(503, "text/plain", b"the record may not be stored: send it again\n", (("Retry-After", "5"),))
+_TRY_AGAIN: Final = HttpResponse(
+    503, "text/plain", b"the record may not be stored: send it again\n", (("Retry-After", "5"),)
+)
 _LOGIN, _TLS = "Login", "TLS"
 
 
@@ -84,7 +86,7 @@ class WebhookSettings(Settings):
 class _Waiting(msgspec.Struct):
     record: SourceRecord
     answered: trio.Event
-    answer: Answer = _TRY_AGAIN
+    answer: HttpResponse = _TRY_AGAIN
 
 
 class Webhook(Source[WebhookSettings]):
@@ -136,19 +138,21 @@ class Webhook(Source[WebhookSettings]):
     async def rejected(self, record: SourceRecord, error: Exception) -> None:
         self._answer(record, text_answer(422, f"the record cannot be stored: {type(error).__name__}"))
 
-    def _answer(self, record: SourceRecord, answer: Answer) -> None:
+    def _answer(self, record: SourceRecord, response: HttpResponse) -> None:
         if (waiting := self._waiting.get(id(record))) is not None:
-            waiting.answer = answer
+            waiting.answer = response
             waiting.answered.set()
 
-    async def _handle(self, request: HttpRequest) -> Answer:
+    async def _handle(self, request: HttpRequest) -> HttpResponse:
         if not await self._is_allowed(request):
             scheme = self.settings.auth_type.capitalize()
-            return Answer(401, "text/plain", b"log in first\n", (("WWW-Authenticate", f'{scheme} realm="webhook"'),))
+            return HttpResponse(
+                401, "text/plain", b"log in first\n", (("WWW-Authenticate", f'{scheme} realm="webhook"'),)
+            )
         if self.settings.path not in ("", request.path):
             return text_answer(404, "there is no webhook at this path")
         if request.method not in ("POST", "PUT"):
-            return Answer(405, "text/plain", b"send a POST request\n", (("Allow", "POST, PUT"),))
+            return HttpResponse(405, "text/plain", b"send a POST request\n", (("Allow", "POST, PUT"),))
         record = self._record(request, await request.read())
         if self.context.stopping:
             return _TRY_AGAIN

@@ -1,7 +1,8 @@
 """pyiceberg's catalogs, confined to what the worker allows.
 
-A catalog's answers and a table's properties are not trusted either: whoever creates the connector chooses the catalog.
-They can name neither a class to import, nor a file outside the allowed folders, nor the worker's own cloud role.
+A catalog's responses and a table's properties are not trusted either: whoever creates the connector chooses the
+catalog. They can name neither a class to import, nor a file outside the allowed folders, nor the worker's own cloud
+role.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ _REFUSED_BY_STORE: Final = re.compile(
     r"AWS Error (ACCESS_DENIED|INVALID_ACCESS_KEY_ID|SIGNATURE_DOES_NOT_MATCH|NO_SUCH_BUCKET)|HTTP status 40[13]"
     r"|Azure Error: \[(Auth|InvalidAuth|ContainerNotFound|\] 40[13])|Status\((UNAUTHENTICATED|PERMISSION_DENIED)"
 )
-"""Arrow raises a plain OSError for each answer of a store."""
+"""Arrow raises a plain OSError for each response of a store."""
 _SIGNATURE: Final = re.compile(r"(?<=[?&]sig=)[^&\s']+")
 """Arrow quotes Azure's URLs whole, with their shared access signature."""
 _PASSING: Final = (

@@ -69,7 +69,7 @@ def write_once(
     try:
         write(watched.refresh())
     except _OffsetsMoved:
-        # They may have moved because an earlier try has worked, and only its answer was lost.
+        # They may have moved because an earlier try has worked, and only its response was lost.
         if any(stored(watched, key) != position for key, position in reached.items()):
             raise ConnectError(f"another task has written these partitions to {'.'.join(table.name())}") from None
 

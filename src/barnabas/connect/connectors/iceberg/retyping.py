@@ -44,7 +44,9 @@ def retype(table: Table, wider: NestedField) -> None:
     for _ in range(_TRIES):
         snapshots.follow(table.refresh())
         if table.metadata.current_schema_id != schema_id:
-            if not any(it.snapshot_id == snapshots.last_id for it in table.snapshots()):  # or only its answer was lost
+            if not any(
+                it.snapshot_id == snapshots.last_id for it in table.snapshots()
+            ):  # or only its response was lost
                 _delete(table, itertools.chain(*copies.values()), snapshots.live)
             return
         staged = _Staged(table, wider)

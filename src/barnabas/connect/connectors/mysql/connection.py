@@ -1,4 +1,4 @@
-"""A connection whose waits end when the task stops. PyMySQL logs in and sends, and the answers are read here."""
+"""A connection whose waits end when the task stops. PyMySQL logs in and sends, and the responses are read here."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Tells the ledger what DDL has done to the tables, also to those that get no rows afterwards.
 
 A statement shows whether rows came or went. For the columns, the catalog is read. It is ahead of the binlog, so its
-answer counts only once the stream has come as far.
+response counts only once the stream has come as far.
 """
 
 from __future__ import annotations

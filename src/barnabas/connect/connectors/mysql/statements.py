@@ -277,7 +277,7 @@ def in_default_mode(statement: str, *, has_escapes: bool, has_ansi_quotes: bool 
 
 
 def foreign_keys(ddl: str, database: str) -> Iterator[ForeignKey]:
-    """Those in the answer to SHOW CREATE TABLE."""
+    """Those in the response to SHOW CREATE TABLE."""
     words = _Words([each for each in _TOKEN.findall(ddl) if each], database)
     words.seek("(")
     for clause in words.clauses():

@@ -107,7 +107,7 @@ class Checkpoints:
             version: str | None = self._bucket.swap(self._name, msgspec.json.encode(wanted), self._version)
         except Conflict:
             found, version = self._read()
-            if found != wanted:  # or else an earlier try has worked, and only its answer was lost
+            if found != wanted:  # or else an earlier try has worked, and only its response was lost
                 return False
         self.current, self._version = wanted, version
         return True

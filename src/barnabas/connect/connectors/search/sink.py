@@ -41,7 +41,7 @@ _SKIPPED: Final = (
 )
 _KNOWN_MAPPINGS: Final = 1000
 _SPARE_BYTES: Final = 16 << 20
-"""An answer may be this much longer than ten times its request."""
+"""A response may be this much longer than ten times its request."""
 
 
 class _Action(NamedTuple):
@@ -59,7 +59,7 @@ class _Item(msgspec.Struct):
     error: _Error | None = None
 
 
-class _Answer(msgspec.Struct):
+class _BulkResponse(msgspec.Struct):
     items: list[dict[str, _Item]]
 
 
@@ -246,10 +246,10 @@ class SearchSink(Sink[SearchSettings]):
         shown = {}
         for name, logical in without_units(index, schema).items():
             query = {"size": SAMPLE, "_source": [name], "query": {"exists": {"field": name}}}
-            answer = await self._request("POST", f"{path}/_search", msgspec.json.encode(query))
+            response = await self._request("POST", f"{path}/_search", msgspec.json.encode(query))
             older = (
-                list(values_at(msgspec.json.decode(answer.body), f"hits.hits._source.{name}"))
-                if answer.is_success
+                list(values_at(msgspec.json.decode(response.body), f"hits.hits._source.{name}"))
+                if response.is_success
                 else None
             )
             if unit := unit_shown(older or (), logical):
@@ -312,7 +312,9 @@ def _items(response: Response, count: int) -> list[_Item]:
     if not response.is_success:
         raise ConnectError(f"the server answers {response.status}: {response.text[:1000]}")
     try:
-        items = [item for each in msgspec.json.decode(response.body, type=_Answer).items for item in each.values()]
+        items = [
+            item for each in msgspec.json.decode(response.body, type=_BulkResponse).items for item in each.values()
+        ]
     except msgspec.DecodeError:
         items = []
     if len(items) != count:

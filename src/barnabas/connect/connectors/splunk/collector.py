@@ -113,43 +113,43 @@ class Collector:
         has_acks = self._settings.splunk_hec_ack_enabled
         for channel in islice(self._turns, len(self._uris)):
             try:
-                answer = await self._post(channel, *(("ack", b'{"acks":[0]}') if has_acks else ("event", b"")), {})
+                response = await self._post(channel, *(("ack", b'{"acks":[0]}') if has_acks else ("event", b"")), {})
             except RetriableError as error:
                 problems.append(SettingError("splunk.hec.uri", str(error)))
                 continue
-            body = _body_of(answer)
-            if body.acks is not None or body.code in (*_TAKEN, _NO_DATA) or answer.status in (429, 503):
+            body = _body_of(response)
+            if body.acks is not None or body.code in (*_TAKEN, _NO_DATA) or response.status in (429, 503):
                 return
-            name = "token" if answer.status in (401, 403) else "uri"
+            name = "token" if response.status in (401, 403) else "uri"
             name = "ack.enabled" if body.code == _ACK_IS_DISABLED else name
-            problems.append(SettingError(f"splunk.hec.{name}", self._told(channel, answer)))
+            problems.append(SettingError(f"splunk.hec.{name}", self._told(channel, response)))
         raise problems[0]
 
-    def _meaning(self, channel: _Channel, answer: Response, batch: Batch) -> Taken | Refused:
-        body, target = _body_of(answer), batch.events[0].target
-        if answer.is_success and body.code in _TAKEN:
+    def _meaning(self, channel: _Channel, response: Response, batch: Batch) -> Taken | Refused:
+        body, target = _body_of(response), batch.events[0].target
+        if response.is_success and body.code in _TAKEN:
             if body.ack_id is None and self._settings.splunk_hec_ack_enabled:
                 raise FatalError(
                     f"{_host(channel)} confirms nothing: enable indexer acknowledgement for the token, "
                     "or set splunk.hec.ack.enabled=false"
                 )
             return Taken(body.ack_id)
-        text = self._told(channel, answer)
-        if answer.status == 413:
+        text = self._told(channel, response)
+        if response.status == 413:
             return Refused(text)
-        if answer.status == 400 and body.code in _ABOUT_AN_EVENT:
+        if response.status == 400 and body.code in _ABOUT_AN_EVENT:
             return Refused(text, None if self._settings.splunk_hec_raw else body.number, body.ack_id)
-        if answer.status == 400 and body.code == _INCORRECT_INDEX:
+        if response.status == 400 and body.code == _INCORRECT_INDEX:
             if target.is_records_choice:
                 return Refused(text, ack_id=body.ack_id, is_about_all=True)
             text += f". Create the index {target.index_name or 'of the token'}, and allow it for the token"
-        raise RetriableError(text, after=answer.retry_after)
+        raise RetriableError(text, after=response.retry_after)
 
     async def _poll(self, channel: _Channel, ids: list[int]) -> set[int]:
         request = msgspec.json.encode({"acks": ids})
-        answer = await self._post(channel, "ack", request, {"Content-Type": "application/json"})
-        if (acks := _body_of(answer).acks) is None:
-            raise RetriableError(self._told(channel, answer))
+        response = await self._post(channel, "ack", request, {"Content-Type": "application/json"})
+        if (acks := _body_of(response).acks) is None:
+            raise RetriableError(self._told(channel, response))
         return {id for id in ids if acks.get(id)}
 
     async def _post(self, channel: _Channel, path: str, body: bytes, headers: Mapping[str, str]) -> Response:
@@ -158,9 +158,9 @@ class Collector:
             "POST", url, seconds=seconds, max_bytes=_MAX_RESPONSE_BYTES, content=body, headers=headers
         )
 
-    def _told(self, channel: _Channel, answer: Response) -> str:
-        text = answer.text.replace(self._token, MASK)
-        return f"{_host(channel)} answered {answer.status}: {text[:_MAX_SHOWN].strip()}"
+    def _told(self, channel: _Channel, response: Response) -> str:
+        text = response.text.replace(self._token, MASK)
+        return f"{_host(channel)} answered {response.status}: {text[:_MAX_SHOWN].strip()}"
 
     def _usable(self) -> set[str]:
         return {uri for uri, until in self._rests_until.items() if until <= self._now()} or set(self._uris)
@@ -174,10 +174,10 @@ class Collector:
         return _Channel(id, uri, self._client.with_headers(headers))
 
 
-def _body_of(answer: Response) -> _Body:
+def _body_of(response: Response) -> _Body:
     """Empty unless it is HEC's."""
     try:
-        return msgspec.json.decode(answer.body, type=_Body)
+        return msgspec.json.decode(response.body, type=_Body)
     except ValueError:
         return _Body()
 

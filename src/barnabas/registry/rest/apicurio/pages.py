@@ -22,7 +22,7 @@ from barnabas.registry.rest.apicurio.artifacts import (
     shown_references,
 )
 from barnabas.registry.rest.routes import APICURIO, find_route
-from barnabas.runtime.http.server import Answer, HttpRequest
+from barnabas.runtime.http.server import HttpRequest, HttpResponse
 
 Json = Any
 ROOT: Final = ["apis", "registry"]
@@ -45,7 +45,7 @@ _NAMES: Final = {
 """The error names that clients know."""
 
 
-async def answer(api: Api, call: Call, request: HttpRequest) -> Answer:
+async def answer(api: Api, call: Call, request: HttpRequest) -> HttpResponse:
     """`call` is the request with its body unparsed."""
     try:
         return await _Pages(api, call, request).answer()
@@ -63,7 +63,7 @@ class _Pages:
         self._artifacts: Final = Artifacts(api, call)
         self._version: Final = "".join(call.path[2:3])
 
-    async def answer(self) -> Answer:
+    async def answer(self) -> HttpResponse:
         _check_page(self._call)
         match self._call.method, *self._call.path[2:]:
             case "GET", _, "ids", _, id, *part:
@@ -89,12 +89,12 @@ class _Pages:
             case _:
                 return await self._search()
 
-    def _content(self, found: Json) -> Answer:
+    def _content(self, found: Json) -> HttpResponse:
         is_whole = self._call.flag("dereference") or self._call.text("references", _PRESERVE) != _PRESERVE
         if is_whole and found.get("references"):
             raise RegistryError(400, "this registry cannot inline a schema's references")
         kind = "application/x-protobuf" if found["schemaType"] == "PROTOBUF" else "application/json"
-        return Answer(200, kind, found["schema"].encode("utf-8", "replace"))
+        return HttpResponse(200, kind, found["schema"].encode("utf-8", "replace"))
 
     def _metadata(self, group: str, artifact: str, found: Json) -> dict[str, Json]:
         """A version's metadata. It has no author or creation time, because this registry does not know them."""
@@ -109,7 +109,7 @@ class _Pages:
             "state": "ENABLED",
         }
 
-    async def _search(self) -> Answer:
+    async def _search(self) -> HttpResponse:
         group, artifact = self._call.text("groupId", DEFAULT_GROUP), self._call.text("artifactId")
         if not artifact:
             raise RegistryError(400, "a search needs an artifactId")
@@ -117,7 +117,7 @@ class _Pages:
         versions = [] if found is None else [self._metadata(group, artifact, found)]
         return _json({"count": len(versions), "versions": versions})
 
-    async def _create_in_3(self, group: str) -> Answer:
+    async def _create_in_3(self, group: str) -> HttpResponse:
         wanted = read_object(read_json(self._call.body), "the body")
         first = read_object(wanted.get("firstVersion"), "firstVersion")
         content = read_object(first.get("content"), "the content of firstVersion")
@@ -127,7 +127,7 @@ class _Pages:
         version = await self._register(group, read_text(wanted, "artifactId"), schema, first.get("version"))
         return _json({"artifact": {key: version[key] for key in _OF_ARTIFACT}, "version": version})
 
-    async def _create_in_2(self, group: str) -> Answer:
+    async def _create_in_2(self, group: str) -> HttpResponse:
         """Create an artifact that the headers describe. The body is the schema, or JSON with it and its references."""
         given = {name: self._request.header(f"X-Registry-{name}") for name in ("ArtifactId", "ArtifactType")}
         schema = {**self._content_in_2(), "schemaType": read_text(given, "ArtifactType")}
@@ -169,5 +169,5 @@ def _text(body: bytes) -> str:
         raise RegistryError(400, "the body is not UTF-8") from None
 
 
-def _json(found: Json, status: int = 200) -> Answer:
-    return Answer(status, "application/json", json.dumps(found, ensure_ascii=False).encode("utf-8", "replace"))
+def _json(found: Json, status: int = 200) -> HttpResponse:
+    return HttpResponse(status, "application/json", json.dumps(found, ensure_ascii=False).encode("utf-8", "replace"))

@@ -32,11 +32,11 @@ from typing import Final
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.group_metadata_key import GroupMetadataKey
 from barnabas.protocol.messages.group_metadata_value import GroupMetadataValue
-from barnabas.replicated.answers import Waiter
 from barnabas.replicated.groups.classic.member import ClassicMember, Protocols, member_of, timeouts_of
 from barnabas.replicated.groups.embedded_protocol import subscribed_topics
 from barnabas.replicated.groups.group import CLASSIC, CONSUMER_PROTOCOL, CheckPartition
 from barnabas.replicated.records import Record
+from barnabas.replicated.responses import Waiter
 
 
 class ClassicState(Enum):

@@ -1,6 +1,6 @@
 """JoinGroup of classic groups: checks a member, and starts a rebalance if needed.
 
-A new dynamic member first gets a member id to join with (from v4 on). So if the answer is lost and the client asks
+A new dynamic member first gets a member id to join with (from v4 on). So if the response is lost and the client asks
 again, it does not become a second member. The id is valid for one session timeout. A static member
 (`group.instance.id`) gets its id at once. After a restart it takes its old place under a new id, and the old id is
 fenced. A stable group does not rebalance for this if it would choose the same protocol again, and the member reads the
@@ -18,7 +18,6 @@ from typing import Final
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.join_group import JoinGroupRequest, JoinGroupResponse
 from barnabas.protocol.messages.sync_group import SyncGroupResponse
-from barnabas.replicated.answers import Decision, Waiter
 from barnabas.replicated.groups.classic.group import ClassicGroup, ClassicState
 from barnabas.replicated.groups.classic.member import ClassicMember, Protocols
 from barnabas.replicated.groups.classic.rebalance import Rebalances, described_members, generation_response
@@ -27,6 +26,7 @@ from barnabas.replicated.groups.config import GroupConfig
 from barnabas.replicated.groups.draft import Draft
 from barnabas.replicated.groups.embedded_protocol import subscribed_topics
 from barnabas.replicated.groups.group import Caller
+from barnabas.replicated.responses import Decision, Waiter
 
 _FIRST_VERSION_WITH_REQUIRED_ID: Final = 4
 _FIRST_VERSION_TO_SKIP_ASSIGNMENT: Final = 9
@@ -69,7 +69,7 @@ def check_join(request: JoinGroupRequest, config: GroupConfig) -> None:
 
 
 def refusal(error: ErrorCode, member_id: str = "") -> JoinGroupResponse:
-    """The answer to a JoinGroup that is refused."""
+    """The response to a JoinGroup that is refused."""
     return JoinGroupResponse(error_code=error, protocol_name=None, member_id=member_id)
 
 
@@ -163,7 +163,7 @@ class ClassicJoins:
         member.session_timeout_ms = join.request.session_timeout_ms
         previous = group.park_join(member, join.waiter)
         if previous is not None:
-            # The client asks again on another connection, so nobody reads the answer to its first request.
+            # The client asks again on another connection, so nobody reads the response to its first request.
             draft.answer(previous, refusal(ErrorCode.REBALANCE_IN_PROGRESS, member.id))
 
     def _join_static(self, group: ClassicGroup, join: Join, instance_id: str, draft: Draft) -> None:
@@ -214,8 +214,8 @@ class ClassicJoins:
         self._rebalances.heard_of(group, new, draft.now)
         response = generation_response(group, new.id)
         if join.caller.version < _FIRST_VERSION_TO_SKIP_ASSIGNMENT:
-            # The answer names the leader by its old id. So the member does not assign partitions, which the group would
-            # not accept now.
+            # The response names the leader by its old id. So the member does not assign partitions, which the group
+            # would not accept now.
             draft.answer(join.waiter, response)
             return
         if leads:

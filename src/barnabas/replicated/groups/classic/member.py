@@ -1,4 +1,4 @@
-"""A member of a classic group: its subscription, its assignment, and the request that waits for an answer."""
+"""A member of a classic group: its subscription, its assignment, and the request that waits for a response."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Container
 from typing import TypeAlias
 
 from barnabas.protocol.messages.group_metadata_value import GroupMetadataValue
-from barnabas.replicated.answers import Waiter
+from barnabas.replicated.responses import Waiter
 
 Protocols: TypeAlias = tuple[tuple[str, bytes], ...]
 """The name and metadata of each protocol that a member supports, in its order of preference. For consumers these are

@@ -8,10 +8,10 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse
 from barnabas.protocol.messages.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from barnabas.protocol.messages.sync_group import SyncGroupRequest, SyncGroupResponse
-from barnabas.replicated.answers import Decision, Waiter
 from barnabas.replicated.groups.classic.group import ClassicGroup, ClassicState
 from barnabas.replicated.groups.classic.rebalance import Rebalances, assignment_response
 from barnabas.replicated.groups.draft import Draft, answered
+from barnabas.replicated.responses import Decision, Waiter
 
 
 class ClassicMembers:
@@ -35,7 +35,7 @@ class ClassicMembers:
             return draft.decision()
         previous, member.sync = member.sync, waiter
         if previous is not None:
-            # The client asks again on another connection, so nobody reads the answer to its first request.
+            # The client asks again on another connection, so nobody reads the response to its first request.
             draft.answer(previous, SyncGroupResponse(error_code=ErrorCode.REBALANCE_IN_PROGRESS))
         if member.id == group.leader:
             self._rebalances.stabilize(group, request, draft)
@@ -53,7 +53,7 @@ class ClassicMembers:
     # Heartbeat
 
     def handle_heartbeat(self, group: ClassicGroup, request: HeartbeatRequest, waiter: Waiter, now: float) -> Decision:
-        """The member is alive. The answer tells it if a rebalance has begun."""
+        """The member is alive. The response tells it if a rebalance has begun."""
         group.check_member(request.member_id, request.group_instance_id)
         if request.generation_id != group.generation:
             raise WireError(ErrorCode.ILLEGAL_GENERATION)

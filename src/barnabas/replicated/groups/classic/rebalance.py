@@ -26,7 +26,6 @@ from typing import Final, TypeAlias
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.join_group import JoinGroupResponse
 from barnabas.protocol.messages.sync_group import SyncGroupRequest, SyncGroupResponse
-from barnabas.replicated.answers import Answer
 from barnabas.replicated.groups.classic.group import ClassicGroup, ClassicState
 from barnabas.replicated.groups.classic.member import ClassicMember
 from barnabas.replicated.groups.classic.records import empty_group_record, group_record
@@ -34,6 +33,7 @@ from barnabas.replicated.groups.config import GroupConfig
 from barnabas.replicated.groups.deadlines import Deadlines
 from barnabas.replicated.groups.draft import Draft
 from barnabas.replicated.groups.events import MemberExpired, Rebalanced
+from barnabas.replicated.responses import PendingResponse
 
 JOIN: Final = "join"
 SYNC: Final = "sync"
@@ -213,18 +213,18 @@ class Rebalances:
             draft.answer(member.sync, SyncGroupResponse(error_code=ErrorCode.UNKNOWN_MEMBER_ID))
         member.join = member.sync = None
 
-    def stop_waiting(self, group: ClassicGroup, member: ClassicMember) -> list[Answer]:
-        """The member's connection is gone, so nobody receives the answer. The member must ask again, or its session
+    def stop_waiting(self, group: ClassicGroup, member: ClassicMember) -> list[PendingResponse]:
+        """The member's connection is gone, so nobody receives the response. The member must ask again, or its session
         ends.
         """
         join, sync, member.sync = group.take_join(member), member.sync, None
         error = ErrorCode.REBALANCE_IN_PROGRESS
-        answers: list[Answer] = []
+        responses: list[PendingResponse] = []
         if join is not None:
-            answers.append((join, JoinGroupResponse(error_code=error, protocol_name=None)))
+            responses.append((join, JoinGroupResponse(error_code=error, protocol_name=None)))
         if sync is not None:
-            answers.append((sync, SyncGroupResponse(error_code=error)))
-        return answers
+            responses.append((sync, SyncGroupResponse(error_code=error)))
+        return responses
 
     def _expire(self, group: ClassicGroup, member_id: str, reason: str, draft: Draft) -> None:
         if member_id in group.members:
@@ -254,7 +254,7 @@ class Rebalances:
 
 
 def generation_response(group: ClassicGroup, member_id: str) -> JoinGroupResponse:
-    """The answer to a member's JoinGroup. The leader also gets all members with their metadata."""
+    """The response to a member's JoinGroup. The leader also gets all members with their metadata."""
     response = JoinGroupResponse(
         generation_id=group.generation,
         protocol_type=group.kind,
@@ -282,5 +282,5 @@ def described_members(
 
 
 def assignment_response(group: ClassicGroup, assignment: bytes) -> SyncGroupResponse:
-    """The answer to a member's SyncGroup."""
+    """The response to a member's SyncGroup."""
     return SyncGroupResponse(protocol_type=group.kind, protocol_name=group.protocol, assignment=assignment)

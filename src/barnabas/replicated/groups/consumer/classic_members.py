@@ -1,6 +1,6 @@
 """Handles requests of classic members in consumer groups (KIP-848).
 
-A JoinGroup has the effect of a heartbeat, and is answered at once: no member waits for others. The answer gives the
+A JoinGroup has the effect of a heartbeat, and is answered at once: no member waits for others. The response gives the
 member's epoch as the generation, and there is no leader. SyncGroup then returns the assignment.
 
 A heartbeat tells the member to join again in these cases:
@@ -23,7 +23,6 @@ from barnabas.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResp
 from barnabas.protocol.messages.join_group import JoinGroupRequest, JoinGroupResponse
 from barnabas.protocol.messages.leave_group import LeaveGroupRequest, LeaveGroupResponse
 from barnabas.protocol.messages.sync_group import SyncGroupRequest, SyncGroupResponse
-from barnabas.replicated.answers import Waiter
 from barnabas.replicated.groups.assignors.spec import Partitions
 from barnabas.replicated.groups.consumer.context import REJOIN, RESYNC, ConsumerContext
 from barnabas.replicated.groups.consumer.conversion import Conversions
@@ -47,6 +46,7 @@ from barnabas.replicated.groups.consumer.update import MemberUpdate, may_assign
 from barnabas.replicated.groups.draft import Draft
 from barnabas.replicated.groups.embedded_protocol import read_subscription, write_assignment
 from barnabas.replicated.groups.group import CONSUMER_PROTOCOL, Caller
+from barnabas.replicated.responses import Waiter
 
 _FIRST_VERSION_WITH_REQUIRED_ID: Final = 4
 

@@ -24,7 +24,6 @@ from barnabas.protocol.messages.heartbeat import HeartbeatRequest
 from barnabas.protocol.messages.join_group import JoinGroupRequest
 from barnabas.protocol.messages.leave_group import LeaveGroupRequest
 from barnabas.protocol.messages.sync_group import SyncGroupRequest
-from barnabas.replicated.answers import Waiter
 from barnabas.replicated.groups.classic.group import ClassicGroup, ClassicState
 from barnabas.replicated.groups.classic.rebalance import Rebalances
 from barnabas.replicated.groups.consumer.classic_members import ClassicInConsumerGroup
@@ -50,6 +49,7 @@ from barnabas.replicated.groups.draft import Draft
 from barnabas.replicated.groups.events import MemberExpired
 from barnabas.replicated.groups.group import Caller, Group
 from barnabas.replicated.records import Record
+from barnabas.replicated.responses import Waiter
 
 DEADLINES: Final = frozenset({*OF_MEMBER, DOWNGRADED})
 """The kinds of deadlines that are handled here."""

@@ -5,8 +5,8 @@
     epoch -1        leave
     epoch -2        leave for a while: a static member that comes back soon, under another member id
 
-An answer has the member's assignment if it has changed since the last answer. It also has it if the member sends all
-its data, because then the last answer was probably lost. v1 added patterns, and member ids that clients generate.
+A response has the member's assignment if it has changed since the last response. It also has it if the member sends all
+its data, because then the last response was probably lost. v1 added patterns, and member ids that clients generate.
 """
 
 from __future__ import annotations
@@ -199,7 +199,7 @@ def _told(member: ConsumerMember, request: ConsumerGroupHeartbeatRequest, caller
 
 
 def _check_epoch(member: ConsumerMember, epoch: int, owned: Partitions | None) -> None:
-    """A member may be one epoch behind, because the answer with its new epoch may have been lost."""
+    """A member may be one epoch behind, because the response with its new epoch may have been lost."""
     if epoch in (JOIN_EPOCH, member.epoch):
         return
     if epoch == member.previous_epoch and epoch < member.epoch and _is_within(owned, member.assigned):
@@ -230,7 +230,7 @@ def _is_full(request: ConsumerGroupHeartbeatRequest) -> bool:
 
 
 def assignment_of(assigned: Owned) -> ConsumerGroupHeartbeatResponse.Assignment:
-    """The member's assignment, as the answer gives it."""
+    """The member's assignment, as the response gives it."""
     return ConsumerGroupHeartbeatResponse.Assignment(
         topic_partitions=[
             ConsumerGroupHeartbeatResponse.TopicPartitions(topic_id=topic_id, partitions=sorted(assigned[topic_id]))

@@ -18,19 +18,19 @@ from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, Offset
 from barnabas.protocol.messages.offset_commit_key import OffsetCommitKey
 from barnabas.protocol.messages.offset_commit_value import OffsetCommitValue
 from barnabas.protocol.messages.txn_offset_commit import TxnOffsetCommitRequest, TxnOffsetCommitResponse
-from barnabas.replicated.answers import Decision, Waiter
 from barnabas.replicated.groups.config import GroupConfig
 from barnabas.replicated.groups.draft import Draft
 from barnabas.replicated.groups.events import OffsetsCommitted
 from barnabas.replicated.groups.group import CheckPartition, Group
 from barnabas.replicated.records import Record
+from barnabas.replicated.responses import Decision, Waiter
 
 _FIRST_VERSION_WITH_GROUP_NOT_FOUND: Final = 9
 _FIRST_TXN_VERSION_WITH_EPOCHS: Final = 6
 _DEFAULT_RETENTION: Final = -1
 _LAST_MS: Final = (1 << 63) - 1
-_TopicAnswer = OffsetCommitResponse.OffsetCommitResponseTopic
-_Answer = OffsetCommitResponse.OffsetCommitResponsePartition
+_TopicResponse = OffsetCommitResponse.OffsetCommitResponseTopic
+_PartitionResponse = OffsetCommitResponse.OffsetCommitResponsePartition
 
 
 @compiled
@@ -61,12 +61,14 @@ def commit(
     records, response = draft.records, OffsetCommitResponse()
     for topic in request.topics:
         name, topic_id = topic.name, topic.topic_id
-        answer, known = _TopicAnswer(name=name, topic_id=topic_id), topics.by_id.get(topic_id)
+        answer, known = _TopicResponse(name=name, topic_id=topic_id), topics.by_id.get(topic_id)
         response.topics.append(answer)
         for partition in topic.partitions:
             index, metadata = partition.partition_index, partition.committed_metadata or ""
             if len(metadata) > max_size:
-                answer.partitions.append(_Answer(partition_index=index, error_code=ErrorCode.OFFSET_METADATA_TOO_LARGE))
+                answer.partitions.append(
+                    _PartitionResponse(partition_index=index, error_code=ErrorCode.OFFSET_METADATA_TOO_LARGE)
+                )
                 continue
             if check is not None:
                 check(name, topic_id, index)
@@ -80,7 +82,7 @@ def commit(
                 cut_epoch=0 if known is None else _cut_epoch(known.partitions.get(index)),
             )
             records.append(Record(OffsetCommitKey(group=group_id, topic=name, partition=index), value))
-            answer.partitions.append(_Answer(partition_index=index))
+            answer.partitions.append(_PartitionResponse(partition_index=index))
     draft.tell(OffsetsCommitted(group_id, len(records)))
     draft.answer(waiter, response)
     return draft.decision()

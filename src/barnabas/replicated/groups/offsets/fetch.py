@@ -32,14 +32,14 @@ def fetch_offsets(
             if error.code != ErrorCode.GROUP_ID_NOT_FOUND:
                 raise
             group = None
-    answer = _Group(group_id=request.group_id)
+    response = _Group(group_id=request.group_id)
     if request.topics is None:
         if group is not None:
-            answer.topics = _all(request.group_id, offsets, require_stable=require_stable)
-        return answer
+            response.topics = _all(request.group_id, offsets, require_stable=require_stable)
+        return response
     for wanted in request.topics:
         topic = _Topic(name=wanted.name, topic_id=wanted.topic_id)
-        answer.topics.append(topic)
+        response.topics.append(topic)
         for index in wanted.partition_indexes:
             if require_stable and offsets.is_pending(request.group_id, wanted.name, index):
                 topic.partitions.append(_unstable(index))
@@ -48,7 +48,7 @@ def fetch_offsets(
             if committed is not None and _is_of_another(committed.value.topic_id, wanted.topic_id):
                 committed = None
             topic.partitions.append(_partition(index, committed))
-    return answer
+    return response
 
 
 def epochs_before_cuts(
@@ -100,7 +100,7 @@ def _unstable(index: int) -> _Partition:
 
 
 def without_offset(index: int, error: ErrorCode) -> OffsetFetchResponse.OffsetFetchResponsePartitions:
-    """The answer for a partition without a committed offset, or with this error."""
+    """The response for a partition without a committed offset, or with this error."""
     return _Partition(
         partition_index=index, committed_offset=NO_OFFSET, committed_leader_epoch=-1, metadata="", error_code=error
     )

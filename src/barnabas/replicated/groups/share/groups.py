@@ -1,6 +1,6 @@
 """One coordinator's share groups.
 
-Each `handle_` method adds its records to the draft and returns the answer, or raises `WireError`. Sessions are not
+Each `handle_` method adds its records to the draft and returns the response, or raises `WireError`. Sessions are not
 durable, and begin again after a coordinator change. They use the machine's deadlines, with the same keys as the members
 of consumer groups. So they are treated alike after the broker has stalled.
 """

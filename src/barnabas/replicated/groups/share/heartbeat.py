@@ -83,7 +83,7 @@ class Heartbeats:
         response = ShareGroupHeartbeatResponse(
             member_id=member.id, member_epoch=member.epoch, heartbeat_interval_ms=settings.heartbeat_interval_ms
         )
-        # A member that is an epoch behind, or that sends its topics again, may have missed an answer.
+        # A member that is an epoch behind, or that sends its topics again, may have missed a response.
         missed = request.member_epoch != before.epoch or request.subscribed_topic_names is not None
         if missed or member.assigned != before.assigned:
             response.assignment = _assignment(member.assigned)

@@ -22,7 +22,6 @@ from barnabas.protocol.messages.streams_group_heartbeat import (
     StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse,
 )
-from barnabas.replicated.answers import Decision, Waiter
 from barnabas.replicated.groups.classic.group import ClassicGroup
 from barnabas.replicated.groups.consumer.context import DeadlineKey
 from barnabas.replicated.groups.consumer.member import JOIN_EPOCH, LEAVE_STATIC_EPOCH
@@ -41,6 +40,7 @@ from barnabas.replicated.groups.streams.replay import replay
 from barnabas.replicated.groups.streams.target_assignment import candidate, new_target, record_target
 from barnabas.replicated.groups.streams_config import StreamsConfig
 from barnabas.replicated.records import Record
+from barnabas.replicated.responses import Decision, Waiter
 
 _NOT_HEARD_OF: Final = {STREAMS_SESSION: "its session timed out", TASK_REVOCATION: "it did not give tasks back"}
 _RETRY_SECONDS: Final = 1.0

@@ -9,8 +9,8 @@
 Most heartbeats change nothing. Then each step only compares a few values, however large the group is. Everything that
 can refuse the request comes before the first change of a deadline or of other state that is not durable.
 
-An answer has the member's tasks if they have changed. It also has them if the heartbeat shows that the member may have
-missed an answer: its epoch is old, or it names other tasks.
+A response has the member's tasks if they have changed. It also has them if the heartbeat shows that the member may have
+missed a response: its epoch is old, or it names other tasks.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ _FIRST_VERSION_WITH_TAG_STATUS: Final = 1
 
 
 class Beat(msgspec.Struct, frozen=True):
-    """The answer to a heartbeat, and the internal topics that the broker should create for its sender."""
+    """The response to a heartbeat, and the internal topics that the broker should create for its sender."""
 
     response: Response
     to_create: Sequence[CreateTopicsRequest.CreatableTopic] = ()

@@ -46,7 +46,7 @@ def joining_member(group: StreamsGroup, request: Request, max_size: int, draft: 
     old = group.static_member(request.instance_id)
     if old is None:
         return group.members.get(member_id) or StreamsMember(id=member_id), member_id
-    if old.id == member_id and old.epoch != LEAVE_STATIC_EPOCH:  # it was fenced, or has lost the answer to its join
+    if old.id == member_id and old.epoch != LEAVE_STATIC_EPOCH:  # it was fenced, or has lost the response to its join
         return old, member_id
     if old.epoch != LEAVE_STATIC_EPOCH:
         raise WireError(
@@ -68,7 +68,7 @@ def joining_member(group: StreamsGroup, request: Request, max_size: int, draft: 
 
 
 def check_epoch(member: StreamsMember, epoch: int, owned: Tasks | None) -> None:
-    """A member may be one epoch behind, because the answer with its new epoch may have been lost."""
+    """A member may be one epoch behind, because the response with its new epoch may have been lost."""
     is_harmless = owned is not None and owned.is_within(member.assigned)
     if epoch == member.epoch or (epoch == member.previous_epoch and epoch < member.epoch and is_harmless):
         return

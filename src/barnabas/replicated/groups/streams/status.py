@@ -1,4 +1,4 @@
-"""The statuses that a heartbeat's answer may have. They are no errors: the member stays in its group."""
+"""The statuses that a heartbeat's response may have. They are no errors: the member stays in its group."""
 
 from __future__ import annotations
 

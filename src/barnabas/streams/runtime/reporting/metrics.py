@@ -11,7 +11,7 @@ import trio
 
 from barnabas.net.transport import Network
 from barnabas.runtime.failure import NodeFailure
-from barnabas.runtime.http.server import Answer, HttpRequest, HttpServer, text_answer
+from barnabas.runtime.http.server import HttpRequest, HttpResponse, HttpServer, text_answer
 from barnabas.runtime.monitoring.metrics import Metrics
 from barnabas.runtime.monitoring.probes import add_readiness
 from barnabas.streams.errors import StreamsError
@@ -76,11 +76,11 @@ async def listen(
     return server.port
 
 
-async def _answer(status: Callable[[], InstanceStatus], counts: Counts, request: HttpRequest) -> Answer:
+async def _answer(status: Callable[[], InstanceStatus], counts: Counts, request: HttpRequest) -> HttpResponse:
     if request.path == "/metrics":
         metrics = metrics_of(status(), counts)
         add_readiness(metrics, "streams", lambda: missing_in(status()))
-        return Answer(200, _TEXT_FORMAT, await metrics.page())
+        return HttpResponse(200, _TEXT_FORMAT, await metrics.page())
     if request.path == "/health/live":
         return text_answer(200, "alive")
     if request.path == "/health/ready":

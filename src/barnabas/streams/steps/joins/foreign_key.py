@@ -141,11 +141,11 @@ class Register(Step):
         self._subscribers: Final[KeyValueStore[bytes, int]] = context.store(join.subscribers)
 
     def process(self, batch: Batch) -> None:
-        batch, answers = self.apply(self._register, batch, batch.keys, batch.values, batch.timestamps)
+        batch, responses = self.apply(self._register, batch, batch.keys, batch.values, batch.timestamps)
         results = Results(batch)
-        for row, answer in enumerate(answers):
-            if answer is not None:
-                results.add(row, *answer)
+        for row, response in enumerate(responses):
+            if response is not None:
+                results.add(row, *response)
         self.forward(results.batch())
 
     def _register(self, key: Any, asked: Subscription, timestamp: int) -> tuple[Any, Response, int] | None:

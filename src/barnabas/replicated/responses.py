@@ -11,7 +11,7 @@ from barnabas.replicated.runtime import Result
 
 
 class Waiter(Protocol):
-    """Gets one answer: of several calls only the first one counts.
+    """Gets one response: of several calls only the first one counts.
 
     A machine only keeps the waiter and hands it back, in a decision or from `closed`.
     """
@@ -25,10 +25,10 @@ class Waiter(Protocol):
         ...
 
 
-Answer: TypeAlias = tuple[Waiter, Any]
-"""A waiter and its answer."""
+PendingResponse: TypeAlias = tuple[Waiter, Any]
+"""A waiter and its response."""
 
-Decision: TypeAlias = Result[CoordinatorRecord, list[Answer]]
+Decision: TypeAlias = Result[CoordinatorRecord, list[PendingResponse]]
 
 
 class OnceWaiter:

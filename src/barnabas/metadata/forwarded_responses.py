@@ -1,11 +1,12 @@
-"""The latest forwarded requests with their answers, so that a repeated one is not carried out twice.
+"""The latest forwarded requests with their responses, so that a repeated one is not carried out twice.
 
-If a broker gets no answer, because the connection broke or the controller stepped down, it sends the request again. But
-the request may have been carried out already, and a repeated CreateTopics, for example, would then fail on the topic
-that it created. So the request's id and answer are written together with its changes, and any later controller gives
-the same answer instead of deciding again. A broker tries for a minute at most, so only the latest answers are kept.
+If a broker gets no response, because the connection broke or the controller stepped down, it sends the request again.
+But the request may have been carried out already, and a repeated CreateTopics, for example, would then fail on the
+topic that it created. So the request's id and answer are written together with its changes, and any later controller
+gives the same response instead of deciding again. A broker tries for a minute at most, so only the latest answers are
+kept.
 
-The answer to CreateDelegationToken is kept without the token's password, which controllers can calculate again.
+The response to CreateDelegationToken is kept without the token's password, which controllers can calculate again.
 """
 
 from __future__ import annotations
@@ -26,8 +27,8 @@ MOST: Final = 1000
 MAX_BYTES: Final = 1 << 20
 """The limit for all answers together. The last one is always kept."""
 TOKEN_WITHOUT_PASSWORD: Final = -ApiKey.CREATE_DELEGATION_TOKEN
-"""The `api_key` of such an answer. A controller of an older release does not recognise it, and creates a second token.
-That is better than an answer with an empty password.
+"""The `api_key` of such a response. A controller of an older release does not recognise it, and creates a second token.
+That is better than a response with an empty password.
 """
 
 
@@ -36,25 +37,25 @@ def without_password(request: NoOpRecord) -> NoOpRecord:
     if request.api_key != ApiKey.CREATE_DELEGATION_TOKEN:
         return request
     try:
-        answer, _ = codec.decode(CreateDelegationTokenResponse, request.version, request.answer, 0)
+        response, _ = codec.decode(CreateDelegationTokenResponse, request.version, request.answer, 0)
     except RemoteProtocolError:
         return NoOpRecord(request_id=request.request_id)
-    answer.hmac = b""
-    return replace(request, api_key=TOKEN_WITHOUT_PASSWORD, answer=codec.encode(answer, request.version))
+    response.hmac = b""
+    return replace(request, api_key=TOKEN_WITHOUT_PASSWORD, answer=codec.encode(response, request.version))
 
 
-class AnsweredImage(msgspec.Struct, frozen=True):
+class ForwardedResponsesImage(msgspec.Struct, frozen=True):
     """See the module."""
 
     requests: tuple[NoOpRecord, ...] = ()
     size: int = 0
-    """The size of their answers."""
+    """The size of their responses."""
 
     def find(self, request_id: bytes) -> NoOpRecord | None:
         """The request with this id, if it was carried out recently."""
         return next((each for each in reversed(self.requests) if each.request_id == request_id), None)
 
-    def then(self, request: NoOpRecord) -> AnsweredImage:
+    def then(self, request: NoOpRecord) -> ForwardedResponsesImage:
         """The image with one more answer. The oldest ones are dropped if there is no room."""
         request = without_password(request)
         size, first = self.size + len(request.answer), 0
@@ -64,7 +65,7 @@ class AnsweredImage(msgspec.Struct, frozen=True):
             size -= len(oldest.answer)
         else:
             first = len(self.requests)
-        return AnsweredImage((*self.requests[first:], request), size)
+        return ForwardedResponsesImage((*self.requests[first:], request), size)
 
     def records(self) -> Iterator[MetadataRecord]:
         """One record per request."""
