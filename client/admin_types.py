@@ -177,7 +177,7 @@ class Refusal:
 
 @dataclass(frozen=True, slots=True)
 class ReplicaRepair:
-    """A replica that is damaged. `waits_for` is empty while its repair is under way."""
+    """A replica that is corrupt. `waits_for` is empty while its repair is under way."""
 
     topic: str
     partition: int
@@ -250,7 +250,7 @@ class BrokerDisks:
     failing_apis: Sequence[str] = ()
     """The requests that `barnabas dev fail` or a test makes fail."""
     damaged: Sequence[str] = ()
-    """For each replica that has refused a reader at a damaged batch, the file and the byte."""
+    """For each replica that has refused a reader at a corrupt batch, the file and the byte."""
     disputed_starts: Sequence[str] = ()
     """The partitions whose copies start at different offsets. Only brokers of release 0.4 report any."""
     refusals: Sequence[Refusal] = ()

@@ -78,11 +78,11 @@ class SerializationError(ClientError):
 
 
 class UnreadableRecords(ClientError):
-    """Records are damaged, or a deserializer failed. The text has the partition and the offset."""
+    """Records are corrupt, or a deserializer failed. The text has the partition and the offset."""
 
 
 class RefusedBatch(BrokerError, UnreadableRecords):
-    """The broker has found the damage, and not the consumer."""
+    """The broker has found the corruption, and not the consumer."""
 
     def __init__(self, what: str) -> None:
         super().__init__(ErrorCode.CORRUPT_MESSAGE, what, "the broker's copy of the next batch is corrupt")

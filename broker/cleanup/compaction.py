@@ -5,7 +5,7 @@ and pauses for `log.cleaner.backoff.ms` if there is none. The steps of a round (
 threads, one after another. Between two steps the event loop can use the log. All tasks together read and write at most
 `log.cleaner.io.max.bytes.per.second`, and their maps share `log.cleaner.dedupe.buffer.size`.
 
-If a log is damaged, it is not cleaned any more until it is deleted or the broker restarts. It is counted, and the
+If a log is corrupt, it is not cleaned any more until it is deleted or the broker restarts. It is counted, and the
 broker's log has the reason. All other logs are still cleaned.
 """
 

@@ -257,7 +257,7 @@ class PendingFetch:
         return looks
 
     def _refuse(self, look: _Look, error: ErrorCode) -> None:
-        """A topic that does not exist (yet) and known damage are reported only when the fetch is answered anyway,
+        """A topic that does not exist (yet) and known corruption are reported only when the fetch is answered anyway,
         because some clients ask again at once. Other errors end the wait.
         """
         partition = look.asked.partition
@@ -304,7 +304,7 @@ class PendingFetch:
                 raise
             self._look_in_bucket(partition, look, max_bytes, limit, first)
             return
-        if records is not None and records.is_damaged:
+        if records is not None and records.is_corrupt:
             raise WireError(ErrorCode.CORRUPT_MESSAGE)
         if params.from_follower:
             limit = self._look_for_follower(partition, look, max_bytes, first)

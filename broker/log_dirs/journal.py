@@ -1,4 +1,4 @@
-"""Keeps the `repair-state` of all log directories: the losses to report, and the damaged files that are kept aside."""
+"""Keeps the `repair-state` of all log directories: the losses to report, and the corrupt files that are kept aside."""
 
 from __future__ import annotations
 

@@ -56,7 +56,7 @@ class Copies:
             log is None
             or log.topic_id not in (request.topic_id, ZERO_UUID)
             or log.is_changing
-            or (log.findings.damage and not log.is_open)
+            or (log.findings.corruption and not log.is_open)
         ):
             return ReadReplicaResponse(error_code=ErrorCode.REPLICA_NOT_AVAILABLE)
         response = ReadReplicaResponse(

@@ -1,4 +1,4 @@
-"""Runs a repair for each damaged replica, until it ends or keeps failing."""
+"""Runs a repair for each corrupt replica, until it ends or keeps failing."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from barnabas.protocol.messages.describe_log_dirs import DescribeLogDirsResponse
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
-from barnabas.storage.log.verdict import Damage
-from barnabas.storage.segments.checked_batches import DamagedBatch
+from barnabas.storage.log.verdict import Corruption
+from barnabas.storage.segments.checked_batches import CorruptBatch
 
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
@@ -56,7 +56,7 @@ class Repairs:
         self._turns: Final = trio.CapacityLimiter(_AT_ONCE)
         self._repaired = 0
         thread, token = get_ident(), trio.lowlevel.current_trio_token()
-        context.replicas.logs.on_damage = lambda log: (
+        context.replicas.logs.on_corruption = lambda log: (
             self._begin(log) if get_ident() == thread else token.run_sync_soon(self._begin, log)
         )
         self._begun, self._to_run = trio.open_memory_channel[ReplicaRepair](float("inf"))
@@ -124,9 +124,9 @@ class Repairs:
     async def _try(self, repair: ReplicaRepair) -> bool:
         """Returns whether the repair has ended. Raises Gone."""
         repair.state()
-        log, damage = repair.log, repair.log.findings.damage
-        if log.is_open and damage is not None and damage.base_offset >= 0 and repair.damaged_segment() is None:
-            log.findings = replace(log.findings, damage=None)  # retention has deleted it meanwhile
+        log, corruption = repair.log, repair.log.findings.corruption
+        if log.is_open and corruption is not None and corruption.base_offset >= 0 and repair.corrupt_segment() is None:
+            log.findings = replace(log.findings, corruption=None)  # retention has deleted it meanwhile
             return True
         try:
             if repair.log.is_open or repair.name not in self._replicas.repairing:
@@ -149,7 +149,7 @@ class Repairs:
             async with self._turns:
                 is_done = await repair.step()
         except CorruptRecords as error:
-            repair.log.note_damage(Damage(str(error), error.path if isinstance(error, DamagedBatch) else ""))
+            repair.log.mark_corrupt(Corruption(str(error), error.path if isinstance(error, CorruptBatch) else ""))
         except StorageError as error:
             self._replicas.storage_failed(error)
             if error.is_shortage:

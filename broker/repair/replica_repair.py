@@ -1,4 +1,4 @@
-"""Repairs one replica whose log has damage or gaps: the shell of `rules.py`.
+"""Repairs one replica whose log has corruption or gaps: the shell of `rules.py`.
 
 Each step changes the files once, and then opens the log again. So the next step follows from the disk alone, also after
 a crash.
@@ -25,7 +25,7 @@ from barnabas.storage.disk.folder_names import SECOND
 from barnabas.storage.disk.repair_state import Aside
 from barnabas.storage.disk.waiting import retrying
 from barnabas.storage.log.mending import DAMAGED_SUFFIX, Patch, open_transactions, prepare_giving_up, salvage
-from barnabas.storage.log.verdict import Damage, Gap
+from barnabas.storage.log.verdict import Corruption, Gap
 from barnabas.storage.segments.segment import MAX_RELATIVE_OFFSET
 
 if TYPE_CHECKING:
@@ -89,8 +89,8 @@ class ReplicaRepair:
         if not self._replicas.disk_space.has_room(self.log.disk, size):
             raise Waits(f"room for {size} bytes in {self.log.disk.directory}")
 
-    def damaged_segment(self) -> Segment | None:
-        base = -1 if self.log.findings.damage is None else self.log.findings.damage.base_offset
+    def corrupt_segment(self) -> Segment | None:
+        base = -1 if self.log.findings.corruption is None else self.log.findings.corruption.base_offset
         return next((each for each in self.log.segments if each.base_offset == base), None)
 
     # Before the steps
@@ -106,7 +106,7 @@ class ReplicaRepair:
         await self._context.threads.wait_for_all()
 
     async def _check_prospects(self, state: PartitionImage) -> None:
-        if (segment := self.damaged_segment()) is not None:
+        if (segment := self.corrupt_segment()) is not None:
             self._check_room(segment.size)
         if (others := others_in_repair(state, self._me)) and trio.current_time() < self._patient_until:
             raise Waits(f"the repair on broker {others[0]}")
@@ -122,9 +122,9 @@ class ReplicaRepair:
 
     async def step(self) -> bool:
         """Returns whether the replica can be used again."""
-        damage = self.log.findings.damage
-        if damage is not None:
-            await self._salvage(damage)
+        corruption = self.log.findings.corruption
+        if corruption is not None:
+            await self._salvage(corruption)
         elif await self._fill(self.log.findings.gaps[0]):
             return True
         await self._reload()
@@ -132,12 +132,12 @@ class ReplicaRepair:
             await self._log_dirs.ends.note({self.key: self.log.findings})
         return self.log.findings.flaw is None
 
-    async def _reload(self, damage: Damage | None = None) -> None:
+    async def _reload(self, corruption: Corruption | None = None) -> None:
         replicas = self._replicas
         self.state()
         load = replicas.logs.plan_reload(self.log, replicas.log_config(self.log.topic), replicas.wall_clock_ms())
         load.uploaded = self._log_dirs.ownership.uploaded(*self.name, load.config)
-        reloaded = await self._in_thread(partial(load.run, damage))
+        reloaded = await self._in_thread(partial(load.run, corruption))
 
         def take() -> None:
             self.state()
@@ -148,9 +148,9 @@ class ReplicaRepair:
         for note in self.log.recovery_notes:
             logger.info("log repaired", topic=self.log.topic, partition=self.log.partition, what=note)
 
-    async def _salvage(self, damage: Damage) -> None:
-        await self._reload(damage)
-        if (segment := self.damaged_segment()) is None:
+    async def _salvage(self, corruption: Corruption) -> None:
+        await self._reload(corruption)
+        if (segment := self.corrupt_segment()) is None:
             return
         if self.is_forced and not self._replicas.disk_space.has_room(self.log.disk, segment.size):
             await self._in_thread(segment.remove)
@@ -159,7 +159,7 @@ class ReplicaRepair:
             await self._journal.keep(
                 self._replicas.logs.directory_of(self.log), Aside(*self.key, segment.log_path + DAMAGED_SUFFIX)
             )
-            portions = salvage(self.log, segment, damage.position)
+            portions = salvage(self.log, segment, corruption.position)
             while await self._in_thread(lambda: next(portions, False)):
                 pass
 

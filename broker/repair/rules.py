@@ -5,7 +5,7 @@
     torn tail, or a power cut   serves, with a lost end
     incomplete at its end       leaves the ISR and the ELR, and follows with a lost end
     foreign, or no folder       the same, with an empty log
-    incomplete before its end   stops serving; its damage becomes gaps, and each gap gets a `Step`
+    incomplete before its end   stops serving; its corruption becomes gaps, and each gap gets a `Step`
 
 A lost end is forgotten when the replica is in sync again. If it leads instead, it skips the lost offsets and reports
 them (`broker/log_dirs/lost_ends.py`).

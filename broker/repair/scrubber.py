@@ -1,4 +1,4 @@
-"""Reads this broker's segments in the background, so that damage is found while other copies are still sound.
+"""Reads this broker's segments in the background, so that corruption is found while other copies are still sound.
 
 It checks them as any reader does, and a repair follows in the same way. It leaves out a segment that is taking records.
 """
@@ -15,8 +15,8 @@ from barnabas.runtime.logging import get_logger
 from barnabas.server.configs.reconfiguration import SCRUB_RATE, named
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.repair_state import Scrub
-from barnabas.storage.log.verdict import Damage
-from barnabas.storage.segments.checked_batches import DamagedBatch
+from barnabas.storage.log.verdict import Corruption
+from barnabas.storage.segments.checked_batches import CorruptBatch
 
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
@@ -99,10 +99,10 @@ class Scrubber:
                 size = len(await self._context.threads(partial(batches.read, _PORTION, _MAX_BATCHES)))
                 self._bytes += size
                 await trio.sleep(max(size, _PORTION) / self._rate)
-        except DamagedBatch:
+        except CorruptBatch:
             pass  # the log has noted it
         except StorageError as error:
             if self._replicas.logs.log_of_error(error) is log:
-                log.note_damage(Damage.of(error))
+                log.mark_corrupt(Corruption.of(error))
             else:
                 self._replicas.storage_failed(error)

@@ -398,8 +398,8 @@ class ReplicaChanges:
             found = None
         if found is not None:
             self._check_is_newest(found, state)
-            if found.findings.flaw is not None and found.on_damage is not None:
-                found.on_damage(found)
+            if found.findings.flaw is not None and found.on_corruption is not None:
+                found.on_corruption(found)
                 return None
             manager.logs.use(found)
             found.config = manager.log_config(topic)

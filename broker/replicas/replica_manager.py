@@ -47,7 +47,7 @@ from barnabas.server.timers import Timer, TimerSource
 from barnabas.storage.disk.disk import LogSlice, StorageError
 from barnabas.storage.disk.folder_names import STRAY
 from barnabas.storage.log.blocking_work import Removal
-from barnabas.storage.log.verdict import Damage
+from barnabas.storage.log.verdict import Corruption
 
 if TYPE_CHECKING:
     from barnabas.broker.fetch.delayed_fetch import PartitionData, PendingFetch
@@ -498,9 +498,9 @@ class ReplicaManager:
         if error.is_shortage:
             self._ran_short(error)
             return
-        if (damaged := self.logs.log_of_error(error)) is not None:
-            damaged.note_damage(Damage.of(error))
-            self.withdraw(damaged)
+        if (corrupt := self.logs.log_of_error(error)) is not None:
+            corrupt.mark_corrupt(Corruption.of(error))
+            self.withdraw(corrupt)
             return
         directory = self.logs.directory_of_error(error)
         if directory is None or directory.offline is not None:
@@ -509,11 +509,11 @@ class ReplicaManager:
         log.error("log directory failed", directory=directory.path, reason=str(error), replicas=replicas)
         self._directory_failed(directory)
 
-    def withdraw(self, damaged: PartitionLog) -> None:
+    def withdraw(self, corrupt: PartitionLog) -> None:
         """The replica with this log stops serving."""
-        partition = self.by_name.get(damaged.topic, {}).get(damaged.partition)
-        if partition is not None and partition.log is damaged and damaged.is_open:
-            self.logs.withdraw(damaged, partition.high_watermark)
+        partition = self.by_name.get(corrupt.topic, {}).get(corrupt.partition)
+        if partition is not None and partition.log is corrupt and corrupt.is_open:
+            self.logs.withdraw(corrupt, partition.high_watermark)
             self.fetchers.stop(partition)
             partition.close(ErrorCode.KAFKA_STORAGE_ERROR)
 

@@ -71,7 +71,7 @@ def encode(ends: Mapping[TopicIdPartition, int]) -> bytes:
 
 
 def decode(data: bytes | None) -> dict[TopicIdPartition, int] | None:
-    """None if there is no note, or a damaged one."""
+    """None if there is no note, or a corrupt one."""
     try:
         lines = None if data is None else parse_checkpoint(data)
         return None if lines is None else {(parse_uuid(name), int(index)): int(end) for name, index, end in lines}

@@ -36,7 +36,7 @@ class Letters(msgspec.Struct):
     count: int
     end: int
     without_copy: list[int]
-    """Offsets whose key and value were wanted, but are gone or damaged."""
+    """Offsets whose key and value were wanted, but are gone or corrupt."""
 
 
 def build_letters(
@@ -92,7 +92,7 @@ def _read(records: LogSlice, offsets: set[int]) -> tuple[dict[int, Record], int]
             if end > last:
                 break
     except CorruptRecords:
-        return found, end  # damage may be why consumers failed; the letter says where the record is
+        return found, end  # corruption may be why consumers failed; the letter says where the record is
     return found, end
 
 

@@ -14,7 +14,7 @@ from barnabas.protocol.records.batch import BATCH_OVERHEAD, LOG_OVERHEAD, MAGIC,
 from barnabas.storage.disk.disk import File, LogSlice
 from barnabas.storage.disk.waiting import WouldBlock, without_waiting
 from barnabas.storage.log.timestamps import TimestampOffset
-from barnabas.storage.segments.checked_batches import DamagedBatch
+from barnabas.storage.segments.checked_batches import CorruptBatch
 from barnabas.storage.segments.index import CorruptIndex
 
 if TYPE_CHECKING:
@@ -115,7 +115,7 @@ class LogReader:
     def _load(self, records: LogSlice) -> None:
         try:
             data, start = records.read(), records.offset
-        except DamagedBatch:
+        except CorruptBatch:
             self._loaded = records, []
         else:
             self._loaded = records, list(_walk(start, len(data), lambda at, size: data[at - start : at - start + size]))
@@ -145,7 +145,9 @@ def extend(slices: list[LogSlice], file: File, start: int, end: int) -> None:
 
 
 def _walk(position: int, most: int, read: Read) -> Iterator[Batch]:
-    """Reads many small batches at once, and only the headers of large ones. Stops at damage, or if `read` has None."""
+    """Reads many small batches at once, and only the headers of large ones. Stops at corruption, or if `read` has
+    None.
+    """
     end = position + most
     data: memoryview | None = None
     start = size = 0

@@ -43,7 +43,7 @@ from barnabas.storage.disk.waiting import Steps, retrying
 from barnabas.storage.producers.state import ProducerStates
 from barnabas.storage.remote import decisions
 from barnabas.storage.remote.cut_transactions import lost_markers, open_before
-from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.remote.names import index_key, log_key
 
 if TYPE_CHECKING:
@@ -116,7 +116,7 @@ async def producers_at(remote: RemoteLog, history: History, offset: int) -> Prod
 async def _segment_at(remote: RemoteLog, history: History, offset: int) -> RemoteSegment:
     segment = await remote.with_pages(partial(history.segment_at, offset))
     if segment is None:
-        raise DamagedObject(remote.folder, f"no segment has offset {offset}")
+        raise CorruptObject(remote.folder, f"no segment has offset {offset}")
     return segment
 
 

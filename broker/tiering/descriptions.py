@@ -9,7 +9,7 @@ import trio
 from msgspec.structs import replace
 
 from barnabas.storage.bucket.errors import Conflict, Missing
-from barnabas.storage.remote.documents import DamagedObject, decode, encode
+from barnabas.storage.remote.documents import CorruptObject, decode, encode
 from barnabas.storage.remote.names import TOPIC, topic_folder
 from barnabas.storage.remote.topic import TopicDescription
 
@@ -59,7 +59,7 @@ class Descriptions:
             return None, None
         try:
             return decode(data, TopicDescription, name), version
-        except DamagedObject:
+        except CorruptObject:
             return None, version  # the metadata has all that it said
 
     def forget(self, topic_id: bytes) -> None:

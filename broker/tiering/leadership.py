@@ -252,7 +252,7 @@ class Leadership:
             )
 
     def _complete_epochs(self, head: Head) -> None:
-        """If the epochs' file was damaged, the log knows only those of its local segments."""
+        """If the epochs' file was corrupted, the log knows only those of its local segments."""
         log = self._partition.log
         own = log.epochs.entries()
         if log.has_remote_part and own and log.log_start_offset < own[0][1]:

@@ -222,7 +222,7 @@ def _sync(disk: Disk, directory: str, snapshots: ProducerSnapshots, start: int) 
     try:
         disk.open(snapshots.path(start)).fdatasync()
     except StorageError as error:
-        if error.errno != errno.ENOENT:  # recovery removes damaged snapshots
+        if error.errno != errno.ENOENT:  # recovery removes corrupt snapshots
             raise
     disk.fsync_directory(directory)
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 import trio
 
 from barnabas.storage.bucket.errors import BucketError, Conflict, Missing
-from barnabas.storage.remote.documents import DamagedObject, decode, encode
+from barnabas.storage.remote.documents import CorruptObject, decode, encode
 from barnabas.storage.remote.head import Head, History
 from barnabas.storage.remote.index import SegmentIndex
 from barnabas.storage.remote.names import HEAD
@@ -21,9 +21,9 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_DAMAGE_SECONDS: Final = 60.0
+_CORRUPTION_SECONDS: Final = 60.0
 
-REMOTE_ERRORS: Final = (BucketError, DamagedObject)
+REMOTE_ERRORS: Final = (BucketError, CorruptObject)
 """What the methods of a `RemoteLog` raise. Each names its object."""
 
 _CACHED_PAGES: Final = 256
@@ -117,7 +117,7 @@ class RemoteObjects:
         if page is None:
             page = decode((await self.bucket.get(name)).data, Page, name)
             if not page.entries or reference_to(reference.name, page.entries) != reference:
-                raise DamagedObject(name, "it is not the page that the head describes")
+                raise CorruptObject(name, "it is not the page that the head describes")
             self._pages.add(name, page)
         return page
 
@@ -141,13 +141,13 @@ class RemoteObjects:
 class RemoteLog(RemoteObjects):
     """The objects, and which of them belong to a replica's log."""
 
-    __slots__ = ("_damage", "_reading", "partition", "regained_end", "went_on_at")
+    __slots__ = ("_corruption", "_reading", "partition", "regained_end", "went_on_at")
 
     def __init__(self, bucket: AsyncBucket, folder: str, partition: Partition, pages: PageCache) -> None:
         super().__init__(bucket, folder, pages)
         self.partition: Final = partition
         self._reading: trio.Lock | None = None
-        self._damage: tuple[str, int, float] | None = None
+        self._corruption: tuple[str, int, float] | None = None
         self.regained_end = self.went_on_at = -1
 
     @property
@@ -160,16 +160,16 @@ class RemoteLog(RemoteObjects):
             notes.append(f"got the offsets before {self.regained_end} back")
         return ", and ".join(notes)
 
-    def note_damage(self, reason: str) -> None:
-        """A reader has met a damaged or missing object."""
-        self._damage = reason, self.partition.log.log_start_offset, trio.current_time() + _DAMAGE_SECONDS
+    def mark_corrupt(self, reason: str) -> None:
+        """A reader has met a corrupt or missing object."""
+        self._corruption = reason, self.partition.log.log_start_offset, trio.current_time() + _CORRUPTION_SECONDS
 
     @property
-    def damage(self) -> str | None:
+    def corruption(self) -> str | None:
         """What a reader has met lately, unless records were deleted since. A reader that is stuck renews it."""
-        if self._damage is None:
+        if self._corruption is None:
             return None
-        reason, start, until = self._damage
+        reason, start, until = self._corruption
         return reason if start == self.partition.log.log_start_offset and trio.current_time() < until else None
 
     def known_to_serve(self, offset: int) -> Served | None:

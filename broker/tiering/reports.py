@@ -82,7 +82,7 @@ class TierReports:
         if status is None:
             return None
         log, remote = partition.log, self._tiering.remote_log(partition)
-        error = self._restoring.error_of(partition) or status.error or remote.damage or ""
+        error = self._restoring.error_of(partition) or status.error or remote.corruption or ""
         return DescribeLogDirsResponse.TieredReplica(
             topic=partition.topic,
             partition=partition.index,

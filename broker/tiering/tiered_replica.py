@@ -39,7 +39,7 @@ from barnabas.storage.disk.waiting import WouldBlock, without_waiting
 from barnabas.storage.remote.decisions import MissingRecords, covered_end
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.schedule import next_deadline_ms
-from barnabas.storage.segments.checked_batches import DamagedBatch
+from barnabas.storage.segments.checked_batches import CorruptBatch
 from barnabas.storage.segments.index import CorruptIndex
 
 if TYPE_CHECKING:
@@ -231,7 +231,7 @@ class TieredReplica:
             WrongBucket,
             UnrecordedBucket,
             CorruptIndex,
-            DamagedBatch,
+            CorruptBatch,
         ) as error:
             return str(error), False
         except StorageError as error:

@@ -14,7 +14,7 @@ from barnabas.runtime.steps import take_steps
 from barnabas.storage.disk.disk import File, StorageError
 from barnabas.storage.disk.waiting import retrying
 from barnabas.storage.producers.state import ProducerStates
-from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.remote.index import SegmentIndex, index_of
 from barnabas.storage.remote.lineage import Epochs, between
 from barnabas.storage.remote.names import index_key, log_key, unique_name
@@ -89,7 +89,7 @@ async def upload(
 ) -> tuple[RemoteSegment, Epochs]:
     """Write the objects of an announced name. Returns the entry that serves `start` to `end`, and its epochs.
 
-    Raises Superseded, StorageError, DamagedBatch, and the errors of a `RemoteLog`.
+    Raises Superseded, StorageError, CorruptBatch, and the errors of a `RemoteLog`.
     """
     partition, log = remote.partition, remote.partition.log
     generation = log.generation
@@ -160,5 +160,5 @@ def _read_index(path: str, batches: CheckedBatches, snapshots: ProducerSnapshots
         at_end = states.to_snapshot()
     index = index_of(path, batches.portions(), base, end)
     if batches.next_offset > end:
-        raise DamagedObject(path, f"its batches go beyond offset {end}, where the next segment begins")
+        raise CorruptObject(path, f"its batches go beyond offset {end}, where the next segment begins")
     return replace(index, producers_at_base=at_base, producers_at_end=at_end)

@@ -1,6 +1,6 @@
 """Reads a partition's fetched batches as columns, and moves the position with them. A core.
 
-It takes only what is in order. It leaves a batch that is damaged, or in which a deserializer fails. The consumer reads
+It takes only what is in order. It leaves a batch that is corrupt, or in which a deserializer fails. The consumer reads
 that batch record by record, which returns the records before the fault and then the error.
 """
 

@@ -12,7 +12,7 @@ from barnabas.protocol.records.batch import RecordBatch
 def read_records(batch: RecordBatch, position: Cursor) -> Iterator[ConsumerRecord]:
     """The records from the position to its end. The position moves on with each record that is taken.
 
-    CorruptRecords at the first damaged record, after those before it.
+    CorruptRecords at the first corrupt record, after those before it.
     """
     topic, partition, first = position.topic, position.partition, position.offset
     end, new = position.end, object.__new__

@@ -101,13 +101,13 @@ def change_partition(
     whole log.
     """
     new_isr = partition.isr if isr is None else tuple(isr)
-    damaged = unclean_shutdown if emptied is None else emptied
-    if damaged is not None:
-        new_isr = _without(new_isr, damaged)
+    corrupt = unclean_shutdown if emptied is None else emptied
+    if corrupt is not None:
+        new_isr = _without(new_isr, corrupt)
     placed = completed(placed or partition, new_isr)
     new_isr = _only(new_isr, placed.replicas)
     rules = replace(rules, min_isr=min(rules.min_isr, len(placed.replicas)))
-    in_sync = _InSync(new_isr, _elr(placed, new_isr, rules, damaged))
+    in_sync = _InSync(new_isr, _elr(placed, new_isr, rules, corrupt))
     leader, clean = _elect(placed, in_sync, rules)
     if leader != NO_LEADER and leader not in in_sync.isr:
         in_sync = _joined(in_sync, leader, clean, rules)
@@ -118,7 +118,7 @@ def change_partition(
     elif recovery_state == partition.leader_recovery_state:
         recovery_state = None
     last_known_elr = _without(_only(_last_known(placed, leader, in_sync, rules), placed.replicas), emptied)
-    if rules.notes_cuts and not partition.blank and (not clean or damaged in in_sync.isr):
+    if rules.notes_cuts and not partition.blank and (not clean or corrupt in in_sync.isr):
         next_led = partition.leader_epoch + (2 if leader == NO_LEADER != partition.leader else 1)
         placed = replace(placed, cuts=with_cut(partition.cuts, next_led))
     change = _record(partition, placed, leader, in_sync, last_known_elr, recovery_state)

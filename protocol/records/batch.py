@@ -319,7 +319,7 @@ class RecordBatch:
     def columns(self, max_bytes: int = DEFAULT_MAX_DECOMPRESSED) -> Iterator[Columns]:
         """The records in order, some hundreds at a time, as lists of offsets, timestamps, keys, values and headers.
 
-        They are decompressed at once, to at most `max_bytes`. A damaged record raises CorruptRecords, after the records
+        They are decompressed at once, to at most `max_bytes`. A corrupt record raises CorruptRecords, after the records
         before it.
         """
         count = self.records_count
@@ -359,7 +359,7 @@ class RecordBatch:
         """Like `stream`, with the results of `read(data, count, *arguments)` in place of outlines.
 
         `read` takes from one to `count` records, and returns their size, their number and its result. It raises
-        ValueError if the first one is damaged.
+        ValueError if the first one is corrupt.
         """
         pieces: Iterator[Buffer] = iter(())
         left, held = self._count(), self.view[BATCH_OVERHEAD:]
@@ -372,7 +372,7 @@ class RecordBatch:
             try:
                 size, count, result = read(held, min(left, _PORTION_RECORDS), *arguments)
             except ValueError as error:
-                raise self._damaged(left, error) from None
+                raise self._corrupt(left, error) from None
             left -= count
             yield held[:size], result
             held = held[size:]
@@ -383,7 +383,7 @@ class RecordBatch:
         size, outline = self._portion(loops.outline, data, 0, count)
         return size, len(outline[0]), outline
 
-    def _damaged(self, left: int, error: ValueError) -> CorruptRecords:
+    def _corrupt(self, left: int, error: ValueError) -> CorruptRecords:
         return CorruptRecords(f"record {self.records_count - left} of {self.records_count}: {error}")
 
     def _has_payload(self) -> bool:
@@ -398,7 +398,7 @@ class RecordBatch:
             try:
                 position, portion = self._portion(read, payload, position, min(left, _PORTION_RECORDS))
             except ValueError as error:
-                raise self._damaged(left, error) from None
+                raise self._corrupt(left, error) from None
             left -= len(portion[0])
             yield portion
         if position != len(payload):
@@ -507,7 +507,7 @@ def _has_whole_record(data: Buffer) -> bool:
     except IndexError:
         return False
     except ValueError:
-        return True  # more bytes would not mend it, and the reader reports the damage
+        return True  # more bytes would not mend it, and the reader reports the corruption
     return start + length <= len(data)
 
 

@@ -5,7 +5,7 @@ Both give the same results and the same errors, and the tests compare them. A re
     length | attributes (1 byte) | timestamp delta | offset delta | key | value | number of headers | headers
 
 Numbers are zigzag varints. A key, a value, and a header's name and value are each a length and that many bytes. The
-length -1 means null. Damaged records raise ValueError. Sums of timestamps and offsets wrap, as in Java.
+length -1 means null. Corrupt records raise ValueError. Sums of timestamps and offsets wrap, as in Java.
 """
 
 from __future__ import annotations
@@ -185,7 +185,7 @@ def check(
 def decode(data: Buffer, position: int, count: int, base_offset: int, base_timestamp: int, /) -> tuple[int, Columns]:
     """Up to `count` records from `position` on, and the position after them.
 
-    It stops before a damaged record, and raises only if that is the first one. As in Java, bytes in a header's name
+    It stops before a corrupt record, and raises only if that is the first one. As in Java, bytes in a header's name
     that are not UTF-8 become U+FFFD.
     """
     if not 0 <= position <= len(data):
@@ -217,7 +217,7 @@ def decode(data: Buffer, position: int, count: int, base_offset: int, base_times
 def _decode_usual(data: Buffer, at: int, count: int, base_offset: int, base_timestamp: int, columns: Columns) -> int:
     """Fill the columns up to `count` records, and return the position after the last one.
 
-    Calls would cost more than the work, so this reads varints in line. It stops before a record that is damaged, or has
+    Calls would cost more than the work, so this reads varints in line. It stops before a record that is corrupt, or has
     an unusually long varint. `_Reader` deals with that one.
     """
     offsets, timestamps, keys, values, all_headers = columns
@@ -280,7 +280,7 @@ def _decode_usual(data: Buffer, at: int, count: int, base_offset: int, base_time
             all_headers.append(headers)
             at = done = done_next
     except IndexError:
-        pass  # the record is damaged, and `_Reader` says how
+        pass  # the record is corrupt, and `_Reader` says how
     return done
 
 

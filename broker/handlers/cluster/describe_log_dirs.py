@@ -121,7 +121,9 @@ class DescribeLogDirsHandler:
             tiers=list(self._tiered(wanted)),
             failing_apis=sorted({each.api_name for each in self._injected}),
             damaged=[
-                f"{each.disk.directory}/{each.findings.flaw}" for each in self._replicas.logs if each.findings.damage
+                f"{each.disk.directory}/{each.findings.flaw}"
+                for each in self._replicas.logs
+                if each.findings.corruption
             ],
             audit_errors=self._audit_errors(),
             repairs=list(self._repairs()),

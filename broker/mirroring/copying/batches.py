@@ -114,7 +114,7 @@ def contradicts(records: memoryview, own: RecordBatch) -> bool:
     try:
         theirs = next_slice(records, 0, is_empty=True)
     except CannotCopy:
-        return False  # damage says nothing about what the batch was
+        return False  # corruption says nothing about what the batch was
     if not theirs or theirs[0].base_offset > own.last_offset:
         return False
     if _is_uncleaned(theirs[0]) and _is_uncleaned(own) and theirs[0].crc != own.crc:

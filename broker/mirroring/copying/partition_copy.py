@@ -34,7 +34,7 @@ from barnabas.protocol.records.batch import RecordBatch, iter_batches
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.waiting import WouldBlock, retrying, without_waiting
-from barnabas.storage.segments.checked_batches import DamagedBatch
+from barnabas.storage.segments.checked_batches import CorruptBatch
 
 log = get_logger("barnabas.broker.mirror")
 
@@ -150,7 +150,7 @@ class PartitionCopy:
         return self.topic.state == MirrorState.PROMOTING and is_level and self.is_copying
 
     async def last_batch(self) -> RecordBatch | None:
-        """The last copied batch, unless it is gone or damaged. Raises NotDownloaded, WireError and StorageError."""
+        """The last copied batch, unless it is gone or corrupt. Raises NotDownloaded, WireError and StorageError."""
         return await self._manager.background.take(retrying(lambda: self._last_local() or self._last_remote()))
 
     def _last_local(self) -> RecordBatch | None:
@@ -159,7 +159,7 @@ class PartitionCopy:
             return None
         try:
             return next(replica_log.read_batches(self.end_offset - 1), None)
-        except DamagedBatch:
+        except CorruptBatch:
             return None
         except StorageError as error:
             self._manager.storage_failed(error)

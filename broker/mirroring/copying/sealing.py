@@ -14,7 +14,7 @@ from barnabas.protocol.records.builder import build_end_txn_marker
 from barnabas.storage.disk.waiting import without_waiting
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.producers.seal import SEAL_PRODUCER_ID, seal_number
-from barnabas.storage.segments.checked_batches import DamagedBatch
+from barnabas.storage.segments.checked_batches import CorruptBatch
 
 
 def has_seal(log: PartitionLog, end_offset: int) -> bool:
@@ -31,7 +31,7 @@ def has_only_markers_from(log: PartitionLog, offset: int) -> bool:
         return offset >= log.local_start_offset and without_waiting(
             all, (each.is_control for each in log.read_batches(offset))
         )
-    except DamagedBatch:  # it may be data
+    except CorruptBatch:  # it may be data
         return False
 
 

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.errors import BucketError, Missing
 from barnabas.storage.disk.disk import StorageError
-from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.remote.index import SegmentIndex
 from barnabas.storage.remote.names import HEAD
 from barnabas.storage.remote.segments import RemoteSegment
@@ -29,7 +29,7 @@ log = get_logger("barnabas.broker.remote_reads")
 
 T = TypeVar("T")
 
-FAILURES: Final = (BucketError, DamagedObject, StorageError)
+FAILURES: Final = (BucketError, CorruptObject, StorageError)
 _KEPT_BYTES: Final = 16 << 20
 """The memory for indexes. The index of a gigabyte takes about 400 kB."""
 _ABORTED_BYTES: Final = 200
@@ -73,21 +73,21 @@ class Catalog:
 
     def report(self, remote: RemoteLog, error: Exception) -> str:
         """Count a failure, and log it unless it was logged in the last minute. Returns its text."""
-        reason = f"{remote.bucket.url}/{error}" if isinstance(error, DamagedObject) else str(error)
+        reason = f"{remote.bucket.url}/{error}" if isinstance(error, CorruptObject) else str(error)
         if remote.partition.error:
             return reason  # the topic may have been deleted, with its objects
-        damaged = error.name if isinstance(error, DamagedObject | Missing) else ""
+        corrupt = error.name if isinstance(error, CorruptObject | Missing) else ""
         self._statistics.errors += 1
-        if damaged:
+        if corrupt:
             self._statistics.damaged += 1
-            self._statistics.last_damaged = damaged
-            remote.note_damage(reason)
+            self._statistics.last_corrupt = corrupt
+            remote.mark_corrupt(reason)
         if trio.current_time() >= self._said_at + _SAY_AGAIN_SECONDS:
             self._said_at = trio.current_time()
             self._said.clear()
-        if damaged not in self._said:  # all other failures count as one
-            self._said.add(damaged)
-            event = "an object in the bucket is corrupt or missing" if damaged else "remote records cannot be read"
+        if corrupt not in self._said:  # all other failures count as one
+            self._said.add(corrupt)
+            event = "an object in the bucket is corrupt or missing" if corrupt else "remote records cannot be read"
             log.error(event, topic=remote.partition.topic, partition=remote.partition.index, reason=reason)
         return reason
 
@@ -117,7 +117,7 @@ class Catalog:
             index = await remote.read_index(segment)
         self._statistics.bytes += segment.index_size
         if index.log_size != segment.log_size or not index.base_offset <= segment.start < index.end_offset:
-            raise DamagedObject(remote.name_of(segment.index_key), "it describes another segment")
+            raise CorruptObject(remote.name_of(segment.index_key), "it describes another segment")
         return index
 
     def forget_all(self) -> None:
@@ -131,7 +131,7 @@ async def serving(remote: RemoteLog, offset: int) -> Served | None:
     served = await remote.serving(offset)
     if served is None and not is_deleted(remote, offset):
         reason = f"it is missing, or does not list offset {offset} of this replica's log"
-        raise DamagedObject(remote.name_of(HEAD), reason)
+        raise CorruptObject(remote.name_of(HEAD), reason)
     return served
 
 

@@ -22,7 +22,7 @@ from barnabas.broker.tiering.reading.cache_files import CacheFile, new_cache_fil
 from barnabas.broker.tiering.reading.catalog import FAILURES
 from barnabas.broker.tiering.reading.ranges import Range, range_at
 from barnabas.storage.disk.disk import Buffer, Disk, StorageError
-from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.remote.names import cluster_folder
 
 if TYPE_CHECKING:
@@ -276,7 +276,7 @@ class CheckedSink:
         self._begun = bytearray()
 
     def pwritev(self, buffers: Sequence[Buffer], position: int) -> None:
-        """See `Sink`. Raises DamagedObject."""
+        """See `Sink`. Raises CorruptObject."""
         block_size = self._index.block_size
         for data in (memoryview(each) for each in buffers):
             missing = -len(self._begun) % block_size
@@ -291,9 +291,9 @@ class CheckedSink:
         self._file.pwritev(buffers, position)
 
     def finish(self, size: int) -> None:
-        """Check the object's short last block, and that nothing is missing. Raises DamagedObject."""
+        """Check the object's short last block, and that nothing is missing. Raises CorruptObject."""
         if (arrived := self._checked + len(self._begun)) != size:
-            raise DamagedObject(self._name, f"it ends at byte {self._first_byte + arrived}, which is too early")
+            raise CorruptObject(self._name, f"it ends at byte {self._first_byte + arrived}, which is too early")
         self._check(self._begun)
 
     def _check(self, blocks: Buffer) -> None:

@@ -19,7 +19,7 @@ import trio
 from barnabas.broker.partitions.remote_logs import NotDownloaded, RemoteRecords
 from barnabas.broker.tiering.reading.catalog import FAILURES, Catalog, Unreadable, in_lineage, is_deleted, serving
 from barnabas.protocol.errors import ErrorCode, WireError
-from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.remote.names import HEAD
 from barnabas.storage.segments import scan
 from barnabas.storage.segments.index import CorruptIndex
@@ -63,7 +63,7 @@ class RecordReader:
         self._spawn: Final = spawn
         self._wanted: Final[dict[tuple[CachedPart, int], _Wanted]] = {}
         self._first_attempts: Final[dict[CachedPart, list[_Wanted]]] = {}
-        """Loads that have failed do not count, because a damaged object must not hold up the others."""
+        """Loads that have failed do not count, because a corrupt object must not hold up the others."""
 
     def locate(
         self, part: CachedPart, offset: int, max_bytes: int, limit: int, min_one_batch: bool, wake: Callable[[], None]
@@ -142,7 +142,7 @@ class RecordReader:
         if part.is_current and (served := await serving(part.remote, offset)) is not None:
             segment = await part.remote.with_pages(partial(served.history.segment_at, offset))
             if segment is None:
-                raise DamagedObject(part.remote.name_of(HEAD), f"it has no segment for offset {offset}")
+                raise CorruptObject(part.remote.name_of(HEAD), f"it has no segment for offset {offset}")
             await self._downloads.get(part, in_lineage(segment, served), offset)
 
     async def _read_ahead(self, part: CachedPart, offset: int) -> None:

@@ -25,7 +25,7 @@ from barnabas.storage.log.timestamps import (
     largest_in,
     search,
 )
-from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.remote.lineage import between
 from barnabas.storage.remote.segments import PageReference, Run, entries_of
 
@@ -170,7 +170,7 @@ class Searches:
         data = await remote.bucket.get_range(name, first_byte, size)
         self._statistics.bytes += len(data)
         if len(data) != size:
-            raise DamagedObject(name, f"it ends at byte {first_byte + len(data)}, which is too early")
+            raise CorruptObject(name, f"it ends at byte {first_byte + len(data)}, which is too early")
         index.check_blocks(first_byte, data, name)
         return list(iter_batches(memoryview(data)[position - first_byte : end - first_byte])), end
 

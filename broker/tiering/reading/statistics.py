@@ -13,8 +13,8 @@ class ReadStatistics(msgspec.Struct):
     errors: int = 0
     """Failed attempts to read records or to search them, for any reason."""
     damaged: int = 0
-    """Those among them that met a damaged or missing object."""
-    last_damaged: str = ""
+    """Those among them that met a corrupt or missing object."""
+    last_corrupt: str = ""
     """That object's name."""
     cache_bytes: int = 0
     cache_hits: int = 0

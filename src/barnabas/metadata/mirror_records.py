@@ -34,7 +34,7 @@ class StopReason(IntEnum):
     TOPIC_REPLACED = 3
     """The source has another topic with the same name."""
     UNREADABLE = 4
-    """The batch at the stop's offset is damaged, or in a format that cannot be stored."""
+    """The batch at the stop's offset is corrupt, or in a format that cannot be stored."""
 
 
 class MirrorLinkRecord(msgspec.Struct, frozen=True, kw_only=True):

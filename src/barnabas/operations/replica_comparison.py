@@ -1,6 +1,6 @@
 """Compares each follower with its leader, as `read_committed` consumers would see them.
 
-Replication compares only ends and epochs. So a broker cannot notice damage that has left its log valid.
+Replication compares only ends and epochs. So a broker cannot notice corruption that has left its log valid.
 """
 
 from __future__ import annotations

@@ -93,7 +93,7 @@ class SnapshotWritten(msgspec.Struct, frozen=True):
 
 class SnapshotInstalled(msgspec.Struct, frozen=True):
     """The response to `install`: the snapshot is complete and on disk, and has these `voters` (None if it is
-    damaged).
+    corrupt).
     """
 
     end: EpochOffset

@@ -9,7 +9,7 @@ from barnabas.raft.checkpoint import CorruptCheckpoint
 
 
 def sound_batches(batches: Iterable[RecordBatch], base_offset: int) -> Iterator[RecordBatch]:
-    """The batches before any that a power cut may have torn. Raises CorruptCheckpoint for other damage."""
+    """The batches before any that a power cut may have torn. Raises CorruptCheckpoint for other corruption."""
     offset, epoch = base_offset, None
     for batch in batches:
         if batch.base_offset < offset or not batch.verify_crc():

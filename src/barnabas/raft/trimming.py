@@ -1,7 +1,7 @@
 """When a snapshot is due, and how much of the log and of older snapshots can go.
 
 The limits are Kafka's. Two snapshots always stay, with the log from the older one on: if the newer one turns out to be
-damaged, nothing is lost.
+corrupt, nothing is lost.
 """
 
 from __future__ import annotations

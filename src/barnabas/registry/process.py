@@ -89,7 +89,11 @@ async def run_registry(
     library = Library(Limits(settings.max_characters, settings.max_references))
     workers = Workers(settings.threads)
     reader = LogReader(
-        cluster, settings.topic, State(settings.level, settings.min_id), settings.skips_damage_before, settings.group
+        cluster,
+        settings.topic,
+        State(settings.level, settings.min_id),
+        settings.skips_corruption_before,
+        settings.group,
     )
     writer = LogWriter(reader, settings.timeout, workers)
     api = Api(

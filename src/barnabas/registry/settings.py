@@ -17,7 +17,7 @@ from barnabas.service.sources import OF_LISTENER, OF_PROCESS, Vocabulary
 
 STORE: Final = "kafkastore."
 """The prefix of the settings for connecting to Kafka, as in `kafkastore.security.protocol`."""
-SKIP_DAMAGE: Final = "barnabas.schema.skip.damage.before"
+SKIP_CORRUPTION: Final = "barnabas.schema.skip.damage.before"
 _MIN_ID: Final = "barnabas.schema.min.id"
 _OF_ELECTIONS: Final = ("leader.eligibility", "master.eligibility", "host.name", "inter.instance.", f"{STORE}group.id")
 """The other registries elect one node to write. Here every node writes, so these settings have no effect."""
@@ -53,7 +53,9 @@ class RegistrySettings:
     """Whether clients connect with TLS."""
     permissions_file: str = setting("Which user may do what.", name="barnabas.http.permissions.file", default="")
     threads: int = setting("For the work on long schemas.", name="barnabas.schema.threads", default=2, minimum=1)
-    skips_damage_before: int = setting("Corrupt batches before this offset are given up.", name=SKIP_DAMAGE, default=0)
+    skips_corruption_before: int = setting(
+        "Corrupt batches before this offset are given up.", name=SKIP_CORRUPTION, default=0
+    )
     min_id: int = setting("The lowest id for a new schema.", name=_MIN_ID, default=1, minimum=1)
     roles: frozenset[str] | None = None
     """A user needs one of these roles. None: roles have no meaning."""
@@ -122,8 +124,8 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
         methods=tuple(each.upper() for each in reader.texts("access.control.allow.methods")),
         **reader.declared(RegistrySettings),
     )
-    if settings.skips_damage_before and settings.min_id == 1:
-        mistakes.append(f"{SKIP_DAMAGE} needs {_MIN_ID}, above every id that a lost schema may have had")
+    if settings.skips_corruption_before and settings.min_id == 1:
+        mistakes.append(f"{SKIP_CORRUPTION} needs {_MIN_ID}, above every id that a lost schema may have had")
     if mistakes:
         raise ValueError("\n".join(mistakes))
     return settings

@@ -69,7 +69,7 @@ class Seals:
         return f"v1 {id}{salt}{checksum}.{urlsafe_b64encode(data).decode().rstrip('=')}"
 
     def open(self, headers: Iterable[Header], key: bytes | None, value: bytes | None) -> Values | None:
-        """None if the seal is damaged, or is that of other bytes. Raises Locked."""
+        """None if the seal is corrupt, or is that of other bytes. Raises Locked."""
         if SEAL not in (named := dict(headers)):
             return Values()
         if not (parts := _PARTS.search(named[SEAL] or b"")):

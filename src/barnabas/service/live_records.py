@@ -22,13 +22,13 @@ class LiveRecords:
         """For each partition, the offset after its last committed record."""
 
     async def sums(self, cluster: Cluster, ends: Mapping[int, int]) -> dict[int, int]:
-        """Read on to these ends, and add up the offsets in each partition. A damaged topic has no sums."""
+        """Read on to these ends, and add up the offsets in each partition. A corrupt topic has no sums."""
         try:
             for number, end in ends.items():
                 if self._positions[number] < end:
                     await self._read(cluster, number, end)
         except UnreadableRecords:
-            return {}  # the service's own reader reports the damage, with its remedy
+            return {}  # the service's own reader reports the corruption, with its remedy
         return {number: sum(self._live[number].values()) for number in ends}
 
     async def _read(self, cluster: Cluster, number: int, end: int) -> None:

@@ -57,7 +57,7 @@ async def _first_records(cluster: Cluster, topic: str) -> tuple[list[bytes | Non
         ends = await consumer.offsets(dict.fromkeys(places, "latest")) if places else {}
         for place in filter(ends.get, places):
             await consumer.assign({place: "earliest"}, stop_at_end=True)
-            with suppress(UnreadableRecords):  # whoever reads the topic reports the damage
+            with suppress(UnreadableRecords):  # whoever reads the topic reports the corruption
                 async for columns in consumer.columns(_RECORDS):
                     keys += columns.keys
                     values += columns.values

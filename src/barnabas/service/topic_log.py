@@ -223,7 +223,7 @@ class Follower(Cursor):
                     async for records in following.batches():
                         self._take(records)
                 except UnreadableRecords as error:
-                    self._damaged(_with_advice(error))
+                    self._corrupt(_with_advice(error))
                 except ClientError as error:
                     log.warning("a service's topic cannot be read", topic=self.topic, reason=str(error))
                     await trio.sleep(_PAUSE)
@@ -241,7 +241,7 @@ class Follower(Cursor):
                     async for records in consumer.batches():
                         self._take(records)
                 except UnreadableRecords as error:
-                    self._damaged(_with_advice(error))
+                    self._corrupt(_with_advice(error))
                     continue
                 for place in behind:  # markers and aborted records may follow the last one
                     self.positions[place] = max(self.positions[place], consumer.position(*place))
@@ -317,7 +317,7 @@ class Follower(Cursor):
     def _skip(self, offset: int, error: Exception) -> None:
         log.warning("record skipped", topic=self.topic, offset=offset, reason=str(error))
 
-    def _damaged(self, error: UnreadableRecords) -> None:
+    def _corrupt(self, error: UnreadableRecords) -> None:
         raise error
 
 

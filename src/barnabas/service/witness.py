@@ -184,7 +184,7 @@ class Witness:
         found.sums.update(await records.sums(self._watched, found.ends))
         if known:
             if not found.sums and found.ends == known.ends:
-                found.sums.update(known.sums)  # the broker may yet replace the damage with a hole
+                found.sums.update(known.sums)  # the broker may yet replace the corruption with a hole
             for number, before in known.sums.items():
                 # A newer record may have replaced any older one, and then the sums prove nothing.
                 if records.written_to[number] <= known.ends[number] and found.sums.get(number, before) != before:

@@ -158,7 +158,7 @@ async def test_a_damaged_object_is_named_and_never_skipped(tmp_path, ending, har
             assert await tiers.refused(0) == ErrorCode.KAFKA_STORAGE_ERROR
         [said] = [each for each in logs if each["event"] == "an object in the bucket is corrupt or missing"]
         assert f"memory://bucket/{name}" in said["reason"]
-        assert tiers.statistics().last_damaged == name
+        assert tiers.statistics().last_corrupt == name
         await tiers.read(2, 4)
         contents[name] = good
         await tiers.read(0, 2)

@@ -72,8 +72,8 @@ async def _recover(journey):
         status = await link_status(admin.cluster, LINK)
         stops = [stop for topic in status.topics for _, stop in topic.stopped]
         for stop in stops:
-            is_damaged = stop.name == "unreadable" and "bit rot in a segment" in journey.plan.faults
-            if stop.name not in journey.true_stops and not is_damaged:
+            is_corrupt = stop.name == "unreadable" and "bit rot in a segment" in journey.plan.faults
+            if stop.name not in journey.true_stops and not is_corrupt:
                 raise Violation(f"the copy has stopped for no reason: {stop!r}")
             journey.counts[f"stop: {stop.name}"] += 1
         if stops:

@@ -27,7 +27,7 @@ class FakeSlice:
     """Some records, ready to be read."""
 
     fd = -1
-    is_damaged = False
+    is_corrupt = False
 
     def __init__(self, data: bytes) -> None:
         self.data = data

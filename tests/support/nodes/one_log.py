@@ -10,9 +10,9 @@ from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import Unreadable
 from barnabas.storage.disk.log_directory import format_directory
 from barnabas.storage.log.mending import prepare_giving_up, salvage
-from barnabas.storage.log.verdict import Damage
+from barnabas.storage.log.verdict import Corruption
 from barnabas.storage.log_dirs.log_manager import LogManager
-from barnabas.storage.segments.checked_batches import DamagedBatch
+from barnabas.storage.segments.checked_batches import CorruptBatch
 from tests.simulation.world.disk import Platter, SimulatedDisk
 
 CONFIG = LogConfig(cleanup_policy=("compact",), segment_bytes=400, index_interval_bytes=50)
@@ -100,8 +100,8 @@ class Machine:
         try:
             for segment in self.log.segments if self.log.is_open else ():
                 list(self.log.checked_batches(segment))
-        except (DamagedBatch, Unreadable) as error:
-            self.log.note_damage(Damage(str(error), error.path))
+        except (CorruptBatch, Unreadable) as error:
+            self.log.mark_corrupt(Corruption(str(error), error.path))
             self.logs.withdraw(self.log, self.log.log_end_offset)
 
     def repair(self):
@@ -109,7 +109,7 @@ class Machine:
         lost = []
         for _ in range(9):
             self.scrub()
-            if damage := self.log.findings.damage:
+            if damage := self.log.findings.corruption:
                 self.reload(damage)
                 [segment] = (each for each in self.log.segments if each.base_offset == damage.base_offset)
                 list(salvage(self.log, segment, damage.position))

@@ -23,7 +23,7 @@ from tests.support.client.nonsense_answers import Twister, filled
 _AT_ONCE: Final = 10
 _PATIENCE: Final = 0.02
 """Seconds to wait for answers. Some requests get none, or wait for others."""
-_DAMAGED: Final = 0.1
+_CORRUPT: Final = 0.1
 _DIFFERENT: Final = 1000
 """So many requests are made up, and sent again and again, because that takes longer than to answer them."""
 _CONNECTING: Final = (ApiKey.ALTER_MIRROR_LINK, ApiKey.CHECK_MIRROR_SOURCE)
@@ -48,7 +48,7 @@ def nonsense(rng: Random, keys: Sequence[ApiKey] = BY_BROKERS) -> bytes:
 
 def damaged(frame: bytes, rng: Random) -> bytes:
     """Now and then one byte is another."""
-    if rng.random() >= _DAMAGED:
+    if rng.random() >= _CORRUPT:
         return frame
     place = rng.randrange(4, len(frame))
     return frame[:place] + rng.randbytes(1) + frame[place + 1 :]

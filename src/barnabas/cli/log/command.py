@@ -54,7 +54,7 @@ def dump(
     Records of __consumer_offsets, __transaction_state, __share_group_state and __cluster_metadata are decoded. Exits
     with 1 if something is corrupt.
     """
-    watched, damaged = is_watched(prints=True), list[Path]()
+    watched, corrupt = is_watched(prints=True), list[Path]()
     done, total = 0, sum(file.stat().st_size for file in _all_files(paths)) if watched else 0
     with progress_bar("log", total, watched=watched) as progress:
         for path, entries in _files(paths, Wanted(records, first, last), topic):
@@ -65,15 +65,15 @@ def dump(
                     typer.echo(_json(path, entry))
                 else:
                     say(_text(entry), hang=6)
-                if entry.kind == "damage" and path not in damaged:
-                    damaged.append(path)
+                if entry.kind == "damage" and path not in corrupt:
+                    corrupt.append(path)
                 elif entry.kind == "batch":
                     progress(done + entry.facts["position"])
             done += path.stat().st_size if watched else 0
-    if damaged:
-        more = f" and {len(damaged) - 1} more" if len(damaged) > 1 else ""
+    if corrupt:
+        more = f" and {len(corrupt) - 1} more" if len(corrupt) > 1 else ""
         say(
-            f"barnabas: {damaged[0]}{more}: corrupt; a node cuts its log at the first bad batch when it recovers",
+            f"barnabas: {corrupt[0]}{more}: corrupt; a node cuts its log at the first bad batch when it recovers",
             err=True,
         )
         raise typer.Exit(EXIT_FAILED)

@@ -1,7 +1,8 @@
-"""Reads the files of a log directory for display. Each file becomes a stream of entries, and damage is an entry too.
+"""Reads the files of a log directory for display. Each file becomes a stream of entries, and corruption is an entry
+too.
 
 Nothing is opened for writing, repaired or skipped silently. It is safe to read the files of a running node, and a
-damaged file is read as far as possible. As in the nodes, a file's name determines its type.
+corrupt file is read as far as possible. As in the nodes, a file's name determines its type.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ class Wanted:
 
 
 def damage(what: str, **facts: Any) -> Entry:
-    """An entry that reports damage."""
+    """An entry that reports corruption."""
     return Entry("damage", {"what": what, **facts})
 
 

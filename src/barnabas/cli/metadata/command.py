@@ -69,8 +69,8 @@ def dump(
             where = "" if place.offset is None else f"{place.offset} "
             say(f"  {where}{kind} {json.dumps(value, ensure_ascii=False)}", hang=6)
     except MetadataRecordError as error:
-        _damaged([*files.damage, str(error)])
-    _damaged(files.damage)
+        _corrupt([*files.damage, str(error)])
+    _corrupt(files.damage)
 
 
 @app.command()
@@ -122,7 +122,7 @@ def show(
     try:
         found: Any = described(files.image())
     except MetadataRecordError as error:
-        _damaged([*files.damage, str(error)])
+        _corrupt([*files.damage, str(error)])
         return
     for name in filter(None, part.split("/")):
         if not isinstance(found, Mapping) or name not in found:
@@ -133,7 +133,7 @@ def show(
         typer.echo(json.dumps(found, ensure_ascii=False, indent=2))
     else:
         _print(found, "")
-    _damaged(files.damage)
+    _corrupt(files.damage)
 
 
 def described(image: MetadataImage) -> dict[str, Any]:
@@ -187,7 +187,7 @@ def _print(found: Any, indent: str) -> None:
             say(f"{indent}{name}: {json.dumps(value, ensure_ascii=False)}", hang=len(indent) + 4)
 
 
-def _damaged(reasons: list[str] | tuple[str, ...]) -> None:
+def _corrupt(reasons: list[str] | tuple[str, ...]) -> None:
     for reason in reasons:
         say(f"barnabas: corrupt: {reason}", err=True)
     if reasons:

@@ -58,7 +58,7 @@ class Backup:
 
     @classmethod
     def take(cls, directory: Path | str) -> Backup:
-        """The metadata in a node's log directory, even while it runs. OperationError if it is absent or damaged."""
+        """The metadata in a node's log directory, even while it runs. OperationError if it is absent or corrupt."""
         directory = Path(directory)
         owner = owner_of(directory)
         files = MetadataFiles.find(directory)

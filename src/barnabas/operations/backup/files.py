@@ -88,7 +88,9 @@ class MetadataFiles:
         raise InvalidInput(f"{path} is neither a snapshot (.checkpoint) nor a segment (.log) of the metadata log")
 
     def records(self) -> Iterator[LocatedRecord]:
-        """The records of the snapshot, and then those after it in the log. Raises MetadataRecordError for damage."""
+        """The records of the snapshot, and then those after it in the log. Raises MetadataRecordError for
+        corruption.
+        """
         try:
             if self.snapshot is not None:
                 for value in decode_checkpoint(self.snapshot.read_bytes()).records:
@@ -105,7 +107,7 @@ class MetadataFiles:
             raise MetadataRecordError(str(error)) from error
 
     def log_facts(self) -> LogFacts:
-        """The facts that are not in the metadata records. Raises MetadataRecordError for damage."""
+        """The facts that are not in the metadata records. Raises MetadataRecordError for corruption."""
         voters, timestamp_ms, epochs = None, 0, dict[int, int]()
         try:
             first = None if self.segments == () else self.segments[0].with_name(checkpoint_name(FIRST))

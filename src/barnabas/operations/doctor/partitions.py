@@ -75,8 +75,8 @@ def _way_to_a_leader(seen: Examination, topic: TopicDescription, numbers: list[i
     running = {each.node.id for each in seen.snapshot.cluster.brokers if not each.fenced}
     if stopped := brokers - running:
         return f"start {named_brokers(stopped)}, which should have them; the logs there say why they do not run"
-    if damaged := [each for disks in seen.disks.values() for each in disks.repairs if each.topic == topic.name]:
-        return repairs.advice(damaged)
+    if corrupt := [each for disks in seen.disks.values() for each in disks.repairs if each.topic == topic.name]:
+        return repairs.advice(corrupt)
     if failed := {broker for each in partitions for broker in each.offline_replicas}:
         return f"repair or replace the failed disk of {named_brokers(failed)}; `barnabas disk list` names it"
     is_tiered = any(each.topic == topic.name for each in seen.tiers)

@@ -1,6 +1,6 @@
 """Unpacks the batches of a fetch, up to a bounded amount. A core.
 
-A batch that is damaged or too large becomes one entry that says so. It never hides the records around it.
+A batch that is corrupt or too large becomes one entry that says so. It never hides the records around it.
 """
 
 from __future__ import annotations

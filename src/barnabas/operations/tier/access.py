@@ -14,7 +14,7 @@ from barnabas.runtime.async_bucket import AsyncBucket, open_async_bucket
 from barnabas.storage.bucket.bucket import LARGEST_PAGE, PAGE
 from barnabas.storage.bucket.errors import BucketError, Missing
 from barnabas.storage.bucket.location import BucketLocation, LocationError
-from barnabas.storage.remote.documents import DamagedObject, decode
+from barnabas.storage.remote.documents import CorruptObject, decode
 from barnabas.storage.remote.head import Head, History
 from barnabas.storage.remote.names import HEAD
 from barnabas.storage.remote.segments import Entry, Page, PageReference, RemoteSegment
@@ -26,7 +26,7 @@ _AT_ONCE: Final = 16
 
 
 class BucketFailed(OperationError):
-    """The store failed or refused a request, or an object that the operation needs is missing or damaged."""
+    """The store failed or refused a request, or an object that the operation needs is missing or corrupt."""
 
 
 def open_bucket(url: str, options: Mapping[str, str] | None = None) -> AsyncBucket:
@@ -48,7 +48,7 @@ def bucket_failures() -> Iterator[None]:
     """Turn the errors of stores and formats into `BucketFailed`."""
     try:
         yield
-    except (BucketError, DamagedObject) as error:
+    except (BucketError, CorruptObject) as error:
         raise BucketFailed(str(error)) from error
 
 
@@ -62,7 +62,7 @@ async def for_all(items: Sequence[K], work: Callable[[K], Awaitable[T]], *, at_o
         try:
             for number, item in waiting:
                 results[number] = await work(item)
-        except (BucketError, DamagedObject, OSError) as error:
+        except (BucketError, CorruptObject, OSError) as error:
             failures.append(error)
             nursery.cancel_scope.cancel()
 
@@ -97,7 +97,7 @@ async def folders_in(bucket: AsyncBucket, folder: str) -> list[str]:
 
 
 async def read_document(bucket: AsyncBucket, name: str, kind: type[T]) -> T | None:
-    """A head, a page or a topic's description. None if it does not exist. Raises DamagedObject."""
+    """A head, a page or a topic's description. None if it does not exist. Raises CorruptObject."""
     try:
         return decode((await bucket.get(name)).data, kind, name)
     except Missing:
@@ -118,7 +118,7 @@ class Unfolded:
     """In order. They are segments, except for the pages that could not be read."""
     pages: list[str] = field(default_factory=list)
     """The keys of all pages."""
-    unreadable: dict[str, DamagedObject | Missing] = field(default_factory=dict)
+    unreadable: dict[str, CorruptObject | Missing] = field(default_factory=dict)
     """By the page's key."""
 
     @property
@@ -142,10 +142,10 @@ async def _unfold(bucket: AsyncBucket, folder: str, history: History) -> Unfolde
         name = f"{folder}/{entry.key}"
         try:
             if entry.key in seen:
-                raise DamagedObject(name, "it is listed twice")
+                raise CorruptObject(name, "it is listed twice")
             seen.add(entry.key)
             return decode((await bucket.get(name)).data, Page, name).entries
-        except (Missing, DamagedObject) as error:
+        except (Missing, CorruptObject) as error:
             found.unreadable[entry.key] = error.with_traceback(None)
             return (entry,)
 

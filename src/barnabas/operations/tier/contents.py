@@ -11,7 +11,7 @@ from barnabas.operations.tier.access import bucket_failures, folders_in, for_all
 from barnabas.operations.wording import listed
 from barnabas.protocol.types import parse_uuid
 from barnabas.runtime.async_bucket import AsyncBucket
-from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.names import TOPIC, cluster_folder
 from barnabas.storage.remote.topic import TopicDescription
@@ -38,7 +38,7 @@ class StoredPartition:
 
 @dataclass(frozen=True, slots=True)
 class StoredTopic:
-    """A topic in a bucket. `name` is None if its description is missing or damaged, as during a restore."""
+    """A topic in a bucket. `name` is None if its description is missing or corrupt, as during a restore."""
 
     cluster_id: str
     topic_id: str
@@ -111,7 +111,7 @@ def _is_id(text: str) -> bool:
 async def _described(bucket: AsyncBucket, topic: StoredTopic) -> StoredTopic:
     try:
         found = await read_document(bucket, f"{topic.folder}/{TOPIC}", TopicDescription)
-    except DamagedObject as error:
+    except CorruptObject as error:
         return replace(topic, error=str(error))
     if found is None:
         return topic
@@ -132,7 +132,7 @@ async def _with_heads(bucket: AsyncBucket, topic: StoredTopic) -> StoredTopic:
     async def read(number: int) -> StoredPartition:
         try:
             head = await read_head(bucket, f"{topic.folder}/{number}") if number in present else None
-        except DamagedObject as error:
+        except CorruptObject as error:
             return StoredPartition(number, error=str(error))
         return stored_partition(number, head or Head())
 

@@ -10,7 +10,7 @@ from barnabas.server.remote_batches import producers_before
 from barnabas.storage.bucket.errors import Missing
 from barnabas.storage.producers.state import ProducerState
 from barnabas.storage.remote.cut_transactions import open_before
-from barnabas.storage.remote.documents import DamagedObject, decode
+from barnabas.storage.remote.documents import CorruptObject, decode
 from barnabas.storage.remote.head import History
 from barnabas.storage.remote.index import SegmentIndex
 from barnabas.storage.remote.segments import Page, PageNeeded, RemoteSegment
@@ -69,5 +69,5 @@ async def _segment_at(bucket: AsyncBucket, folder: str, log: History, offset: in
             pages[needed.reference.name] = decode((await bucket.get(name)).data, Page, name)
             continue
         if found is None:
-            raise DamagedObject(folder, f"no segment has offset {offset}")
+            raise CorruptObject(folder, f"no segment has offset {offset}")
         return found

@@ -33,7 +33,7 @@ from barnabas.operations.wording import listed
 from barnabas.runtime.async_bucket import AsyncBucket
 from barnabas.storage.bucket.errors import Conflict, Missing
 from barnabas.storage.remote.decisions import without_producers
-from barnabas.storage.remote.documents import DamagedObject, encode
+from barnabas.storage.remote.documents import CorruptObject, encode
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.names import HEAD, cluster_folder
 
@@ -208,12 +208,12 @@ class _Copier:
         if head is None and any(key.startswith(_FOLDERS) for key in await sizes_in(self._source, old)):
             head = await read_head(self._source, old)
             if head is None:
-                raise DamagedObject(f"{old}/{HEAD}", "it is missing, but the partition has objects")
+                raise CorruptObject(f"{old}/{HEAD}", "it is missing, but the partition has objects")
         return head
 
     async def _copy(self, head: Head, old: str, new: str, leader_epoch: int) -> None:
         if head.leader_epoch >= leader_epoch:
-            raise DamagedObject(
+            raise CorruptObject(
                 f"{old}/{HEAD}", "its leader epoch has passed the copy's; delete the copy and begin anew"
             )
         wanted: dict[str, int | None] = {}
@@ -234,7 +234,7 @@ class _Copier:
         present = await sizes_in(self.target, new)
         for key, size in wanted.items():
             if key not in present or size not in (None, present[key]):
-                raise DamagedObject(f"{old}/{key}", f"its copy has {present.get(key, 0)} bytes instead of {size}")
+                raise CorruptObject(f"{old}/{key}", f"its copy has {present.get(key, 0)} bytes instead of {size}")
         log, added = await closed(self.target, new, head.log)
         for key, data in added.items():
             await self.target.put(f"{new}/{key}", data)

@@ -3,7 +3,7 @@
 Leaders upload and delete meanwhile, so the first look only raises suspicions. The check then reads the head again, and
 lists the folder again:
 
-- A missing or damaged object counts if the second head still needs it. Leaders delete only what a head has given up.
+- A missing or corrupt object counts if the second head still needs it. Leaders delete only what a head has given up.
 - An orphan counts if both listings have it, and the head between them does not know it. Leaders announce uploads first.
 """
 
@@ -20,7 +20,7 @@ from barnabas.operations.tier.contents import StoredTopic, bucket_contents
 from barnabas.protocol.records.batch import CorruptRecords, iter_batches
 from barnabas.runtime.async_bucket import AsyncBucket
 from barnabas.storage.bucket.errors import Missing
-from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.index import SegmentIndex
 from barnabas.storage.remote.names import HEAD, TOPIC
@@ -33,7 +33,7 @@ _MISSING: Final = "it is missing"
 
 @dataclass(frozen=True, slots=True)
 class BadObject:
-    """An object that is missing or damaged. `name` is its path below the bucket's prefix."""
+    """An object that is missing or corrupt. `name` is its path below the bucket's prefix."""
 
     name: str
     reason: str
@@ -96,7 +96,7 @@ class _Check:
             await self._suspect()
             if self.bad or self.orphans:
                 await self._confirm()
-        except DamagedObject as error:
+        except CorruptObject as error:
             self.bad, self.orphans = {HEAD: error.reason}, {}
 
     async def _suspect(self) -> None:
@@ -131,11 +131,11 @@ class _Check:
     async def _read(self, segment: RemoteSegment) -> None:
         try:
             await check_segment(self._bucket, self.folder, segment)
-        except (Missing, DamagedObject) as error:
+        except (Missing, CorruptObject) as error:
             self.bad[error.name.removeprefix(f"{self.folder}/")] = _reason(error)
 
 
-def _reason(error: Missing | DamagedObject) -> str:
+def _reason(error: Missing | CorruptObject) -> str:
     return _MISSING if isinstance(error, Missing) else error.reason
 
 
@@ -172,18 +172,18 @@ def _wrong_sizes(segment: RemoteSegment, sizes: Mapping[str, int]) -> Iterator[t
 
 
 async def check_segment(bucket: AsyncBucket, folder: str, segment: RemoteSegment) -> None:
-    """Read both objects of a segment. Raises Missing or DamagedObject."""
+    """Read both objects of a segment. Raises Missing or CorruptObject."""
     index_name, name = f"{folder}/{segment.index_key}", f"{folder}/{segment.log_key}"
     index = SegmentIndex.decode((await bucket.get(index_name)).data, index_name)
     if index.log_size != segment.log_size or index.base_offset > segment.start or index.end_offset < segment.end:
-        raise DamagedObject(index_name, "it describes another segment")
+        raise CorruptObject(index_name, "it describes another segment")
     step, offset, rest = index.block_size * _BLOCKS_A_REQUEST, index.base_offset, b""
     for position in range(0, index.log_size, step):
         data = await bucket.get_range(name, position, step)
         index.check_blocks(position, data, name)
         offset, rest = _check_batches(rest + data, offset, name)
     if rest or offset > index.end_offset:
-        raise DamagedObject(name, f"its batches do not end at offset {index.end_offset}")
+        raise CorruptObject(name, f"its batches do not end at offset {index.end_offset}")
 
 
 def _check_batches(data: bytes, offset: int, name: str) -> tuple[int, bytes]:
@@ -192,8 +192,8 @@ def _check_batches(data: bytes, offset: int, name: str) -> tuple[int, bytes]:
     try:
         for batch in iter_batches(data):
             if batch.base_offset < offset or not batch.verify_crc():
-                raise DamagedObject(name, f"the batch after offset {offset - 1} is corrupt")
+                raise CorruptObject(name, f"the batch after offset {offset - 1} is corrupt")
             offset, used = batch.last_offset + 1, used + batch.size
     except CorruptRecords as error:
-        raise DamagedObject(name, f"after offset {offset - 1}: {error}") from None
+        raise CorruptObject(name, f"after offset {offset - 1}: {error}") from None
     return offset, data[used:]

@@ -46,7 +46,7 @@ class Layout(NamedTuple):
 
 
 def file_text(file: FileDescriptorProto, options: Options, layout: Layout) -> str:
-    """The text of a file. Raises ValueError if the compiled file is damaged."""
+    """The text of a file. Raises ValueError if the compiled file is corrupt."""
     return "\n".join(_Writer(file, options, layout).lines()) + "\n"
 
 

@@ -1,6 +1,6 @@
 """Reads `_schemas` into the registry's state: as records come, and up to the end when a decision needs that.
 
-Only committed records count. A damaged batch stops the registry. A whole record that makes no sense is skipped.
+Only committed records count. A corrupt batch stops the registry. A whole record that makes no sense is skipped.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import trio
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import UnreadableRecords
 from barnabas.registry.records import UnreadableRecord, decode, ids_in
-from barnabas.registry.settings import SKIP_DAMAGE
+from barnabas.registry.settings import SKIP_CORRUPTION
 from barnabas.registry.state import State
 from barnabas.runtime.logging import get_logger
 from barnabas.service.topic_log import Follower
@@ -24,11 +24,16 @@ class LogReader(Follower):
     """Start `run` before using the other methods."""
 
     def __init__(
-        self, cluster: Cluster, topic: str, state: State, skips_damage_before: int = 0, group: str = "schema-registry"
+        self,
+        cluster: Cluster,
+        topic: str,
+        state: State,
+        skips_corruption_before: int = 0,
+        group: str = "schema-registry",
     ) -> None:
         super().__init__(cluster, topic, group)
         self.state: Final = state
-        self._skips_damage_before: Final = skips_damage_before
+        self._skips_corruption_before: Final = skips_corruption_before
         self.skipped = 0
         """The number of times that unreadable data was skipped."""
 
@@ -43,10 +48,10 @@ class LogReader(Follower):
             self._skip(offset, error)
             self.state.replay(ids_in(key, value))
 
-    def _damaged(self, error: UnreadableRecords) -> None:
-        """Skip one offset. Damage covers a whole batch, so this may be needed several times."""
-        if self.next >= self._skips_damage_before:
-            raise UnreadableRecords(f"{error}. To give up the schema at offset {self.next}, see {SKIP_DAMAGE}")
+    def _corrupt(self, error: UnreadableRecords) -> None:
+        """Skip one offset. Corruption covers a whole batch, so this may be needed several times."""
+        if self.next >= self._skips_corruption_before:
+            raise UnreadableRecords(f"{error}. To give up the schema at offset {self.next}, see {SKIP_CORRUPTION}")
         self._skip(self.next, error)
         self.positions[self.topic, 0] += 1
         self._progress.announce()

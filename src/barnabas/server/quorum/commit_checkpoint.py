@@ -38,7 +38,7 @@ class CommittedNote(NamedTuple):
 
 
 def parse_note(data: bytes | None) -> CommittedNote | None:
-    """The note, or None if it is missing or damaged."""
+    """The note, or None if it is missing or corrupt."""
     try:
         (epoch, offset), *doubtful = [] if data is None else parse_checkpoint(data)
         in_doubt = frozenset((parse_uuid(topic_id), int(index)) for topic_id, index in doubtful)

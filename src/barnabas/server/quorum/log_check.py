@@ -1,4 +1,6 @@
-"""Looks for damage before the metadata log is recovered. A voter that cut it off would forget what it acknowledged."""
+"""Looks for corruption before the metadata log is recovered. A voter that cut it off would forget what it
+acknowledged.
+"""
 
 from __future__ import annotations
 

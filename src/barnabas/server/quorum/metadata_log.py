@@ -74,7 +74,7 @@ _BEGINNING: Final = EpochOffset(0, 0)
 
 
 class CorruptMetadata(NodeFailure):
-    """The folder has damage that no crash explains. `problem` says what, without the remedy."""
+    """The folder has corruption that no crash explains. `problem` says what, without the remedy."""
 
     def __init__(self, problem: str) -> None:
         super().__init__(f"{problem}. {_REMEDY}")
@@ -150,9 +150,10 @@ class MetadataLog:
 
     @classmethod
     def open(cls, disk: Disk, config: LogConfig, now_ms: int, *, is_controller: bool = False) -> MetadataLog:
-        """Open the folder in the log directory `disk`, or create it. Repairs the damage of a crash, and syncs the log.
+        """Open the folder in the log directory `disk`, or create it. Repairs the corruption of a crash, and syncs the
+        log.
 
-        `now_ms`: the wall clock. A controller's log is never cut at damage, because it may have acknowledged the
+        `now_ms`: the wall clock. A controller's log is never cut at corruption, because it may have acknowledged the
         records. Raises StorageError and NodeFailure, which is CorruptMetadata if the log cannot be repaired.
         """
         if disk.exists(RESTORED_FOLDER) and not disk.exists(METADATA_FOLDER):

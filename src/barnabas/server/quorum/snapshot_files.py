@@ -2,7 +2,7 @@
 
     ....checkpoint           whole and durable: it gets this name last
     ....checkpoint.part      being written or fetched; the next start removes it
-    ....checkpoint.damaged   could not be read, and was set aside
+    ....checkpoint.corrupt   could not be read, and was set aside
 
 The first checkpoint, 0-0, is from `format` and always stays. It is not a snapshot.
 """
@@ -26,7 +26,7 @@ from barnabas.raft.trimming import Kept
 from barnabas.storage.disk.disk import Disk, File, LogSlice
 
 _PART: Final = ".part"
-_DAMAGED: Final = ".damaged"
+_CORRUPT: Final = ".damaged"
 _HEADER_BYTES: Final = 64 * 1024
 
 
@@ -38,14 +38,14 @@ class SnapshotFiles:
         self._folder = folder
         self.kept: list[Kept] = []
         self.notes: list[str] = []
-        """The damage that was found, for people."""
+        """The corruption that was found, for people."""
 
     @property
     def newest(self) -> Kept | None:
         return self.kept[-1] if self.kept else None
 
     def open(self) -> Checkpoint | None:
-        """Find the snapshots, and read the newest one. Damaged ones are set aside. Waits for the disk."""
+        """Find the snapshots, and read the newest one. Corrupt ones are set aside. Waits for the disk."""
         found: list[tuple[EpochOffset, int]] = []
         for entry in self._disk.scan(self._folder):
             if entry.name.endswith(f".checkpoint{_PART}"):
@@ -80,8 +80,8 @@ class SnapshotFiles:
 
     def _set_aside(self, end: EpochOffset, reason: str) -> None:
         name = checkpoint_name(end)
-        self._disk.rename(self.path(end), self.path(end) + _DAMAGED)
-        self.notes.append(f"{name} is corrupt, and is now {name}{_DAMAGED}; an older snapshot is used: {reason}")
+        self._disk.rename(self.path(end), self.path(end) + _CORRUPT)
+        self.notes.append(f"{name} is corrupt, and is now {name}{_CORRUPT}; an older snapshot is used: {reason}")
 
     def path(self, end: EpochOffset) -> str:
         return f"{self._folder}/{checkpoint_name(end)}"

@@ -366,7 +366,7 @@ def _fetched_from_wire(message: fetch.FetchResponse, listener: str) -> raft.Fetc
 
 
 def _batches(records: memoryview | None) -> tuple[Batch, ...]:
-    """The batches for the core, with the `RecordBatch` as their data. CorruptRecords if they were damaged on
+    """The batches for the core, with the `RecordBatch` as their data. CorruptRecords if they were corrupted on
     the way.
     """
     batches = []

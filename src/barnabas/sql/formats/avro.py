@@ -234,7 +234,7 @@ def _reader(avro: AvroType, type: SqlType, expected: AvroType | None = None, col
             if interpret := interpreter(node, type, column):
                 return or_null(lambda value: general(interpret(value)))
             fits = PLAIN.get(node.type) == (types.BIGINT if type == types.TIMESTAMP else type)
-            return unchanged if fits and avro.kind != "int" else general  # damaged data can make an int too large
+            return unchanged if fits and avro.kind != "int" else general  # corrupt data can make an int too large
 
 
 def _fields_reader(record: AvroType, fields: Sequence[Field | None], expected: AvroType | None) -> Convert:

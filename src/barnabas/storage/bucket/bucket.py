@@ -111,7 +111,7 @@ class Bucket(Protocol):
 
 
 def check_name(name: str) -> str:
-    """Return the name, or raise ValueError if it is not a plain path. Names in a damaged object could be anything."""
+    """Return the name, or raise ValueError if it is not a plain path. Names in a corrupt object could be anything."""
     if not name.isprintable() or any(not part or part.startswith(".") for part in name.split("/")):
         raise ValueError(f"{name!r} is not the name of an object")
     return name

@@ -199,7 +199,7 @@ class LogSlice(FileSlice):
         return self.size
 
     @property
-    def is_damaged(self) -> bool:
+    def is_corrupt(self) -> bool:
         """Whether a reader was lately refused at its first batch."""
         return False
 

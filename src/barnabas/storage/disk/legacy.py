@@ -120,7 +120,7 @@ def _set_disputed_aside(disk: Disk, folder: str, start: int, warn: Callable[[str
 
 
 def _first_entry(disk: Disk, path: str) -> tuple[int, int]:
-    """Zeros if the checkpoint is missing, empty or damaged."""
+    """Zeros if the checkpoint is missing, empty or corrupt."""
     try:
         [[first, second], *_] = parse_checkpoint(disk.read_file(path) or b"")
         return int(first), int(second)

@@ -92,7 +92,7 @@ class LogDirectory:
         self.logs = 0
         """How many logs it holds."""
         self.notes: list[str] = []
-        """Descriptions of the damage that was found."""
+        """Descriptions of the corruption that was found."""
         self.warn: Callable[[str], None] = lambda note: None
         """Gets each note at once, because a repair may remove the evidence."""
         self.recovery_points: dict[TopicPartition, int] = {}
@@ -176,7 +176,7 @@ class LogDirectory:
             self._note(f"{self.path} has logs, but no {', '.join(missing)}: {risk}")
 
     def _read_offsets(self, name: str) -> dict[TopicPartition, int]:
-        """A damaged file counts as empty. Without start offsets, a log starts with its first segment."""
+        """A corrupt file counts as empty. Without start offsets, a log starts with its first segment."""
         data = read_replaceable(self.disk, name)
         if not data:
             return {}

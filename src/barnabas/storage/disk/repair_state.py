@@ -50,7 +50,7 @@ class LostEnd(Note, frozen=True):
 
 
 class Aside(Note, frozen=True):
-    """A damaged file or folder, until its records are replaced or their loss is acknowledged."""
+    """A corrupt file or folder, until its records are replaced or their loss is acknowledged."""
 
     path: str
 

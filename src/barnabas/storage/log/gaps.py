@@ -44,7 +44,7 @@ def _gaps_between(folder: LogFolder, start: int, until: float, accepted: list[Ga
             check_indexes([segment], folder.notes)
             gap = Gap(segment.cut_at(following.base_offset)[1], following.base_offset)
             if gap.start < min(gap.end, until):
-                if not gap.is_among(accepted):  # a damaged header looks like a gap
+                if not gap.is_among(accepted):  # a corrupt header looks like a gap
                     deque(CheckedBatches(segment, *gap), maxlen=0)
                 yield Gap(max(gap.start, start), gap.end)
             segment.release()
@@ -79,7 +79,7 @@ def _may_hide_marker(folder: LogFolder, gap: Gap) -> bool:
 
 
 def _read_accepted(markers: Markers) -> list[Gap] | None:
-    """A damaged list accepts nothing."""
+    """A corrupt list accepts nothing."""
     if ACCEPTED_GAPS not in markers:
         return None
     try:

@@ -120,7 +120,7 @@ class LeaderEpochs:
 
 
 def read_epochs(disk: Disk, path: str) -> LeaderEpochs:
-    """A missing or damaged file has none."""
+    """A missing or corrupt file has none."""
     try:
         return LeaderEpochs.from_file(read_replaceable(disk, path) or b"")
     except CorruptCheckpoint:

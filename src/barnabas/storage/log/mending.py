@@ -1,7 +1,7 @@
 """Changes the segments of a log that is not in use. Each function may run in a thread, and raises StorageError.
 
-`salvage` turns damage into gaps, and a `Patch` fills a gap. Their new segments take effect when the log is opened next,
-as after a compaction that a crash has interrupted (`segment_swap.py`).
+`salvage` turns corruption into gaps, and a `Patch` fills a gap. Their new segments take effect when the log is opened
+next, as after a compaction that a crash has interrupted (`segment_swap.py`).
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from barnabas.storage.log.segment_swap import SWAP_SUFFIX, CleanedSegment
 from barnabas.storage.log.verdict import Gap
 from barnabas.storage.producers.state import ProducerState
 from barnabas.storage.segments import scan
-from barnabas.storage.segments.checked_batches import CheckedBatches, DamagedBatch
+from barnabas.storage.segments.checked_batches import CheckedBatches, CorruptBatch
 from barnabas.storage.segments.segment import MAX_RELATIVE_OFFSET, Segment
 from barnabas.storage.segments.segment_list import SegmentList
 
@@ -135,7 +135,7 @@ def quarantine_tail(log: PartitionLog, start: int, end: int) -> str:
 def salvage(log: PartitionLog, segment: Segment, refused_at: int) -> Iterator[bool]:
     """Replace the segment by one for each run of its sound batches, and keep its file aside. Yields after each portion.
 
-    The batch at `refused_at` counts as damaged.
+    The batch at `refused_at` counts as corrupt.
     """
     next_base = next((each.base_offset for each in log.segments if each.base_offset > segment.base_offset), None)
     end_offset = next_base or log.findings.last_end
@@ -147,9 +147,9 @@ def salvage(log: PartitionLog, segment: Segment, refused_at: int) -> Iterator[bo
             if not before_refused:
                 batches.refuse(refused_at)
             data = batches.read(before_refused if 0 < before_refused < scan.BATCHES_AT_ONCE else scan.BATCHES_AT_ONCE)
-        except DamagedBatch:
+        except CorruptBatch:
             offsets = range(pieces[-1].end + 1, next_base or segment.base_offset + MAX_RELATIVE_OFFSET)
-            after = _after_damaged(file, batches.position, segment.size, offsets)
+            after = _after_corrupt(file, batches.position, segment.size, offsets)
             batches.position, batches.next_offset = _next_sound(file, after, segment.size, offsets)
             is_broken = True
         else:
@@ -173,8 +173,8 @@ def salvage(log: PartitionLog, segment: Segment, refused_at: int) -> Iterator[bo
     log.disk.rename(segment.log_path, segment.log_path + DAMAGED_SUFFIX)
 
 
-def _after_damaged(file: scan.Readable, position: int, size: int, offsets: range) -> int:
-    """The end of the damaged batch if its header still shows it, or else its second byte. A value may hold a batch."""
+def _after_corrupt(file: scan.Readable, position: int, size: int, offsets: range) -> int:
+    """The end of the corrupt batch if its header still shows it, or else its second byte. A value may hold a batch."""
     if len(header := file.read(position, BATCH_OVERHEAD)) == BATCH_OVERHEAD:
         _, length, _, _, crc, _ = scan.IDENTITY.unpack_from(header)
         for flip in (*(1 << bit for bit in range(32)), 0):

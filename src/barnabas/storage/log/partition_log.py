@@ -52,9 +52,9 @@ from barnabas.storage.log.log_folder import LogFolder
 from barnabas.storage.log.producer_snapshots import load_producers
 from barnabas.storage.log.retention import expired_segments, expired_with_remote_part
 from barnabas.storage.log.segment_slice import SegmentSlice
-from barnabas.storage.log.verdict import Damage, Findings, Gap
+from barnabas.storage.log.verdict import Corruption, Findings, Gap
 from barnabas.storage.producers.state import ProducerStates
-from barnabas.storage.segments.checked_batches import CheckedBatches, DamagedBatch
+from barnabas.storage.segments.checked_batches import CheckedBatches, CorruptBatch
 from barnabas.storage.segments.index import CorruptIndex
 from barnabas.storage.segments.segment import MAX_RELATIVE_OFFSET, Segment, empty_segment, new_segment
 from barnabas.storage.segments.segment_list import SegmentList
@@ -78,7 +78,7 @@ class CheckpointEntries(NamedTuple):
 
 
 class MissingSegment(WireError):
-    """A segment in the middle of a log was cut or damaged while the log was open."""
+    """A segment in the middle of a log was cut or corrupt while the log was open."""
 
 
 @compiled
@@ -112,7 +112,7 @@ class PartitionLog:
         "log_start_offset",
         "markers",
         "needs_flusher",
-        "on_damage",
+        "on_corruption",
         "partition",
         "producers",
         "recovery_notes",
@@ -183,8 +183,8 @@ class PartitionLog:
         """None until the folder has the list."""
         self.fresh_from = self._aging_until = findings.end
         """The records from here on were written so recently that they have not come back from the disk."""
-        self.on_damage: Callable[[PartitionLog], None] | None = None
-        """Called in any thread when its findings get their first damage."""
+        self.on_corruption: Callable[[PartitionLog], None] | None = None
+        """Called in any thread when its findings get their first corruption."""
         self.checkpoints: CheckpointEntries | None = None
 
     def __repr__(self) -> str:
@@ -249,23 +249,25 @@ class PartitionLog:
         """Whether work that began in this generation may go on, and write."""
         return generation == self.generation and not self.is_changing and bool(self._segments)
 
-    def note_damage(self, damage: Damage) -> None:
+    def mark_corrupt(self, corruption: Corruption) -> None:
         """May be called in any thread."""
-        if self.findings.damage is None:
-            self.findings = replace(self.findings, damage=damage)
-            if self.on_damage is not None:
-                self.on_damage(self)
+        if self.findings.corruption is None:
+            self.findings = replace(self.findings, corruption=corruption)
+            if self.on_corruption is not None:
+                self.on_corruption(self)
 
-    def _refused(self, segment: Segment, generation: int, damage: DamagedBatch) -> None:
+    def _refused(self, segment: Segment, generation: int, corruption: CorruptBatch) -> None:
         """Runs in the reader's thread. A reader from before a truncation proves nothing."""
-        if generation == self.generation and damage.position not in segment.damaged:
-            segment.damaged += (damage.position,)
-            self.note_damage(Damage(str(damage), damage.path))
+        if generation == self.generation and corruption.position not in segment.damaged:
+            segment.damaged += (corruption.position,)
+            self.mark_corrupt(Corruption(str(corruption), corruption.path))
 
     def checked_batches(self, segment: Segment, offset: int = 0, file: File | None = None) -> CheckedBatches:
         end_offset = self._segments.end_of(self._segments.number_of(segment.base_offset), self.log_end_offset)
-        on_damage = partial(self._refused, segment, self.generation)
-        return CheckedBatches(segment, offset, end_offset, self.epochs.entries(), on_damage=on_damage, file=file)
+        on_corruption = partial(self._refused, segment, self.generation)
+        return CheckedBatches(
+            segment, offset, end_offset, self.epochs.entries(), on_corruption=on_corruption, file=file
+        )
 
     # Durability
 
@@ -656,13 +658,13 @@ class PartitionLog:
         return segment, (place.position, place.position + place.size, end)
 
     def _check_skipped(self, offset: int, end_number: int) -> None:
-        """The segments before this number seem to have nothing to read, but a damaged header looks the same."""
+        """The segments before this number seem to have nothing to read, but a corrupt header looks the same."""
         for segment in self._segments[self._segments.number_of(offset) : end_number]:
             SegmentSlice(self, segment, offset, segment.size, 0).read()
 
     def _check_gap(self, gap: Gap) -> None:
         if not gap.is_among(self.accepted_gaps):
-            self.note_damage(Damage(f"there is {gap}"))
+            self.mark_corrupt(Corruption(f"there is {gap}"))
             raise MissingSegment(ErrorCode.KAFKA_STORAGE_ERROR, f"{self.topic}-{self.partition} has {gap}")
 
     @compiled
@@ -680,7 +682,7 @@ class PartitionLog:
 
     def read_batches(self, offset: int, end_offset: int | None = None) -> Iterator[RecordBatch]:
         """The batches from the one with `offset` to the last one that begins below `end_offset`. May wait for
-        the disk. Raises DamagedBatch.
+        the disk. Raises CorruptBatch.
         """
         end_offset = self.log_end_offset if end_offset is None else end_offset
         for segment in self._segments[self._segments.number_of(offset) :] if self._segments else ():

@@ -142,7 +142,7 @@ class ProducerSnapshots:
     # Reading
 
     def read(self, offset: int) -> bytes:
-        """The snapshot at `offset`, or nothing if it is missing or damaged. May be called in a thread."""
+        """The snapshot at `offset`, or nothing if it is missing or corrupt. May be called in a thread."""
         data = self._content(offset) or b""
         try:
             check_snapshot(data)
@@ -151,7 +151,7 @@ class ProducerSnapshots:
         return data
 
     def load(self, start_offset: int, end_offset: int, notes: list[str]) -> ProducerStates:
-        """The newest state up to `end_offset`, or an empty one at `start_offset`. Damaged files are removed,
+        """The newest state up to `end_offset`, or an empty one at `start_offset`. Corrupt files are removed,
         and noted.
         """
         for offset in reversed(self._offsets[: bisect_right(self._offsets, end_offset)]):

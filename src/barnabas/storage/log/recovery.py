@@ -1,11 +1,11 @@
 """Opens a log: after a clean shutdown it checks the end, after a crash everything that may not be on disk.
 
-The search for gaps comes first (`gaps.py`). A log with a gap or a damaged batch keeps all its records, and stays closed
+The search for gaps comes first (`gaps.py`). A log with a gap or a corrupt batch keeps all its records, and stays closed
 until it is repaired. Only a torn tail is cut off (`rot.py`).
 
 After a crash, recovery replays the batches from the newest snapshot up to the recovery point on, and adds them to the
 indexes, epochs and producers' states. The flush that passed the snapshot has synced all of these. If one of them does
-not check out, recovery begins at the start of that segment. Damage before its beginning is left to readers and the
+not check out, recovery begins at the start of that segment. Corruption before its beginning is left to readers and the
 scrubber.
 
 A log starts with its first segment at the earliest, unless it has given segments to a bucket.
@@ -43,9 +43,9 @@ from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs, read_ep
 from barnabas.storage.log.log_folder import LogFolder
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.producer_snapshots import SPREAD, is_worth_a_snapshot, load_producers
-from barnabas.storage.log.verdict import Damage, Findings, Gap, Noted
+from barnabas.storage.log.verdict import Corruption, Findings, Gap, Noted
 from barnabas.storage.producers.state import FrozenProducers, ProducerStates
-from barnabas.storage.segments.checked_batches import CheckedBatches, DamagedBatch
+from barnabas.storage.segments.checked_batches import CheckedBatches, CorruptBatch
 from barnabas.storage.segments.index import CorruptIndex
 from barnabas.storage.segments.rot import has_rotted
 from barnabas.storage.segments.segment import Segment, new_segment
@@ -61,25 +61,25 @@ def open_log(
     *,
     clean: bool,
     noted: Noted | None = None,
-    damage: Damage | None = None,
+    corruption: Corruption | None = None,
     now_ms: int = 0,
 ) -> PartitionLog:
     """Open the log in folder `directory`, or create it. See its `findings` and `recovery_notes`. Raises StorageError.
 
-    `clean`: the log was closed, and nothing has written to it since. With known `damage`, it stays closed.
+    `clean`: the log was closed, and nothing has written to it since. With known `corruption`, it stays closed.
     """
     disk.make_directory(directory)
     begin = partial(_Recovery, disk, directory, config, now_ms, (topic, partition), noted or Noted())
-    if damage is None:
+    if corruption is None:
         try:
             return begin().open(clean)
-        except DamagedBatch as error:
-            damage = Damage(str(error), error.path, error.position)
+        except CorruptBatch as error:
+            corruption = Corruption(str(error), error.path, error.position)
         except Unreadable as error:
-            damage = Damage.of(error)
+            corruption = Corruption.of(error)
         except CorruptRecords as error:
-            damage = Damage(str(error))
-    return begin().leave_closed(Findings(damage=damage))
+            corruption = Corruption(str(error))
+    return begin().leave_closed(Findings(corruption=corruption))
 
 
 class _Replay(NamedTuple):
@@ -400,7 +400,7 @@ class _Recovery:
             is_synced, epoch = offset < self.noted.durable, LeaderEpochs(listed).epoch_for_offset(offset)
             if has_rotted(segment.file(), segment.size, offset, is_synced=is_synced, noted_ends=ends, listed=epoch):
                 self.disk.remove(segment.offset_index.path)  # so that the next start recovers it too
-                raise DamagedBatch(segment.log_path, segment.size)
+                raise CorruptBatch(segment.log_path, segment.size)
         with if_there_is_room():
             segment.gap_index.replace(gaps, start)
         segment.complete_time_index()

@@ -11,7 +11,7 @@ from barnabas.protocol.records.batch import LENGTH_OFFSET, LOG_OVERHEAD
 from barnabas.storage.disk import cached_reads
 from barnabas.storage.disk.disk import LogSlice
 from barnabas.storage.disk.waiting import WouldBlock, without_waiting
-from barnabas.storage.segments.checked_batches import USUAL_FOR_ONE, CheckedBatches, DamagedBatch
+from barnabas.storage.segments.checked_batches import USUAL_FOR_ONE, CheckedBatches, CorruptBatch
 from barnabas.storage.segments.segment import Segment
 
 _MAX_ON_LOOP: Final = 4 << 20
@@ -34,7 +34,7 @@ class _Log(Protocol):
 
 
 class SegmentSlice(LogSlice):
-    """`read` ends before a damaged batch, and raises DamagedBatch if that is the first one."""
+    """`read` ends before a corrupt batch, and raises CorruptBatch if that is the first one."""
 
     __slots__ = ("_batches", "_first", "_generation", "_log", "_segment")
 
@@ -58,7 +58,7 @@ class SegmentSlice(LogSlice):
         return min(max(ends, default=self.offset) - self.offset, self.size)
 
     @property
-    def is_damaged(self) -> bool:
+    def is_corrupt(self) -> bool:
         return self.offset in self._segment.damaged
 
     def try_read(self) -> memoryview | None:
@@ -84,7 +84,7 @@ class SegmentSlice(LogSlice):
         first_size = 0 if header is None or not self.file.knows_cache else int.from_bytes(header[LENGTH_OFFSET:])
         most_batches = _MAX_BATCHES_ON_LOOP * (1 if len(self._segment.gap_index) else USUAL_FOR_ONE)
         if self.size <= min(_MAX_ON_LOOP, first_size * most_batches) and super().is_cached():
-            with suppress(DamagedBatch, WouldBlock):
+            with suppress(CorruptBatch, WouldBlock):
                 return without_waiting(self.read, _MAX_BATCHES_ON_LOOP)
         return None
 
@@ -99,13 +99,13 @@ class SegmentSlice(LogSlice):
         if self._batches is None:
             return super().read()
         batches, segment = copy(self._batches), self._segment
-        if self.is_damaged:
-            raise DamagedBatch(self.file.path, self.offset)
+        if self.is_corrupt:
+            raise CorruptBatch(self.file.path, self.offset)
         try:
             data = batches.read(self.size, most_batches)
             if self.size and batches.position - len(data) != self.offset:
                 batches.refuse(self.offset)
-        except DamagedBatch:
+        except CorruptBatch:
             if self._generation != self._log.generation:
                 return memoryview(b"")
             raise

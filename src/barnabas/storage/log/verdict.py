@@ -20,7 +20,7 @@ class Verdict(Enum):
     TORN_TAIL = "torn tail"
     """A crash has taken records that were never synced."""
     INCOMPLETE = "incomplete"
-    """Records that no crash can take are damaged or missing."""
+    """Records that no crash can take are corrupt or missing."""
     FOREIGN = "foreign"
     """The folder holds another topic's log, or one that the replica has replaced since."""
 
@@ -38,7 +38,7 @@ class Gap(NamedTuple):
         return any(each.start <= self.start and self.end <= each.end for each in accepted or ())
 
 
-class Damage(NamedTuple):
+class Corruption(NamedTuple):
     """A file of the log is not as it was written."""
 
     reason: str
@@ -48,7 +48,7 @@ class Damage(NamedTuple):
     """Of a batch that recovery has refused. It knows more about the log's end than a later check."""
 
     @classmethod
-    def of(cls, error: StorageError) -> Damage:
+    def of(cls, error: StorageError) -> Corruption:
         return cls(str(error).removeprefix(f"{error.directory}: "), error.path if isinstance(error, Unreadable) else "")
 
     @property
@@ -81,7 +81,7 @@ class Noted(msgspec.Struct, frozen=True):
 
 
 class Findings(msgspec.Struct, frozen=True):
-    """What was found when the log was opened, and the damage that was found since."""
+    """What was found when the log was opened, and the corruption that was found since."""
 
     end: int = 0
     reached: int = 0
@@ -92,7 +92,7 @@ class Findings(msgspec.Struct, frozen=True):
     has_lost_end: bool = False
     """Whether durable records are missing at its end. It is reset once the controller knows."""
     gaps: tuple[Gap, ...] = ()
-    damage: Damage | None = None
+    corruption: Corruption | None = None
     is_foreign: bool = False
     may_be_torn: bool = False
     """Whether a power cut may have taken records of which nothing tells."""
@@ -100,8 +100,8 @@ class Findings(msgspec.Struct, frozen=True):
     @property
     def flaw(self) -> str | None:
         """What must be repaired before the log's end."""
-        if self.damage is not None:
-            return self.damage.reason
+        if self.corruption is not None:
+            return self.corruption.reason
         return f"there is {self.gaps[0]}" if self.gaps else None
 
 

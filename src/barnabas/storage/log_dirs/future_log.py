@@ -121,7 +121,7 @@ class FutureLog:
         return self._log.locate(offset, most_bytes, self._log.log_end_offset)
 
     def append(self, records: LogSlice, now_ms: int) -> None:
-        """Copy the records. Raises StorageError, and CorruptRecords if the log is damaged."""
+        """Copy the records. Raises StorageError, and CorruptRecords if the log is corrupt."""
         self.copy.append_as_follower(records.read(), now_ms)
         self.copy.snapshots.write_waiting()
         if (begin_writing := self.copy.active.take_unwritten()) is not None:

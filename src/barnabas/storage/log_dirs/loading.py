@@ -23,7 +23,7 @@ from barnabas.storage.disk.folder_names import is_segment
 from barnabas.storage.disk.log_directory import LogDirectory
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log
-from barnabas.storage.log.verdict import Damage, Findings, Noted
+from barnabas.storage.log.verdict import Corruption, Findings, Noted
 
 
 class Unclaimed(msgspec.Struct, frozen=True):
@@ -51,7 +51,7 @@ class LogLoad(msgspec.Struct):
     before: Findings | None = None
     """Set if this process has had the log already."""
 
-    def run(self, damage: Damage | None = None) -> PartitionLog:
+    def run(self, corruption: Corruption | None = None) -> PartitionLog:
         """Open the log, and recover it after a crash. Raises StorageError."""
         directory, key = self.directory, (self.topic, self.partition)
         high_watermark, clean = directory.high_watermarks.get(key, -1), directory.clean and self.before is None
@@ -69,7 +69,14 @@ class LogLoad(msgspec.Struct):
             last_end=closed_at if self.before is None else self.before.last_end,
         )
         log = open_log(
-            directory.disk, self.folder, *key, self.config, clean=clean, noted=noted, damage=damage, now_ms=self.now_ms
+            directory.disk,
+            self.folder,
+            *key,
+            self.config,
+            clean=clean,
+            noted=noted,
+            corruption=corruption,
+            now_ms=self.now_ms,
         )
         log.release()
         return log

@@ -51,8 +51,8 @@ class LogManager:
 
     def __init__(self, disks: Sequence[Disk]) -> None:
         self.directories = [LogDirectory(disk) for disk in disks]
-        self.on_damage: Callable[[PartitionLog], None] | None = None
-        """See `PartitionLog.on_damage`."""
+        self.on_corruption: Callable[[PartitionLog], None] | None = None
+        """See `PartitionLog.on_corruption`."""
         self._logs: dict[TopicPartition, PartitionLog] = {}
         self._places: dict[TopicPartition, LogDirectory] = {}
         self._unloaded: dict[TopicPartition, LogDirectory] = {}
@@ -242,7 +242,7 @@ class LogManager:
         self._places[key] = directory
         directory.logs += 1
         self._changed.add(directory)
-        log.on_damage = self.on_damage
+        log.on_corruption = self.on_corruption
         log.checkpoints = CheckpointEntries(partial(self._pin, directory, key), partial(directory.unpin, key))
 
     # Single logs
@@ -268,7 +268,7 @@ class LogManager:
         self._unused.discard((log.topic, log.partition))
 
     def withdraw(self, log: PartitionLog, high_watermark: int) -> None:
-        """Its replica gives up a damaged log, and leaves the files as they are."""
+        """Its replica gives up a corrupt log, and leaves the files as they are."""
         key = (log.topic, log.partition)
         self._places[key].high_watermarks[key] = high_watermark
         self._unused.add(key)

@@ -18,7 +18,7 @@ FORMAT: Final = 1
 T = TypeVar("T")
 
 
-class DamagedObject(Exception):
+class CorruptObject(Exception):
     """An object in the bucket is not what was written, or a later release wrote it."""
 
     def __init__(self, name: str, reason: str) -> None:
@@ -43,14 +43,14 @@ def encode(document: msgspec.Struct) -> bytes:
 
 
 def decode(data: bytes, kind: type[T], name: str) -> T:
-    """Read what `encode` wrote. Raises DamagedObject with the object's `name`."""
+    """Read what `encode` wrote. Raises CorruptObject with the object's `name`."""
     try:
         frame = msgspec.json.decode(data, type=_Frame)
         if frame.format != FORMAT:
-            raise DamagedObject(name, f"it has format {frame.format}, and this release knows format {FORMAT}")
+            raise CorruptObject(name, f"it has format {frame.format}, and this release knows format {FORMAT}")
         content = bytes(frame.content)
         if crc32c(content) != frame.crc32c:
-            raise DamagedObject(name, "its checksum is wrong")
+            raise CorruptObject(name, "its checksum is wrong")
         return msgspec.json.decode(content, type=kind)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise DamagedObject(name, str(error)) from None
+        raise CorruptObject(name, str(error)) from None

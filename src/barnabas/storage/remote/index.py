@@ -18,7 +18,7 @@ from barnabas.protocol.records.batch import LENGTH_OFFSET, NO_TIMESTAMP
 from barnabas.protocol.records.crc32c import crc32c
 from barnabas.protocol.records.loops import latest_batch
 from barnabas.protocol.types import Buffer
-from barnabas.storage.remote.documents import FORMAT, DamagedObject
+from barnabas.storage.remote.documents import FORMAT, CorruptObject
 from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 BLOCK_BYTES: Final = 256 * 1024
@@ -59,25 +59,25 @@ class SegmentIndex(msgspec.Struct, frozen=True):
 
     @classmethod
     def decode(cls, data: Buffer, name: str) -> SegmentIndex:
-        """Read an object's content. Raises DamagedObject with the object's `name`."""
+        """Read an object's content. Raises CorruptObject with the object's `name`."""
         rest = memoryview(data)[_CRC.size :]
         if len(rest) < _FORMAT.size or _CRC.unpack_from(data)[0] != crc32c(rest):
-            raise DamagedObject(name, "its checksum is wrong")
+            raise CorruptObject(name, "its checksum is wrong")
         if (found := _FORMAT.unpack_from(rest)[0]) != FORMAT:
-            raise DamagedObject(name, f"it has format {found}, and this release knows format {FORMAT}")
+            raise CorruptObject(name, f"it has format {found}, and this release knows format {FORMAT}")
         try:
             return msgspec.msgpack.decode(rest[_FORMAT.size :], type=cls)
         except msgspec.DecodeError as error:
-            raise DamagedObject(name, str(error)) from None
+            raise CorruptObject(name, str(error)) from None
 
     def check_blocks(self, position: int, data: Buffer, name: str) -> None:
-        """Check whole blocks of the `.log` object, which begin at `position`. Raises DamagedObject with its `name`."""
+        """Check whole blocks of the `.log` object, which begin at `position`. Raises CorruptObject with its `name`."""
         view, size = memoryview(data), self.block_size
         for at in range(0, len(view), size):
             number = (position + at) // size
             expected = self.block_crcs[number * _CRC.size : (number + 1) * _CRC.size]
             if _CRC.pack(crc32c(view[at : at + size])) != expected:
-                raise DamagedObject(name, f"the checksum of the block at byte {position + at} is wrong")
+                raise CorruptObject(name, f"the checksum of the block at byte {position + at} is wrong")
 
     def position_before(self, offset: int) -> int:
         """The position of a batch at or before the one with `offset`."""
@@ -121,7 +121,7 @@ def index_of(
     """Index a segment, given as portions of whole batches. It has no transactions, epochs or producers yet.
 
     Batches from a disk must have been checked, because the bucket must not get a copy that replaces good ones. Raises
-    DamagedObject with the segment's `path` if a portion ends within a batch.
+    CorruptObject with the segment's `path` if a portion ends within a batch.
     """
     blocks, marks = _BlockCrcs(block_size), bytearray()
     position, next_mark, latest, latest_offset = 0, 0, NO_TIMESTAMP, base_offset
@@ -134,7 +134,7 @@ def index_of(
                 next_mark = position + MARK_BYTES
             size, latest, latest_offset = latest_batch(data, next_mark - position, latest, latest_offset)
             if not size:
-                raise DamagedObject(path, f"there is no whole batch at byte {position}")
+                raise CorruptObject(path, f"there is no whole batch at byte {position}")
             data, position = data[size:], position + size
     return SegmentIndex(
         base_offset, end_offset, position, latest, latest_offset, block_size, blocks.table(), bytes(marks)

@@ -16,7 +16,7 @@ Epochs: TypeAlias = Sequence[tuple[int, int]]
 def shared_end(own: Epochs, own_end: int, other: Epochs, other_end: int) -> int:
     """The offset up to which a replica's log equals the history in the bucket, which is `other`. At most both ends.
 
-    A log knows no epochs below its start, and a damaged file may take more. Nothing there can contradict the bucket, so
+    A log knows no epochs below its start, and a corrupt file may take more. Nothing there can contradict the bucket, so
     the bucket's earlier epochs count as shared, if they lead up to the first epoch that the log knows.
     """
     own_ends = dict(_ends(own, own_end))

@@ -40,7 +40,7 @@ USUAL_FOR_ONE: Final = 16 if COMPILED else 1
 """So many usual batches count as one batch of work."""
 
 
-class DamagedBatch(WireError, CorruptRecords):
+class CorruptBatch(WireError, CorruptRecords):
     """A batch on the disk is not as it was written."""
 
     def __init__(self, path: str, position: int) -> None:
@@ -51,7 +51,7 @@ class DamagedBatch(WireError, CorruptRecords):
         return self.message or ""
 
 
-def ignore_damage(damage: DamagedBatch) -> None:
+def ignore_corruption(corruption: CorruptBatch) -> None:
     """The reader gets the error anyway."""
 
 
@@ -71,13 +71,13 @@ class CheckedBatches:
         *,
         noted: Collection[int] = (),
         hides_gaps: bool = False,
-        on_damage: Callable[[DamagedBatch], None] = ignore_damage,
+        on_corruption: Callable[[CorruptBatch], None] = ignore_corruption,
         file: scan.Readable | None = None,
     ) -> None:
         self._file, self._size, self._base = file or segment.file(), segment.size, segment.base_offset
         self._gaps = segment.gap_index.frozen()
         self._end_offset = _NEVER if end_offset is None else end_offset
-        self._epochs, self._noted, self._hides_gaps, self._on_damage = epochs, noted, hides_gaps, on_damage
+        self._epochs, self._noted, self._hides_gaps, self._on_corruption = epochs, noted, hides_gaps, on_corruption
         self._wanted: int | None = offset
         self._to_search: Segment | None = None
         try:
@@ -104,7 +104,7 @@ class CheckedBatches:
         return self.position == self._size
 
     def read(self, most_bytes: int, most_batches: int = _NEVER) -> memoryview:
-        """The next whole batches, and at least one before the end. Raises DamagedBatch if that one is damaged.
+        """The next whole batches, and at least one before the end. Raises CorruptBatch if that one is corrupt.
 
         `most_batches` limits the work: see `USUAL_FOR_ONE`.
         """
@@ -116,8 +116,8 @@ class CheckedBatches:
         return self._read(most_bytes, most_batches)
 
     def refuse(self, position: int) -> NoReturn:
-        self._on_damage(DamagedBatch(self._file.path, position))
-        raise DamagedBatch(self._file.path, position)
+        self._on_corruption(CorruptBatch(self._file.path, position))
+        raise CorruptBatch(self._file.path, position)
 
     def _skip_to(self, offset: int) -> None:
         end, last = self.position, None

@@ -3,7 +3,7 @@
     int32 position | int32 start of the gap | int32 end of the gap | uint32 CRC of all that and the batch's CRC
 
 No CRC covers a batch's base offset. Its neighbours confirm it, unless compaction has removed them. An entry that is
-damaged, or that belongs to another batch, has the wrong CRC and does not count.
+corrupt, or that belongs to another batch, has the wrong CRC and does not count.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@
 `.timeindex`  int64 timestamp | int32 offset - base offset         up to this offset, no record is later than that
 
 Entries grow strictly in both columns. Both indexes are only hints that speed up a search. A new entry waits in memory
-until the log is flushed, rolled or closed. A missing or damaged file is rebuilt from the log. Every lookup checks the
+until the log is flushed, rolled or closed. A missing or corrupt file is rebuilt from the log. Every lookup checks the
 batch at the position it finds. The files are opened on first use.
 """
 
@@ -143,7 +143,7 @@ class FileIndex:
         """Note the newest entry, if appends depend on it."""
 
     def clear(self) -> None:
-        """Start with an empty index, even if the file is damaged or missing."""
+        """Start with an empty index, even if the file is corrupt or missing."""
         self._pending.clear()
         if not (self._missing and self.IS_OPTIONAL):
             self.create()
@@ -260,7 +260,7 @@ class OffsetIndex(FileIndex):
         super().release()
 
     def clear(self) -> None:
-        """Start with an empty index, even if the file is damaged or missing."""
+        """Start with an empty index, even if the file is corrupt or missing."""
         self._page = None
         super().clear()
         self.last_offset = -1
@@ -329,7 +329,7 @@ class TimeIndex(FileIndex):
             self.last_timestamp = timestamp
 
     def clear(self) -> None:
-        """Start with an empty index, even if the file is damaged or missing."""
+        """Start with an empty index, even if the file is corrupt or missing."""
         super().clear()
         self.last_timestamp = NO_TIMESTAMP
 

@@ -108,7 +108,7 @@ class Segment:
         self.checked: tuple[tuple[range, range], ...] = ()
         """The offsets and positions that readers have lately found sound."""
         self.damaged: tuple[int, ...] = ()
-        """The positions at which readers have lately found damage."""
+        """The positions at which readers have lately found corruption."""
         self.created_ms = created_ms
         """The time when it was created, for records without timestamps."""
         self.first_timestamp: int | None = None
@@ -396,7 +396,7 @@ class Segment:
         return self.max_timestamp
 
     def _has_its_crc(self, header: Header) -> bool:
-        """A damaged timestamp could hold up retention for ever."""
+        """A corrupt timestamp could hold up retention for ever."""
         return next(scan.batches(self.file(), header.position, header.position + header.size)).verify_crc()
 
     def offset_before_time(self, timestamp: int) -> int:
@@ -488,7 +488,7 @@ class Segment:
         return tail.offsets[0]
 
     def _repair_indexes(self) -> bool:
-        """An index contradicts a batch. Rebuild both indexes, or return False if the batches are what is damaged."""
+        """An index contradicts a batch. Rebuild both indexes, or return False if the batches are what is corrupt."""
         if self._is_unsound:
             return False
         if self._rescan is None:
@@ -563,7 +563,7 @@ class Segment:
 
 
 class _Rescan:
-    """Notes a file's batches in `rebuilt`, which has no files, up to the first damaged one. `run` is for a thread."""
+    """Notes a file's batches in `rebuilt`, which has no files, up to the first corrupt one. `run` is for a thread."""
 
     def __init__(self, file: File, size: int, rebuilt: Segment) -> None:
         self.size, self.rebuilt, self.is_done = size, rebuilt, False

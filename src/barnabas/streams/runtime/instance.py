@@ -35,7 +35,7 @@ from barnabas.streams.runtime.session import Session
 from barnabas.streams.runtime.stores import Folder, Stores, is_on_disk
 from barnabas.streams.runtime.topics import Program, Topics, prepare_topics
 from barnabas.streams.runtime.waiting import StartOver, Waiter, Wakeup, log
-from barnabas.streams.state import DamagedState, StateError
+from barnabas.streams.state import CorruptState, StateError
 from barnabas.streams.status import InstanceState, InstanceStatus, StepStatus, instance_key, status_topic
 
 _LOOK_AT_STATE: Final = 0.5
@@ -267,7 +267,7 @@ class Instance:
             await self.session.run()
         except StartOver as why:
             log.warning("starting over: %s", why)
-        except DamagedState as why:
+        except CorruptState as why:
             assert self._folder is not None
             log.warning("rebuilding corrupt state from the changelogs: %s", why)
             await worker.run(self._folder.rebuild)

@@ -4,7 +4,7 @@ Stores have no clock and never await. Only `rocks` and `folder` touch the disk, 
 All times are in ms.
 """
 
-from barnabas.streams.state.backend import Backend, Checkpoint, DamagedState, MemoryBackend, StateError
+from barnabas.streams.state.backend import Backend, Checkpoint, CorruptState, MemoryBackend, StateError
 from barnabas.streams.state.cache import CacheBudget
 from barnabas.streams.state.key_value import KeyValueStore
 from barnabas.streams.state.sessions import SessionStore
@@ -18,7 +18,7 @@ __all__ = [
     "CacheBudget",
     "Changes",
     "Checkpoint",
-    "DamagedState",
+    "CorruptState",
     "KeyValueStore",
     "MemoryBackend",
     "SessionStore",

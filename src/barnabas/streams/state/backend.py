@@ -24,7 +24,7 @@ class UnreadableState(StateError):
     """A store or a repartition topic holds data that the code cannot decode."""
 
 
-class DamagedState(StateError):
+class CorruptState(StateError):
     """Local state cannot be read. The changelogs can rebuild it."""
 
 

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, BinaryIO, Final
 
 from barnabas import system
 from barnabas.installation import install_command
-from barnabas.streams.state.backend import Backend, DamagedState, StateError
+from barnabas.streams.state.backend import Backend, CorruptState, StateError
 from barnabas.streams.state.store import STALE_AFTER_MS
 
 if TYPE_CHECKING:
@@ -92,16 +92,16 @@ class StateFolder:
         self.backend(store, partition).wipe()
 
     def rebuild(self) -> None:
-        """Delete all state, after DamagedState. Backends that were made before can no longer be used."""
+        """Delete all state, after CorruptState. Backends that were made before can no longer be used."""
         self._close_database()
         try:
             if not self._is_ours():
                 self._take_another()
-            self._damaged.touch()  # a crash in the middle of the deletion must not leave half a database
+            self._corrupt.touch()  # a crash in the middle of the deletion must not leave half a database
             for name in _ENGINES:
                 if (self.path / name).exists():
                     shutil.rmtree(self.path / name)
-            self._damaged.unlink()
+            self._corrupt.unlink()
         except OSError as error:
             raise StateError(f"the corrupt state in {self._stores} cannot be deleted: {error}") from None
 
@@ -115,7 +115,7 @@ class StateFolder:
         return self.path / self._engine
 
     @property
-    def _damaged(self) -> Path:
+    def _corrupt(self) -> Path:
         return self.path / "damaged"
 
     def _is_ours(self) -> bool:
@@ -131,10 +131,10 @@ class StateFolder:
         self._lock.truncate(0)
         self._lock.write(str(self.process_id).encode())
 
-    def _mark_damaged(self) -> None:
+    def _mark_corrupt(self) -> None:
         try:
             if self._is_ours():
-                self._damaged.touch()
+                self._corrupt.touch()
         except OSError as error:  # a step would take it for an error of the user's code, which a policy may skip
             raise StateError(f"the state in {self.path} is corrupt, and cannot be written: {error}") from None
 
@@ -145,7 +145,7 @@ class StateFolder:
         if self._database is None:
             try:
                 self._load()
-            except DamagedState as error:
+            except CorruptState as error:
                 log.warning("rebuilding corrupt state from the changelogs: %s", error)
                 self.rebuild()
                 self._load()
@@ -166,12 +166,12 @@ class StateFolder:
 
     def _load(self) -> None:
         kind = self._kind_of_database()
-        if self._damaged.exists():
-            raise DamagedState("an earlier process could not read it")
+        if self._corrupt.exists():
+            raise CorruptState("an earlier process could not read it")
         for other in _ENGINES:
             if other != self._engine and (self.path / other).exists():
-                raise DamagedState(f"it is in {other}, and this process uses {self._engine}")
-        self._database = kind(self._stores, self._memory_bytes, self._clock, self._mark_damaged)
+                raise CorruptState(f"it is in {other}, and this process uses {self._engine}")
+        self._database = kind(self._stores, self._memory_bytes, self._clock, self._mark_corrupt)
         for place, saved in self._database.checkpoints().items():
             if self._is_stale(saved.at):
                 self._database.backend(*place).wipe()
@@ -181,7 +181,7 @@ class StateFolder:
         if database is not None:
             try:
                 database.close()
-            except DamagedState as error:  # it is closed all the same, and the next process rebuilds it
+            except CorruptState as error:  # it is closed all the same, and the next process rebuilds it
                 log.warning("closed corrupt state: %s", error)
 
 
@@ -205,7 +205,7 @@ def _process_id(lock: BinaryIO) -> uuid.UUID:
     lock.seek(0)
     try:
         return uuid.UUID(lock.read().decode())
-    except ValueError:  # the folder is new, or the file is damaged
+    except ValueError:  # the folder is new, or the file is corrupt
         new = uuid.uuid4()
         lock.truncate(0)
         lock.write(str(new).encode())

@@ -23,13 +23,13 @@ from typing import Any, Final
 import msgspec
 import rocksdict
 
-from barnabas.streams.state.backend import ABSENT, Checkpoint, DamagedState, Saved, StateError
+from barnabas.streams.state.backend import ABSENT, Checkpoint, CorruptState, Saved, StateError
 from barnabas.streams.state.ordered import Row, Span
 
 _CHECKPOINTS: Final = b"c"
 _ROWS: Final = b"r"
 _WRITES: Final = b"w"
-_NOT_DAMAGE: Final = ("No space left", "Disk quota", "Too many open files", "Permission denied", "Read-only file")
+_NOT_CORRUPTION: Final = ("No space left", "Disk quota", "Too many open files", "Permission denied", "Read-only file")
 _MAX_DELETED_SPANS: Final = 256
 """In one write buffer. After each new span, a read sorts out their overlaps in quadratic time."""
 
@@ -67,13 +67,13 @@ def _write_key(number: int) -> bytes:
 
 
 class Database:
-    """An open RocksDB. `on_damage` is called before DamagedState is raised."""
+    """An open RocksDB. `on_corruption` is called before CorruptState is raised."""
 
     def __init__(
-        self, path: Path, memory_bytes: int, clock: Callable[[], float], on_damage: Callable[[], object]
+        self, path: Path, memory_bytes: int, clock: Callable[[], float], on_corruption: Callable[[], object]
     ) -> None:
         self._path: Final = path
-        self._on_damage: Final = on_damage
+        self._on_corruption: Final = on_corruption
         self.clock: Final = clock
         self._lock: Final = threading.Lock()  # rocksdict cannot close while a query reads in another thread
         self._deleted_spans = 0
@@ -155,10 +155,10 @@ class Database:
             raise StateError(f"the state in {self._path} is closed") from None
         except Exception as error:  # noqa: BLE001 - rocksdict has no class for RocksDB's errors
             why = str(error)
-        if any(words in why for words in _NOT_DAMAGE):
+        if any(words in why for words in _NOT_CORRUPTION):
             raise StateError(f"the state in {self._path} cannot be used: {why}")
-        self._on_damage()
-        raise DamagedState(f"the state in {self._path} is corrupt: {why}")
+        self._on_corruption()
+        raise CorruptState(f"the state in {self._path} is corrupt: {why}")
 
 
 class RocksBackend:

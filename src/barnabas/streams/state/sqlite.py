@@ -1,7 +1,7 @@
 """The backend on disk for Pythons that rocksdict does not support: one SQLite file for all the stores of a process.
 
 A killed process loses nothing. After a power failure the last writes may be gone, each with its checkpoint, and the
-restore replays them. SQLite has no checksums, so each row has its own. A damaged key misleads a search,
+restore replays them. SQLite has no checksums, so each row has its own. A corrupt key misleads a search,
 which then ends beside that row. So a key counts as absent only between two sound rows.
 """
 
@@ -19,7 +19,7 @@ from zlib import crc32
 import msgspec
 
 from barnabas import system
-from barnabas.streams.state.backend import ABSENT, Checkpoint, DamagedState, Saved, StateError
+from barnabas.streams.state.backend import ABSENT, Checkpoint, CorruptState, Saved, StateError
 from barnabas.streams.state.ordered import Row, Span
 
 _CHECKPOINTS: Final = b"c"
@@ -35,24 +35,24 @@ _FROM: Final = "SELECT key, value, crc FROM state WHERE key >= ? ORDER BY key LI
 _BEFORE: Final = "SELECT key, value, crc FROM state WHERE key < ? ORDER BY key DESC LIMIT ?"
 _WRITE_VERSION_AT: Final = 18
 _WAL_VERSION: Final = b"\x02"
-_DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_ERROR")
+_CORRUPTION: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_ERROR")
 
 
 class SqliteDatabase:
-    """An open file. `on_damage` is called before DamagedState is raised."""
+    """An open file. `on_corruption` is called before CorruptState is raised."""
 
     def __init__(
-        self, path: Path, memory_bytes: int, clock: Callable[[], float], on_damage: Callable[[], object]
+        self, path: Path, memory_bytes: int, clock: Callable[[], float], on_corruption: Callable[[], object]
     ) -> None:
         self._path: Final = path
-        self._on_damage: Final = on_damage
+        self._on_corruption: Final = on_corruption
         self.clock: Final = clock
         self._lock: Final = threading.Lock()
         with self._alone():
             path.mkdir(exist_ok=True)
             self._check_header(path / "state.db")
             self._sqlite: Final = sqlite3.connect(path / "state.db", check_same_thread=False)
-        self._sqlite.text_factory = bytearray  # only a damaged row has text, and it must come as far as `_checked`
+        self._sqlite.text_factory = bytearray  # only a corrupt row has text, and it must come as far as `_checked`
         try:
             with self._alone():
                 self._sqlite.execute(system.SQLITE_FULL_SYNC)
@@ -111,27 +111,27 @@ class SqliteDatabase:
             with file.open("rb") as data:
                 data.seek(_WRITE_VERSION_AT)
                 if data.read(1) > _WAL_VERSION:
-                    raise self._damage("its header has an unknown write version")
+                    raise self._corruption("its header has an unknown write version")
 
     def _checked(self, key: object, value: object, crc: object) -> Row:
         if isinstance(key, bytes) and isinstance(value, bytes) and crc == crc32(value, crc32(key)):
             return key, value
-        raise self._damage("a row has the wrong checksum")
+        raise self._corruption("a row has the wrong checksum")
 
-    def _damage(self, why: object) -> DamagedState:
-        self._on_damage()
-        return DamagedState(f"the state in {self._path} is corrupt: {why}")
+    def _corruption(self, why: object) -> CorruptState:
+        self._on_corruption()
+        return CorruptState(f"the state in {self._path} is corrupt: {why}")
 
     @contextmanager
     def _alone(self) -> Iterator[None]:
         try:
             with self._lock:
                 yield
-        except UnicodeDecodeError:  # SQLite's message quotes the damaged bytes
-            raise self._damage("its schema cannot be read") from None
+        except UnicodeDecodeError:  # SQLite's message quotes the corrupt bytes
+            raise self._corruption("its schema cannot be read") from None
         except (sqlite3.Error, OSError) as error:
-            if getattr(error, "sqlite_errorname", "").startswith(_DAMAGE):
-                raise self._damage(error) from None
+            if getattr(error, "sqlite_errorname", "").startswith(_CORRUPTION):
+                raise self._corruption(error) from None
             raise StateError(f"the state in {self._path} cannot be used: {error}") from None
 
 

@@ -10,7 +10,7 @@ from barnabas.broker.tiering.reading.downloads import CheckedSink
 from barnabas.broker.tiering.reading.ranges import range_at
 from barnabas.protocol.records.batch import iter_batches
 from barnabas.protocol.records.builder import build_batch
-from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.remote.index import index_of
 from barnabas.storage.remote.segments import RemoteSegment
 
@@ -59,7 +59,7 @@ def test_every_block_is_checked_however_the_bytes_arrive(piece):
     for position in (0, 4095, 4096, 9000, len(rest) - 1):
         damaged = bytearray(rest)
         damaged[position] ^= 1
-        with pytest.raises(DamagedObject, match=r"the\.log cannot be used: the checksum"):
+        with pytest.raises(CorruptObject, match=r"the\.log cannot be used: the checksum"):
             download(index, damaged, len(rest), piece)
-    with pytest.raises(DamagedObject, match="too early"):
+    with pytest.raises(CorruptObject, match="too early"):
         download(index, rest[:8192], len(rest), piece)

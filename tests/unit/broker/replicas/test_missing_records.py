@@ -26,7 +26,7 @@ def test_a_fetch_does_not_skip_a_removed_segment(broker, policy):
     log._segments.pop(1).remove()
     broker.apply(broker.config_record("t", "cleanup_policy", policy))
     reported = []
-    log.on_damage = reported.append
+    log.on_corruption = reported.append
     codes = [fetched(broker.fetch(("t", 0, offset)))[0].error_code for offset in (0, 1, 1, 2)]
     assert codes == [0, *[ErrorCode.KAFKA_STORAGE_ERROR] * 2, 0]
     assert reported == [log]
@@ -157,7 +157,7 @@ def test_a_fetch_of_old_or_uncached_records_ends_before_a_damaged_batch(broker, 
         monkeypatch.setattr(type(log.active.file()), "try_read", lambda *_: None)
         monkeypatch.setattr(type(log.active.file()), "is_cached", lambda *_: False)
     reported = []
-    log.on_damage = reported.append
+    log.on_corruption = reported.append
     answers = [fetched(broker.fetch(("t", 0, offset), ("t", 1, 0))) for offset in (0, 1, 1, 2)]
     one, refused = (0, log.size // 3), (ErrorCode.CORRUPT_MESSAGE, 0)
     assert [(each[0].error_code, len(each[0].records)) for each in answers] == [one, refused, refused, one]

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from barnabas.protocol.records.builder import build_batch
 from barnabas.storage.remote import index as index_module
-from barnabas.storage.remote.documents import DamagedObject, decode, encode
+from barnabas.storage.remote.documents import CorruptObject, decode, encode
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.index import SegmentIndex, index_of
 
@@ -47,7 +47,7 @@ def test_marks_lead_to_each_batch_whatever_the_blocks(shapes, block_size):
 
 
 def test_a_portion_must_end_with_a_batch():
-    with pytest.raises(DamagedObject, match=r"t-0/0\.log.* at byte 118"):
+    with pytest.raises(CorruptObject, match=r"t-0/0\.log.* at byte 118"):
         indexed(b"".join(batches([(50, 1), (150, 2)]))[:-1], 2)
 
 
@@ -61,12 +61,12 @@ def test_each_changed_bit_of_an_object_is_noticed():
     ]
     for good, read in readers:
         for bad in (good[:-1], *(flipped(good, position) for position in range(len(good)))):
-            with pytest.raises(DamagedObject, match=r"^it cannot be used"):
+            with pytest.raises(CorruptObject, match=r"^it cannot be used"):
                 read(bad)
 
 
 def test_a_head_cannot_name_objects_outside_its_folder_or_have_a_later_format():
-    with pytest.raises(DamagedObject, match="doomed"):
+    with pytest.raises(CorruptObject, match="doomed"):
         decode(encode(Head(doomed=("segments/../../1/head",))), Head, "head")
-    with pytest.raises(DamagedObject, match="format 2"):
+    with pytest.raises(CorruptObject, match="format 2"):
         decode(encode(Head()).replace(b'"format":1', b'"format":2'), Head, "head")

@@ -12,9 +12,9 @@ from barnabas.protocol.records.builder import build_batch
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.log_directory import format_directory
 from barnabas.storage.log_dirs.log_manager import LogManager
-from barnabas.storage.remote.documents import DamagedObject
+from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.segments import checked_batches
-from barnabas.storage.segments.checked_batches import USUAL_FOR_ONE, CheckedBatches, DamagedBatch
+from barnabas.storage.segments.checked_batches import USUAL_FOR_ONE, CheckedBatches, CorruptBatch
 from tests.simulation.world.disk import Platter, SimulatedDisk
 
 
@@ -44,7 +44,7 @@ def verdict(log, file, epochs):
     batches = CheckedBatches(log.active, 0, log.log_end_offset, epochs, file=file)
     try:
         return len(list(batches)), batches.next_offset
-    except DamagedBatch as damage:
+    except CorruptBatch as damage:
         return "damaged", damage.position, batches.next_offset
 
 
@@ -66,7 +66,7 @@ def test_usual_batches_count_as_less_work(gap, count):
 def test_a_damaged_segment_gets_no_index_for_the_bucket():
     log = log_of([2, 2, 2])
     for file in with_each_bit_flipped(log):
-        with pytest.raises(DamagedBatch):
+        with pytest.raises(CorruptBatch):
             uploads._read_index(file.path, log.checked_batches(log.active, file=file), log.snapshots, 0, 3)
-    with pytest.raises(DamagedObject, match="beyond offset 2"):
+    with pytest.raises(CorruptObject, match="beyond offset 2"):
         uploads._read_index("0.log", log.checked_batches(log.active), log.snapshots, 0, 2)

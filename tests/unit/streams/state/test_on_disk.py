@@ -10,7 +10,7 @@ import pytest
 from barnabas.streams.serdes import PYTHON, TEXT
 from barnabas.streams.state import (
     CacheBudget,
-    DamagedState,
+    CorruptState,
     KeyValueStore,
     SessionStore,
     StateError,
@@ -131,7 +131,7 @@ def test_damage_that_only_a_read_finds_is_raised_and_remembered(tmp_path, read):
         file.write(b"nonsense")
     with StateFolder(tmp_path, "app") as folder:
         store = opened(folder)
-        with pytest.raises(DamagedState, match="checksum"):
+        with pytest.raises(CorruptState, match="checksum"):
             read(store, [f"{number:05}" for number in range(3000)])
     with StateFolder(tmp_path, "app") as folder:
         assert folder.offsets() == {}
@@ -263,7 +263,7 @@ def test_a_folder_that_is_deleted_while_in_use_is_rebuilt_and_harms_no_other_pro
         backend = folder.backend("s", 0)
         shutil.rmtree(tmp_path / "app")
         with StateFolder(tmp_path, "app" if is_taken else "other") as other:
-            with pytest.raises(DamagedState):
+            with pytest.raises(CorruptState):
                 write_a_new_file()
             folder.rebuild()
             fill(opened(folder))

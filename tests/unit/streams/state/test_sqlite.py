@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from barnabas.streams.state import DamagedState, StateError, folder
+from barnabas.streams.state import CorruptState, StateError, folder
 from barnabas.streams.state.backend import Checkpoint
 from barnabas.streams.state.folder import StateFolder
 from barnabas.streams.state.ordered import Span
@@ -50,7 +50,7 @@ def test_a_damaged_file_opens_empty(tmp_path, file, harm):
 
 def test_a_changed_value_is_found_and_remembered(tmp_path, file):
     file.write_bytes(file.read_bytes().replace(b"value 01000", b"value 99999"))
-    with StateFolder(tmp_path, "app") as state, pytest.raises(DamagedState, match="checksum"):
+    with StateFolder(tmp_path, "app") as state, pytest.raises(CorruptState, match="checksum"):
         state.backend("s", 255).get(b"01000")
     with StateFolder(tmp_path, "app") as state:
         assert state.offsets() == {}
@@ -93,5 +93,5 @@ def test_the_other_engine_starts_empty_and_frees_the_room(tmp_path, file, monkey
 )
 def test_a_changed_key_does_not_hide_its_row(tmp_path, file, flipped, use):
     file.write_bytes(file.read_bytes().replace(b"01000value", flipped + b"value"))
-    with StateFolder(tmp_path, "app") as state, pytest.raises(DamagedState, match="checksum"):
+    with StateFolder(tmp_path, "app") as state, pytest.raises(CorruptState, match="checksum"):
         use(state.backend("s", 255))

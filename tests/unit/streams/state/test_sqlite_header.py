@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from barnabas.streams.state.backend import DamagedState
+from barnabas.streams.state.backend import CorruptState
 from barnabas.streams.state.sqlite import SqliteDatabase
 
 
@@ -14,6 +14,6 @@ def test_an_unknown_write_version_is_damage(tmp_path: Path) -> None:
     data = bytearray(file.read_bytes())
     data[18] ^= 1
     file.write_bytes(data)
-    with pytest.raises(DamagedState, match="write version"):
+    with pytest.raises(CorruptState, match="write version"):
         SqliteDatabase(tmp_path, 1 << 20, float, marker.touch)
     assert marker.exists()
