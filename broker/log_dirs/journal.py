@@ -10,7 +10,7 @@ import trio
 
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
-from barnabas.storage.disk.repair_state import REPAIR_STATE, Aside, Loss
+from barnabas.storage.disk.repair_state import REPAIR_STATE, Loss, Quarantined
 
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
@@ -61,7 +61,7 @@ class Journal:
         for directory in self._logs.directories:
             directory.repairs.losses.pop((loss.key, loss.start), None)
 
-    async def keep(self, directory: LogDirectory, aside: Aside) -> None:
+    async def keep(self, directory: LogDirectory, aside: Quarantined) -> None:
         directory.repairs.aside = [*(each for each in directory.repairs.aside if each != aside), aside]
         await self.save()
 
@@ -95,7 +95,7 @@ class Journal:
             return False
         return True
 
-    def _is_needless(self, aside: Aside) -> bool:
+    def _is_needless(self, aside: Quarantined) -> bool:
         context = self._context
         state = context.image().topics.partition(*aside.key)
         if state is None or context.broker_id not in state.replicas:

@@ -26,7 +26,7 @@ from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.verdict import Findings
 from barnabas.storage.log_dirs.loading import LogLoad, Unclaimed
 from barnabas.storage.log_dirs.log_manager import LogManager
-from barnabas.storage.log_dirs.stray_logs import set_aside_in
+from barnabas.storage.log_dirs.stray_logs import stray_logs_in
 
 log = get_logger("barnabas.broker.log_loading")
 
@@ -221,7 +221,7 @@ class LogLoader:
 
     async def _tell_what_is_set_aside(self, directory: LogDirectory) -> None:
         try:
-            found = await self._threads(partial(set_aside_in, directory))
+            found = await self._threads(partial(stray_logs_in, directory))
         except StorageError as error:
             self._failed(directory, error)
             return

@@ -16,7 +16,7 @@ from barnabas.broker.groups.cut_offsets import CutOffsets, Position
 from barnabas.broker.partitions.divergence import shared_end
 from barnabas.metadata.log_cuts import cuts_after
 from barnabas.storage.disk.disk import StorageError
-from barnabas.storage.disk.repair_state import Aside
+from barnabas.storage.disk.repair_state import Quarantined
 from barnabas.storage.log.mending import quarantine_tail
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ class Latecomers:
                 path = await self._context.threads(partial(quarantine_tail, log, start, position.offset))
                 if is_done := partition.leader_epoch == epoch and not partition.error:
                     self._journal.lose(log, partition.key, start, position.offset, why=f"quarantined in {path}")
-                    await self._journal.keep(replicas.logs.directory_of(log), Aside(*partition.key, path))
+                    await self._journal.keep(replicas.logs.directory_of(log), Quarantined(*partition.key, path))
             except StorageError as error:
                 replicas.storage_failed(error)
         self._cleared[partition.key] = (epoch, position.offset) if is_done else (-1, -1)

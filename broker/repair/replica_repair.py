@@ -22,7 +22,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.runtime.steps import take_steps
 from barnabas.storage.compaction.missed import may_patch
 from barnabas.storage.disk.folder_names import SECOND
-from barnabas.storage.disk.repair_state import Aside
+from barnabas.storage.disk.repair_state import Quarantined
 from barnabas.storage.disk.waiting import retrying
 from barnabas.storage.log.mending import DAMAGED_SUFFIX, Patch, open_transactions, prepare_giving_up, salvage
 from barnabas.storage.log.verdict import Corruption, Gap
@@ -157,7 +157,7 @@ class ReplicaRepair:
         else:
             self._check_room(segment.size)
             await self._journal.keep(
-                self._replicas.logs.directory_of(self.log), Aside(*self.key, segment.log_path + DAMAGED_SUFFIX)
+                self._replicas.logs.directory_of(self.log), Quarantined(*self.key, segment.log_path + DAMAGED_SUFFIX)
             )
             portions = salvage(self.log, segment, corruption.position)
             while await self._in_thread(lambda: next(portions, False)):
@@ -275,5 +275,5 @@ class ReplicaRepair:
         self.state()
         directory = replicas.logs.directory_of(self.log)
         replicas.logs.prefer(*self.name, directory)
-        await self._journal.keep(directory, Aside(*self.key, replicas.logs.set_aside(self.log, SECOND)))
+        await self._journal.keep(directory, Quarantined(*self.key, replicas.logs.set_aside(self.log, SECOND)))
         return True

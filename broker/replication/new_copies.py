@@ -14,7 +14,7 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.folder_names import SECOND
-from barnabas.storage.disk.repair_state import Aside
+from barnabas.storage.disk.repair_state import Quarantined
 
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
@@ -33,14 +33,14 @@ class NewCopies:
         self,
         context: BrokerContext,
         report_lost: Callable[[Collection[TopicIdPartition]], Awaitable[None]],
-        keep: Callable[[LogDirectory, Aside], Awaitable[None]],
+        keep: Callable[[LogDirectory, Quarantined], Awaitable[None]],
     ) -> None:
         self._context: Final = context
         self._replicas: Final = context.replicas
         self._report_lost: Final = report_lost
         self._keep: Final = keep
         self._beginning: Final[set[Partition]] = set()
-        self._sizes: Final[dict[Aside, int]] = {}
+        self._sizes: Final[dict[Quarantined, int]] = {}
         """Of the old folders. While one is kept, its new copy may grow as large."""
 
     def begin(self, partition: Partition) -> None:
@@ -76,7 +76,7 @@ class NewCopies:
         is_follower = partition.leader is None and partition.leader_id >= 0
         return is_follower and not is_busy and not state.counts_on(partition.broker_id)
 
-    def _replace(self, partition: Partition, state: PartitionImage, directory: LogDirectory) -> Aside | None:
+    def _replace(self, partition: Partition, state: PartitionImage, directory: LogDirectory) -> Quarantined | None:
         """Returns the old folder, if it stays. All logs of a host that was away may be copied at once."""
         replicas, log, aside = self._replicas, partition.log, None
         size, image = log.size, self._context.image()
@@ -85,7 +85,7 @@ class NewCopies:
         replicas.withdraw(log)
         replicas.logs.prefer(partition.topic, partition.index, directory)
         if has_room:
-            aside = Aside(*partition.key, replicas.logs.set_aside(log, SECOND))
+            aside = Quarantined(*partition.key, replicas.logs.set_aside(log, SECOND))
             self._sizes[aside] = size
         else:
             replicas.drop(log, keeps_files=False)

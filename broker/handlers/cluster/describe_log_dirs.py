@@ -22,7 +22,7 @@ from barnabas.server.requests.dispatch import Handler, Request
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import LogDirectory
 from barnabas.storage.disk.repair_state import Loss
-from barnabas.storage.log_dirs.stray_logs import SetAside, set_aside_in
+from barnabas.storage.log_dirs.stray_logs import StrayLog, stray_logs_in
 
 if TYPE_CHECKING:
     from barnabas.server.requests.injected_failures import ChosenFailure
@@ -31,7 +31,7 @@ log = get_logger("barnabas.broker.handlers.describe_log_dirs")
 
 Futures: TypeAlias = list[tuple[Partition, LogDirectory, int, int]]
 """Replicas that are moving into a directory, with the bytes copied and the offsets still to copy."""
-Look: TypeAlias = tuple[tuple[int, int], list[SetAside]]
+Look: TypeAlias = tuple[tuple[int, int], list[StrayLog]]
 """A directory's free space and the logs that are set aside in it, as a thread found them."""
 
 
@@ -187,7 +187,7 @@ class DescribeLogDirsHandler:
 
 def _look(directory: LogDirectory) -> Look:
     in_repair = {each.path for each in list(directory.repairs.aside)}
-    return directory.disk.space(), [each for each in set_aside_in(directory) if each.folder not in in_repair]
+    return directory.disk.space(), [each for each in stray_logs_in(directory) if each.folder not in in_repair]
 
 
 def _wanted(body: DescribeLogDirsRequest) -> Callable[[str, int], bool]:

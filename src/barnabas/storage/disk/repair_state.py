@@ -49,7 +49,7 @@ class LostEnd(Note, frozen=True):
     """Its log directory is no longer listed, and no new one has taken its place."""
 
 
-class Aside(Note, frozen=True):
+class Quarantined(Note, frozen=True):
     """A corrupt file or folder, until its records are replaced or their loss is acknowledged."""
 
     path: str
@@ -74,7 +74,7 @@ class Scrub(msgspec.Struct, frozen=True):
 class _Stored(msgspec.Struct):
     losses: list[Loss] = []
     lost_ends: list[LostEnd] = []
-    aside: list[Aside] = []
+    aside: list[Quarantined] = []
     scrub: Scrub = Scrub()
     expiry_time_ms: int = 0
     boot_id: str = ""

@@ -16,16 +16,16 @@ from barnabas.storage.disk.log_directory import LogDirectory
 from barnabas.storage.log_dirs.loading import topic_id_in
 
 
-class SetAside(NamedTuple):
+class StrayLog(NamedTuple):
     """One folder, and the size of its files."""
 
     folder: str
     size: int
 
 
-def set_aside_in(directory: LogDirectory) -> list[SetAside]:
+def stray_logs_in(directory: LogDirectory) -> list[StrayLog]:
     """All set-aside folders of a directory. Call it in a thread. Raises StorageError if the directory is unreadable."""
-    return [SetAside(name, _size(directory.disk, name)) for name in directory.marked_folders(STRAY, FUTURE)]
+    return [StrayLog(name, _size(directory.disk, name)) for name in directory.marked_folders(STRAY, FUTURE)]
 
 
 def _size(disk: Disk, folder: str) -> int:

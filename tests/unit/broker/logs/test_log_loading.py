@@ -20,7 +20,7 @@ from barnabas.storage.disk.log_directory import LogDirectory, format_directory
 from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.log_dirs.loading import LogLoad
 from barnabas.storage.log_dirs.log_manager import LogManager
-from barnabas.storage.log_dirs.stray_logs import set_aside_in
+from barnabas.storage.log_dirs.stray_logs import stray_logs_in
 from tests.support.nodes.appending import append_as_leader
 
 OLD, NEW, OTHER = b"o" * 16, b"n" * 16, b"x" * 16
@@ -98,7 +98,7 @@ async def test_a_log_that_the_metadata_do_not_know_is_set_aside_as_it_is(node: N
     assert len(await node.start(clean=clean)) == 0
     assert node.folders() == {STRAY}
     assert (node.paths[0] / STRAY / "00000000000000000000.log").read_bytes() == before
-    ((folder, size),) = set_aside_in(node.logs.directories[0])
+    ((folder, size),) = stray_logs_in(node.logs.directories[0])
     assert folder == STRAY
     assert size > len(before) > 0
     await node.start()

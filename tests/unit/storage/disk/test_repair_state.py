@@ -7,7 +7,7 @@ import pytest
 
 from barnabas.storage.disk.checkpoint import CorruptCheckpoint
 from barnabas.storage.disk.real_disk import RealDisk
-from barnabas.storage.disk.repair_state import Aside, Loss, LostEnd, RepairState, Scrub
+from barnabas.storage.disk.repair_state import Loss, LostEnd, Quarantined, RepairState, Scrub
 from tests.simulation.world.disk import Platter, SimulatedDisk
 from tests.support.nodes.one_log import Machine
 
@@ -19,7 +19,7 @@ def state():
     state = RepairState()
     state.losses = {(KEY, start): Loss(*KEY, start, start + 2, True, 9) for start in (1, 5)}
     state.lost_ends[KEY] = LostEnd(*KEY, 7, 8, False, True)
-    state.aside.append(Aside(*KEY, "t-3/0.log.damaged"))
+    state.aside.append(Quarantined(*KEY, "t-3/0.log.damaged"))
     state.scrub, state.expiry_time_ms = Scrub(4, ("t", 3, 6)), 11
     state.saved = state.to_file()
     return state

@@ -15,7 +15,7 @@ from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.log_directory import format_directory
 from barnabas.storage.disk.waiting import finish
 from barnabas.storage.log_dirs.log_manager import LogManager
-from barnabas.storage.log_dirs.stray_logs import set_aside_in
+from barnabas.storage.log_dirs.stray_logs import stray_logs_in
 from tests.simulation.world.disk import Loss, Platter, SimulatedDisk, SimulatedFile
 from tests.support.nodes.one_log import CONFIG, KEY, Machine
 from tests.support.releases.previous_release import FOURTH_COMMIT, THIRD_COMMIT, NoHistory, before
@@ -190,7 +190,7 @@ def test_disputed_records_are_set_aside_wherever_the_import_is_interrupted(offse
         log = logs.get(*KEY)
         assert (log.findings.flaw, log.log_start_offset, log.log_end_offset) == (None, offset, max(offset, 12))
         assert [each.base_offset for each in log.read_batches(offset)] == list(range(offset, 12, 2))
-        assert len(set_aside_in(logs.directories[0])) == 1
+        assert len(stray_logs_in(logs.directories[0])) == 1
         assert offsets_aside(platter) == list(range(min(offset, 12)))
 
 
@@ -212,7 +212,7 @@ def test_a_trim_that_no_other_replica_has_confirmed_leaves_nothing_aside():
     stop(logs)
     assert start(platter, FOURTH_COMMIT).get(*KEY).unconfirmed_start.is_stored
     [directory] = start(platter).directories
-    assert (set_aside_in(directory), directory.notes) == ([], [])
+    assert (stray_logs_in(directory), directory.notes) == ([], [])
 
 
 def test_a_later_trim_has_ended_the_dispute():
