@@ -60,11 +60,11 @@ connection_log: Final = logging.getLogger("barnabas.client.connections")
 _CONNECT_TIMEOUT: Final = 10.0
 _LONG_CONNECT: Final = 1.0
 """An attempt to connect has failed if its caller gives up after so many seconds."""
-_ANSWER_PATIENCE: Final = 5.0
+_RESPONSE_TIMEOUT: Final = 5.0
 """Seconds after which another broker is asked for metadata, because this one may hang."""
 _WITNESS: Final = "witness"
 """The purpose of the connections over which `SilenceWatch` asks."""
-TOPIC_PATIENCE: Final = 5.0
+TOPIC_TIMEOUT: Final = 5.0
 """Seconds to wait for the broker to learn of a new topic. Once it knows the topic, the full timeout applies."""
 UNKNOWN_TOPIC: Final = frozenset({ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID})
 LAST_VERSION_WITH_NAMES: Final = 12
@@ -292,7 +292,7 @@ class Cluster(TrioClient):
         for address in self._candidates(tries):
             if attempts and not nodes and self.view.nodes:
                 break  # a witness has named the live brokers meanwhile
-            tries[address] += 1  # before connecting, because a silent host may use up the caller's patience
+            tries[address] += 1  # before connecting, because a silent host may use up the caller's timeout
             try:
                 node = nodes.get(address)
                 return await (self._connection((address, "")) if node is None else self.to(node))
@@ -411,10 +411,10 @@ class Cluster(TrioClient):
             None if topics is None else [MetadataRequest.MetadataRequestTopic(name=name) for name in sorted(topics)]
         )
         message = MetadataRequest(topics=wanted, allow_auto_topic_creation=create)
-        response = await self.ask(message, MetadataResponse, patience=_ANSWER_PATIENCE)
+        response = await self.ask(message, MetadataResponse, patience=_RESPONSE_TIMEOUT)
         if response.error_code == ErrorCode.REBOOTSTRAP_REQUIRED:
             self._begin_again()
-            response = await self.ask(message, MetadataResponse, patience=_ANSWER_PATIENCE)
+            response = await self.ask(message, MetadataResponse, patience=_RESPONSE_TIMEOUT)
         check(response.error_code, "metadata")
         self.view.update(response, every_topic=topics is None)
         now = trio.current_time()
@@ -460,7 +460,7 @@ class Cluster(TrioClient):
 
     async def _ask_for_topic(self, name: str, create: bool) -> TopicView:
         backoff = self.backoff(f"topic {name}")
-        unknown_until = trio.current_time() + min(TOPIC_PATIENCE, self.request_timeout)
+        unknown_until = trio.current_time() + min(TOPIC_TIMEOUT, self.request_timeout)
         while True:
             topic = (await self.refresh([name], create=create)).topics.get(name)
             if topic is not None and not topic.error and topic.partitions:

@@ -78,9 +78,9 @@ class Coordinator:
         answer: type[M],
         *,
         version: int | None = None,
-        patience: float | None = None,
+        timeout_seconds: float | None = None,
     ) -> M:
-        """Ask once. `patience` is in seconds. Raises ConnectionLost, and forgets the coordinator, if there is no
+        """Ask once. `timeout_seconds` is in seconds. Raises ConnectionLost, and forgets the coordinator, if there is no
         response. Raises BrokerError if the coordinator is not found in time or does not support the request.
         """
         node = self._known() or await self.find()
@@ -89,7 +89,7 @@ class Coordinator:
             while connection.waits_for(REBALANCING) and not connection.waits_for({ApiKey.OFFSET_COMMIT}):
                 connection.retire()  # nothing on it starts before the other members have joined; commits keep order
                 connection = await self._cluster.to(node, purpose=self._purpose)
-            return await self._cluster.request(connection, message, answer, version, request_timeout=patience)
+            return await self._cluster.request(connection, message, answer, version, request_timeout=timeout_seconds)
         except ConnectionLost:
             if self._node is node:
                 self.forget()
@@ -118,8 +118,8 @@ class Coordinator:
                 if self._known() is None:
                     await self.find()
                 with trio.move_on_after(backoff.remaining if in_order else float("inf")):
-                    patience = None if in_order else backoff.remaining
-                    response = await self.request(message, answer, version=version, patience=patience)
+                    timeout_seconds = None if in_order else backoff.remaining
+                    response = await self.request(message, answer, version=version, timeout_seconds=timeout_seconds)
                     code = ErrorCode.of(error_of(response))
                     if code in COORDINATOR_MOVED:
                         self.forget()

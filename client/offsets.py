@@ -9,7 +9,7 @@ from typing import Final, Literal
 
 import trio
 
-from barnabas.client.cluster import TOPIC_PATIENCE, Cluster
+from barnabas.client.cluster import TOPIC_TIMEOUT, Cluster
 from barnabas.client.errors import BrokerError, ClientError, TimedOut, check
 from barnabas.client.metadata import ClusterView, Node
 from barnabas.client.network.connection import ConnectionLost
@@ -52,17 +52,17 @@ async def list_offsets(
     wanted: Mapping[TopicPartition, OffsetSpec],
     *,
     read_committed: bool = False,
-    patience: float = math.inf,
+    timeout_seconds: float = math.inf,
 ) -> dict[TopicPartition, ListedOffset | ClientError]:
     """The offset in each partition, or the partition's error.
 
-    `read_committed`: a log ends where its first open transaction begins. After `patience` seconds, partitions that are
+    `read_committed`: a log ends where its first open transaction begins. After `timeout_seconds`, partitions that are
     not available are not asked again.
     """
     found: dict[TopicPartition, ListedOffset | ClientError] = {}
     backoff = cluster.backoff("offsets")
-    last_try = trio.current_time() + patience
-    known_by = trio.current_time() + TOPIC_PATIENCE
+    last_try = trio.current_time() + timeout_seconds
+    known_by = trio.current_time() + TOPIC_TIMEOUT
     while True:
         pending: dict[TopicPartition, OffsetSpec] = {
             place: spec for place, spec in wanted.items() if place not in found
@@ -98,9 +98,9 @@ async def ask_for_offsets(
     wanted: Mapping[TopicPartition, OffsetSpec],
     *,
     read_committed: bool = False,
-    patience: float = math.inf,
+    timeout_seconds: float = math.inf,
 ) -> dict[TopicPartition, ListedOffset | ClientError]:
-    """Like `list_offsets`, but asks each leader only once, for at most `patience` seconds. A partition without a leader
+    """Like `list_offsets`, but asks each leader only once, for at most `timeout_seconds`. A partition without a leader
     gets an error.
     """
     view = cluster.view
@@ -124,13 +124,13 @@ async def ask_for_offsets(
                 view.forget_leader(*place)
             responses[place] = response
 
-    with trio.move_on_after(patience):
+    with trio.move_on_after(timeout_seconds):
         async with trio.open_nursery() as nursery:
             for leader, group in groups.items():
                 nursery.start_soon(ask, leader, group)
     for leader, group in groups.items():
         for place in group.keys() - responses.keys():
-            responses[place] = TimedOut(f"{leader}: no answer within {patience:g} s")
+            responses[place] = TimedOut(f"{leader}: no answer within {timeout_seconds:g} s")
     return responses
 
 

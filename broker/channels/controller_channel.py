@@ -91,17 +91,19 @@ class ControllerChannel:
         version: int | None = None,
         *,
         is_final: Callable[[ResponseMessage], bool] = lambda response: True,
-        patience: float | None = None,
+        timeout_seconds: float | None = None,
     ) -> ResponseMessage:
         """Send a request and return the active controller's response. If `is_final` returns False for a response, the
         request is sent again.
 
-        `patience`: a shorter limit, in seconds, for all attempts together.
+        `timeout_seconds`: a shorter limit, in seconds, for all attempts together.
         """
         last_reason = "no controller is known to be active"
         backoff = MIN_BACKOFF
         may_have_arrived = False
-        with trio.move_on_after(self._retry_timeout if patience is None else min(patience, self._retry_timeout)):
+        with trio.move_on_after(
+            self._retry_timeout if timeout_seconds is None else min(timeout_seconds, self._retry_timeout)
+        ):
             while not self._is_hopeless():
                 try:
                     connection = await self._connected()

@@ -36,9 +36,9 @@ from barnabas.server.requests.dispatch import Request
 
 _LENGTH_BYTES: Final = 4
 _LOOPBACK: Final = "127.0.0.1"
-_PATIENCE: Final = 22.0
+_TIMEOUT: Final = 22.0
 """Clients wait for 30 seconds by default."""
-_LONGEST_PATIENCE: Final = 52.0
+_MAX_TIMEOUT: Final = 52.0
 _RESERVE: Final = 8.0
 _CATCHING_UP: Final = 2.0
 """After this many seconds, a broker that lags answers all the same. The change is committed."""
@@ -103,16 +103,16 @@ class Forwarder:
             responses[:] = [_unwrap(response, message.API_KEY, version)] if response.error_code == 0 else []
             return not responses or ErrorCode.NOT_CONTROLLER not in set(errors_of(responses[0]))
 
-        patience = patience_of(message)
+        timeout_seconds = timeout_of(message)
         channel = self._for_policy if _may_wait_for_policy(message) else self._channel
-        response = await channel.send(envelope, is_final=is_final, patience=patience)
+        response = await channel.send(envelope, is_final=is_final, timeout_seconds=timeout_seconds)
         assert isinstance(response, EnvelopeResponse)
         if not responses:
             error = ErrorCode.of(response.error_code)
             if error is ErrorCode.UNSUPPORTED_VERSION:
                 raise UnsupportedByController(f"the controller does not serve {message.API_KEY.name} v{version}")
             raise ControllerUnavailable(f"the controller refused the forwarded request: {error.name}")
-        with trio.move_on_after(min(_CATCHING_UP, patience / 2)):
+        with trio.move_on_after(min(_CATCHING_UP, timeout_seconds / 2)):
             await self._wait_until(lambda image: image.offset >= response.metadata_offset)
         return responses[0]
 
@@ -123,7 +123,7 @@ def _may_wait_for_policy(message: RequestMessage) -> bool:
     return message.API_KEY in UNDER_POLICY
 
 
-def patience_of(message: RequestMessage) -> float:
+def timeout_of(message: RequestMessage) -> float:
     """The number of seconds to try, so that the response comes before the client gives up.
 
     Java's client and others send their timeout. librdkafka sends 0, and waits for a minute. The request may have been
@@ -131,9 +131,9 @@ def patience_of(message: RequestMessage) -> float:
     """
     timeout_ms = getattr(message, "timeout_ms", None)
     if timeout_ms is None:
-        return _PATIENCE
+        return _TIMEOUT
     seconds = timeout_ms / 1000
-    return min(max(seconds - _RESERVE, seconds / 2), _LONGEST_PATIENCE) if seconds > 0 else _LONGEST_PATIENCE
+    return min(max(seconds - _RESERVE, seconds / 2), _MAX_TIMEOUT) if seconds > 0 else _MAX_TIMEOUT
 
 
 class UnsupportedByController(Exception):

@@ -26,7 +26,7 @@ log = get_logger("barnabas.broker.groups")
 
 K = TypeVar("K")
 
-_PATIENCE: Final = 3.0
+_TIMEOUT: Final = 3.0
 _REMEMBERED_MOVES: Final = 10_000
 
 
@@ -78,7 +78,7 @@ class CutOffsets:
                 located.append((epoch, offset))
             found[key] = within_cuts(position.offset, position.epoch, located)
 
-        with trio.move_on_after(_PATIENCE):
+        with trio.move_on_after(_TIMEOUT):
             async with trio.open_nursery() as nursery:
                 for key, position in positions.items():
                     nursery.start_soon(find, key, position, cuts_after(position.partition.past_cuts, position.epoch))

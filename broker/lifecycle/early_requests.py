@@ -10,7 +10,7 @@ from its start and answers ApiVersions. It holds all other requests until it can
                                         together with it are up: `tell_of_brokers`
     all others                          until its replicas are open: `serve_all`
 
-Then the handlers get the requests in the order in which they came. If a request has waited for `patience` seconds, the
+Then the handlers get the requests in the order in which they came. If a request has waited for `timeout_seconds`, the
 broker lists the brokers as well as it can (see the handlers). For all other requests it closes the connection, so that
 the client asks another broker. If the held requests take too many bytes, this happens to the oldest ones.
 """
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from barnabas.server.requests.dispatch import Api, ApiTable, Request
     from barnabas.server.timers import Timer, Timers
 
-PATIENCE: Final = 5.0
+TIMEOUT: Final = 5.0
 MAX_BYTES: Final = 64 * 1024 * 1024
 _OVERHEAD_BYTES: Final = 1024
 """The approximate memory that a small request takes besides its frame."""
@@ -61,13 +61,13 @@ class EarlyRequests:
         timers: Timers,
         telling: Collection[ApiKey],
         *,
-        patience: float = PATIENCE,
+        timeout_seconds: float = TIMEOUT,
         max_bytes: int = MAX_BYTES,
     ) -> None:
         """`telling` are the APIs that list brokers in their responses and need no replicas."""
         self._table = table
         self._timers = timers
-        self._patience = patience
+        self._timeout_seconds = timeout_seconds
         self._max_bytes = max_bytes
         self._held: deque[_Held] = deque()
         self._bytes = 0
@@ -118,7 +118,7 @@ class EarlyRequests:
 
     def _hold(self, api: Api, request: Request) -> None:
         size = request.size + _OVERHEAD_BYTES
-        self._held.append(_Held(request, api, size, trio.current_time() + self._patience))
+        self._held.append(_Held(request, api, size, trio.current_time() + self._timeout_seconds))
         self._bytes += size
         while self._bytes > self._max_bytes:
             self._let_go(self._pop())

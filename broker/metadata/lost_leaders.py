@@ -8,8 +8,8 @@ A lost leader stays in the list of brokers, even once it is fenced. If one respo
 its old leader from that list, librdkafka may drop the new leader too, and wait for another second.
 
 A leader counts as lost when the connection for replication to it breaks. This ends when there is a new connection, when
-the broker has registered again after a restart, or after `patience`. By then the controller has fenced it, or it is
-alive and only this broker cannot reach it.
+the broker has registered again after a restart, or after `timeout_seconds`. By then the controller has fenced it, or it
+is alive and only this broker cannot reach it.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ _NONE: Final[frozenset[int]] = frozenset()
 class LostLeaders:
     """A pure core. Times are in seconds. `epoch_of` returns the epoch with which a broker is registered, if it is."""
 
-    def __init__(self, patience: float, epoch_of: Callable[[int], int | None]) -> None:
-        self._patience = patience
+    def __init__(self, timeout_seconds: float, epoch_of: Callable[[int], int | None]) -> None:
+        self._timeout_seconds = timeout_seconds
         self._epoch_of = epoch_of
         self._lost: dict[int, tuple[float, int | None]] = {}
 
     def lose(self, broker_id: int, now: float) -> None:
         """The connection to this broker broke."""
-        self._lost[broker_id] = now + self._patience, self._epoch_of(broker_id)
+        self._lost[broker_id] = now + self._timeout_seconds, self._epoch_of(broker_id)
 
     def find(self, broker_id: int) -> None:
         """There is a connection to this broker again."""

@@ -72,7 +72,9 @@ class _Pending:
 
 
 class ShareStateClient:
-    """See the module's text, and `ShareStates` for the methods. `patience` is how many seconds a call is repeated."""
+    """See the module's text, and `ShareStates` for the methods. `timeout_seconds` is how many seconds a call is
+    repeated.
+    """
 
     def __init__(
         self,
@@ -84,7 +86,7 @@ class ShareStateClient:
         *,
         spawn: Callable[..., None],
         clock: Callable[[], float],
-        patience: float,
+        timeout_seconds: float,
     ) -> None:
         self._broker_id: Final = broker_id
         self._image: Final = image
@@ -93,7 +95,7 @@ class ShareStateClient:
         self._create_topic: Final = create_topic
         self._spawn: Final = spawn
         self._clock: Final = clock
-        self._patience: Final = patience
+        self._timeout_seconds: Final = timeout_seconds
         self._lanes: Final[dict[_Lane, list[_Pending]]] = {}
         """The calls for the next request of each lane. A lane is here while its task runs."""
         self._paused: list[_Pending] = []
@@ -137,7 +139,7 @@ class ShareStateClient:
     def _begin(self, call: Call, then: Callable[[Any], None]) -> None:
         self.calls += 1
         if call.key.group_id:
-            self._route(_Pending(call, then, self._clock() + self._patience))
+            self._route(_Pending(call, then, self._clock() + self._timeout_seconds))
         else:  # another broker would answer without any result
             then(WireError(ErrorCode.INVALID_REQUEST, "The group id cannot be empty."))
 
@@ -204,7 +206,7 @@ class ShareStateClient:
             return
         self.timeouts += 1
         if now >= self._next_warning:
-            self._next_warning = now + self._patience
+            self._next_warning = now + self._timeout_seconds
             log.warning("the share coordinator is not available", share_partition=str(pending.call.key), reason=reason)
         pending.then(
             WireError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"The share coordinator is not available: {reason}")

@@ -30,7 +30,7 @@ class ShareStateParts:
             partial(creation.create, [SHARE_STATE_TOPIC]),
             spawn=context.spawn,
             clock=context.replicas.clock,
-            patience=context.settings.seconds("request.timeout.ms"),
+            timeout_seconds=context.settings.seconds("request.timeout.ms"),
         )
         context.on_delta(self._apply_delta)
         self._add_metrics(context.metrics)

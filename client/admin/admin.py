@@ -158,7 +158,7 @@ class Admin(TrioClient):
 
         A partition that is not available gets its error after `patience` seconds, or after the client's timeout.
         """
-        return await list_offsets(self.cluster, points, patience=patience)
+        return await list_offsets(self.cluster, points, timeout_seconds=patience)
 
     async def delete_records(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, int | ClientError]:
         """Permanently delete the records before these offsets. -1 deletes all records that are readable.

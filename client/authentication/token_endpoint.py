@@ -100,7 +100,7 @@ async def _fetch(
     authority = parts.netloc.rpartition("@")[2]
     host = authority if authority.isascii() else authority.encode("idna").decode()
     with closing(await _connect(parts, tls, timeouts.connect or _SECONDS)) as transport:
-        response = await exchange(transport, host, request, patience=timeouts.read or _SECONDS)
+        response = await exchange(transport, host, request, timeout_seconds=timeouts.read or _SECONDS)
     if response.status != 200:
         raise OSError(f"answers {response.status} {response.reason}")
     return response.body

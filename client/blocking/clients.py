@@ -165,7 +165,7 @@ class Producer(BlockingClient[AsyncProducer[Any, Any]], Generic[WriteK, WriteV])
             closing = producer._closing or producer._begin_closing()
             self._outbox.close()
             try:
-                with trio.move_on_after(closing.patience_after(error)):
+                with trio.move_on_after(closing.timeout_after(error)):
                     await self._outbox.emptied()
                     producer._open = False  # the flush would not wait for the later records of other threads
                     await producer.flush()

@@ -59,7 +59,7 @@ class Outputs:
 
     async def delivered(self, seconds: float) -> None:
         """Wait until all that was sent so far has its result. Raises RecordsDropped, and TimedOut."""
-        with trio.move_on_after(seconds) as patience:
+        with trio.move_on_after(seconds) as timeout_seconds:
             for producer in self.producers.copy():
                 await producer.delivered(seconds)
         for failure in self._unnoticed():
@@ -70,7 +70,7 @@ class Outputs:
                 raise TimedOut(f"a record has failed, and its input waits until you check its receipt: {failure.why}")
         if self.dropped is not None:
             raise self.dropped.again()
-        if patience.cancelled_caught:
+        if timeout_seconds.cancelled_caught:
             raise TimedOut("records that the program has sent are not acknowledged yet, so their input must wait")
 
 
@@ -131,12 +131,12 @@ class Output:
                 here.run_sync_soon(done.set)
 
         async def flush() -> None:
-            patience = trio.move_on_after(seconds)
+            timeout_seconds = trio.move_on_after(seconds)
             try:
-                with patience:
+                with timeout_seconds:
                     await self.flush()
             finally:
-                if not patience.cancelled_caught:
+                if not timeout_seconds.cancelled_caught:
                     answer()
 
         def start() -> None:

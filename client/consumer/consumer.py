@@ -295,8 +295,8 @@ class Consumer(TrioClient, Generic[K, V]):
         self._stop_reading(error or sys.exception())
         try:
             if self._membership is not None:
-                patience = signals.GRACE if error is None else _AFTER_ERROR
-                await self._membership.close(commits=self._commits_at_close, for_outputs=patience)
+                timeout_seconds = signals.GRACE if error is None else _AFTER_ERROR
+                await self._membership.close(commits=self._commits_at_close, for_outputs=timeout_seconds)
         finally:
             self._fetch_task.end_sessions()
             ended = await self._stack.__aexit__(kind, error, tb)
@@ -316,7 +316,7 @@ class Consumer(TrioClient, Generic[K, V]):
             raise ConfigurationError("subscribe() cannot be used after assign(): create another consumer")
         self._membership.subscribe(topics)
         self._reading.subscribed = True
-        self._fetching.topic_patience = inf  # reading goes on without a deleted topic, which may be created again
+        self._fetching.topic_timeout = inf  # reading goes on without a deleted topic, which may be created again
 
     def unsubscribe(self) -> None:
         """Drop all topics as `subscribe` does, and leave the group. The iteration waits until you subscribe again."""

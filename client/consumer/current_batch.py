@@ -381,7 +381,7 @@ class BatchInHand(Generic[K, V]):
         rest = self._current
         self._waiting += 1
         try:
-            with trio.move_on_after(max(seconds, 0)) as patience:
+            with trio.move_on_after(max(seconds, 0)) as timeout_seconds:
                 if rest is None or not rest.needs_look_up or self._is_looking_up:
                     await change.wait()
                 elif isinstance(rest.records, Interruptible):
@@ -389,7 +389,7 @@ class BatchInHand(Generic[K, V]):
         finally:
             self._waiting -= 1
         self.take_back()
-        return not patience.cancelled_caught
+        return not timeout_seconds.cancelled_caught
 
     async def wait_for_cluster(self) -> None:
         """Wait for any change, while the program counts as present."""
@@ -498,11 +498,11 @@ class BatchInHand(Generic[K, V]):
             self.hands.schedule.halt(places)
         self.changed()
 
-    async def rest(self, places: frozenset[TopicPartition], patience: float) -> None:
+    async def rest(self, places: frozenset[TopicPartition], timeout_seconds: float) -> None:
         """See `Reader`."""
         self._leaving = places
         self._halt(places)
-        with trio.move_on_after(patience):
+        with trio.move_on_after(timeout_seconds):
             while self.hands.is_working_on(places):
                 with trio.move_on_after(_LOOK_AGAIN):
                     await self.next_change().wait()

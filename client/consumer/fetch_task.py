@@ -26,7 +26,7 @@ from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.types import ZERO_UUID, TopicPartition
 
 _log: Final = logging.getLogger("barnabas.client")
-_OFFSETS_PATIENCE: Final = 5.0
+_OFFSETS_TIMEOUT: Final = 5.0
 """After this many seconds a hanging leader no longer delays the partitions of others."""
 _EMPTY_BEFORE_REST: Final = 10
 
@@ -259,7 +259,7 @@ class FetchTask:
             assert point != "none"
             wanted[position.place] = point
         found = await ask_for_offsets(
-            self._cluster, wanted, read_committed=self._config.read_committed, patience=_OFFSETS_PATIENCE
+            self._cluster, wanted, read_committed=self._config.read_committed, timeout_seconds=_OFFSETS_TIMEOUT
         )
         in_log = await self._which_are_in_log(positions, found)
         for position in positions:
@@ -293,7 +293,7 @@ class FetchTask:
             self._cluster,
             {position.place: other_end for position in doubtful},
             read_committed=self._config.read_committed,
-            patience=_OFFSETS_PATIENCE,
+            timeout_seconds=_OFFSETS_TIMEOUT,
         )
         in_log: list[Position] = []
         for position in doubtful:

@@ -46,19 +46,19 @@ from barnabas.protocol.records.batch import CorruptRecords, RecordBatch, iter_ba
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.protocol.types import TopicPartition as TopicPartition
 
-GONE_TOPIC_PATIENCE: Final = 30.0
+GONE_TOPIC_TIMEOUT: Final = 30.0
 OffsetReset = Literal["earliest", "latest", "none"]
 
 
 class FetchingConfig(msgspec.Struct, frozen=True):
-    """`max_buffered` is in bytes. `topic_patience` (until a missing topic is an error) and `replica_lease` are in
+    """`max_buffered` is in bytes. `topic_timeout` (until a missing topic is an error) and `replica_lease` are in
     seconds. With `checks_epochs`, a leader of a later epoch is asked whether it has the records that were read.
     """
 
     offset_reset: OffsetReset = "none"
     max_buffered: int = 16 * 1024 * 1024
     check_crcs: bool = True
-    topic_patience: float = GONE_TOPIC_PATIENCE
+    topic_timeout: float = GONE_TOPIC_TIMEOUT
     replica_lease: float = 300.0
     checks_epochs: bool = True
 
@@ -96,7 +96,7 @@ class Fetching:
         """`jitter` returns a number from 0 to 1, for the waits before retries."""
         self._config: Final = config
         self._jitter: Final = jitter
-        self.topic_patience = config.topic_patience
+        self.topic_timeout = config.topic_timeout
         self._positions: dict[TopicPartition, Position] = {}
         self.withheld: Final[set[TopicPartition]] = set()
         """Partitions that are not fetched yet, whatever the user seeks or resumes."""
@@ -469,7 +469,7 @@ class Fetching:
                 self._retry(position, now, code.name if code else "it has no leader")
 
     def _lasts(self, position: Position, now: float) -> bool:
-        return position.attempts > 0 and now - position.failing_since >= self.topic_patience
+        return position.attempts > 0 and now - position.failing_since >= self.topic_timeout
 
     def reset(self, position: Position, offset: int, leader_epoch: int = -1) -> None:
         """The log begins or ends here, so resume from here. `leader_epoch`: its epoch, if the leader returned it."""

@@ -67,7 +67,7 @@ from barnabas.protocol.types import TopicPartition
 _log: Final = logging.getLogger("barnabas.client")
 _CLOSE_SECONDS: Final = 5.0
 """The time limit for the last commit, and again for telling the coordinator."""
-_START_PATIENCE: Final = 1.0
+_START_TIMEOUT: Final = 1.0
 """Seconds to wait for missing leaders before the other partitions are read."""
 _LOOKS: Final = 10
 """The number of checks per `max_poll_interval` that the user is still active. Detection can be one check late."""
@@ -96,10 +96,10 @@ def _filter(pattern: re.Pattern[str]) -> TopicFilter:
 class Reader(Protocol):
     """The part of the consumer that its membership uses."""
 
-    async def rest(self, places: frozenset[TopicPartition], patience: float) -> None:
+    async def rest(self, places: frozenset[TopicPartition], timeout_seconds: float) -> None:
         """Return no more records of these partitions.
 
-        The call returns when the user has no record of them in hand, or after `patience` seconds.
+        The call returns when the user has no record of them in hand, or after `timeout_seconds`.
         """
         ...
 
@@ -288,9 +288,11 @@ class Membership:
             if not self._config.auto_commit:
                 finished = {place: at for place, at in self.held_back.items() if finished.get(place) == at}
             if finished and commits:
-                with trio.move_on_after(_CLOSE_SECONDS + (for_outputs if self.outputs.producers else 0)) as patience:
+                with trio.move_on_after(
+                    _CLOSE_SECONDS + (for_outputs if self.outputs.producers else 0)
+                ) as timeout_seconds:
                     await self._commit_quietly(finished)
-                if patience.cancelled_caught:
+                if timeout_seconds.cancelled_caught:
                     _log.warning(_NOT_COMMITTED, self._config.group, _CLOSE_SECONDS)
             if self._session is not None:
                 await self._call(self._config.on_revoked, places)
@@ -399,7 +401,7 @@ class Membership:
         if self._config.offset_reset != "none" and fresh:
             points: dict[TopicPartition, OffsetSpec] = {place: self._first_point(place) for place in offsets}
             found = await ask_for_offsets(
-                self._cluster, points, read_committed=self._config.read_committed, patience=_START_PATIENCE
+                self._cluster, points, read_committed=self._config.read_committed, timeout_seconds=_START_TIMEOUT
             )
             offsets |= {
                 place: OffsetAndMetadata(at.offset, leader_epoch=at.leader_epoch)

@@ -58,7 +58,7 @@ class Requests:
         self._is_joining = request.API_KEY in REBALANCING
         try:
             response = await self._coordinator.request(
-                request, ResponseMessage, version=action.version, patience=action.timeout
+                request, ResponseMessage, version=action.version, timeout_seconds=action.timeout
             )
         except ConnectionLost:
             member.lost(request, trio.current_time())
@@ -82,13 +82,13 @@ class Requests:
             await trio.sleep_until(earliest)
         self._sent.append(trio.current_time())
 
-    async def leave(self, patience: float) -> None:
+    async def leave(self, timeout_seconds: float) -> None:
         """Tell the coordinator that this member leaves, if that works in so many seconds."""
         request = self._member.leave()
         if request is None:
             return
-        with trio.move_on_after(patience, shield=True):
+        with trio.move_on_after(timeout_seconds, shield=True):
             try:
-                await self._coordinator.request(request, ResponseMessage, patience=patience)
+                await self._coordinator.request(request, ResponseMessage, timeout_seconds=timeout_seconds)
             except (ConnectionLost, ClientError):
                 return  # its session will expire

@@ -247,12 +247,12 @@ class ClientConnection:
         ConnectionLost if it never will, and RequestTimedOut if it takes longer than the request timeout.
         """
         end = self._sent + self._queue.size
-        with trio.move_on_after(self.request_timeout) as patience:
+        with trio.move_on_after(self.request_timeout) as timeout_seconds:
             while self._sent < end and not self.closed:
                 await self._some_sent.wait()
         if self._sent >= end:
             return
-        if patience.cancelled_caught:
+        if timeout_seconds.cancelled_caught:
             error = RequestTimedOut(self.address, "the node does not read its requests")
             self._end(error)
             raise error

@@ -30,7 +30,7 @@ class Closing:
         """Records of a blocking producer that never reached the batcher."""
         sender.losses.is_closing = True
 
-    def patience_after(self, error: BaseException | None) -> float:
+    def timeout_after(self, error: BaseException | None) -> float:
         """In seconds. Each record's delivery timeout applies too."""
         if error is None or isinstance(error, SystemExit):
             return inf
@@ -40,16 +40,16 @@ class Closing:
         return 0.0 if is_second_ctrl_c else signals.GRACE
 
     async def deliver(self, error: BaseException | None, flush: Callable[[], Awaitable[None]]) -> None:
-        patience = self.patience_after(error)
-        if patience == inf:
+        timeout_seconds = self.timeout_after(error)
+        if timeout_seconds == inf:
             try:
                 await flush()
             except (trio.Cancelled, KeyboardInterrupt) as stop:
                 await self.deliver(stop, flush)
                 raise
-        elif patience and self._sender.ended:
+        elif timeout_seconds and self._sender.ended:
             with (
-                trio.move_on_after(patience, shield=not self._is_supervised) as scope,
+                trio.move_on_after(timeout_seconds, shield=not self._is_supervised) as scope,
                 signals.cancelled_by_ctrl_c(scope),
             ):
                 await flush()

@@ -27,7 +27,7 @@ from barnabas.client.queues.resending import LONGEST_HOLD, Resent, needs_delays,
 
 _log: Final = logging.getLogger("barnabas.client")
 _DELIVERY_LIMIT: Final = "share.delivery.count.limit"
-_PATIENCE_AT_START: Final = 5.0
+_TIMEOUT_AT_START: Final = 5.0
 
 
 class Handover:
@@ -56,7 +56,7 @@ class Handover:
                     raise
         settings, obstacle = None, "no broker has answered in time"
         try:
-            with trio.move_on_after(_PATIENCE_AT_START):
+            with trio.move_on_after(_TIMEOUT_AT_START):
                 settings = await self._settings()
         except ClientError as error:
             obstacle = str(error)

@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 MAX_RECORDS: Final = 500
 Handler = Callable[[ShareRecord[K, V]], Awaitable[object]]
 """An async function that processes one record."""
-_PATIENCE_AFTER_ERROR: Final = 5.0
+_TIMEOUT_AFTER_ERROR: Final = 5.0
 _OF_THE_GROUP: Final = frozenset({"auto_offset_reset", "isolation_level"})
 
 
@@ -196,9 +196,11 @@ class ShareConsumer(TrioClient, Generic[K, V]):
         self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None
     ) -> bool | None:
         self._taking.close()
-        patience = self.cluster.request_timeout
+        timeout_seconds = self.cluster.request_timeout
         try:
-            await self._taking.tasks.close(patience if kind is None else min(patience, _PATIENCE_AFTER_ERROR))
+            await self._taking.tasks.close(
+                timeout_seconds if kind is None else min(timeout_seconds, _TIMEOUT_AFTER_ERROR)
+            )
         finally:
             ended = await self._stack.__aexit__(kind, error, tb)
         return ended

@@ -12,7 +12,7 @@ import trio
 
 from barnabas.client.callers.outputs import Outputs
 from barnabas.client.callers.signals import hold_commits
-from barnabas.client.cluster import TOPIC_PATIENCE, Cluster
+from barnabas.client.cluster import TOPIC_TIMEOUT, Cluster
 from barnabas.client.coordinator import COORDINATOR_MOVED, Coordinator, CoordinatorKind
 from barnabas.client.errors import ClientClosed, ClientError, RecordsDropped, TimedOut, check
 from barnabas.client.metadata import Node
@@ -29,8 +29,8 @@ from barnabas.protocol.messages.share_fetch import ShareFetchRequest, ShareFetch
 from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatResponse
 
 _log: Final = logging.getLogger("barnabas.client")
-_HEARTBEAT_PATIENCE: Final = 10.0
-_FAREWELL_PATIENCE: Final = 2.0
+_HEARTBEAT_TIMEOUT: Final = 10.0
+_FAREWELL_TIMEOUT: Final = 2.0
 _LOG_INTERVAL: Final = 1.0
 _FIRST_VERSION_WITH_RENEWAL: Final = 2
 
@@ -94,13 +94,13 @@ class ShareTasks:
         if (error := failures.take()) is not None:
             raise error
 
-    async def close(self, patience: float) -> None:
+    async def close(self, timeout_seconds: float) -> None:
         """Send the last acknowledgements, end the sessions, and leave the group, even if cancelled."""
         self._acquiring.is_closing = True
         self._heartbeats.cancel()
         self.wake()
         with trio.CancelScope(shield=True):
-            with trio.move_on_after(patience):
+            with trio.move_on_after(timeout_seconds):
                 while not self._acquiring.is_done:
                     await self._progressed.wait()
             for session in self._acquiring.held.sessions.values():
@@ -109,7 +109,7 @@ class ShareTasks:
             self.outputs.close()
             if self._member.may_be_known and self.failure is None:
                 # Without this, the group drops the member after its session timeout.
-                with trio.move_on_after(_FAREWELL_PATIENCE), suppress(ClientError, ConnectionLost):
+                with trio.move_on_after(_FAREWELL_TIMEOUT), suppress(ClientError, ConnectionLost):
                     farewell = self._member.farewell()
                     await self._coordinator.ask(farewell, ShareGroupHeartbeatResponse, lambda r: r.error_code)
 
@@ -139,7 +139,7 @@ class ShareTasks:
             if connection.versions_of(ApiKey.SHARE_GROUP_HEARTBEAT) is None:
                 raise no_share_groups(member.group)
             response = await self._coordinator.request(
-                member.heartbeat(), ShareGroupHeartbeatResponse, patience=_HEARTBEAT_PATIENCE
+                member.heartbeat(), ShareGroupHeartbeatResponse, timeout_seconds=_HEARTBEAT_TIMEOUT
             )
         except (ConnectionLost, TimedOut) as error:
             if isinstance(error, TimedOut):
@@ -158,7 +158,7 @@ class ShareTasks:
 
     async def _warn_of_missing_topics(self) -> None:
         """The coordinator accepts any name, so a typo would look like an empty queue."""
-        await trio.sleep(TOPIC_PATIENCE)
+        await trio.sleep(TOPIC_TIMEOUT)
         view, topics = self._cluster.view, self._member.topics
         if all(map(view.has_partitions, topics)):
             return

@@ -20,8 +20,8 @@ import msgspec
 
 _INTERVAL: Final = 0.5
 """Seconds between two fetches of an idle node."""
-_LEAST_PATIENCE: Final = 1.5
-_FIRST_PATIENCE: Final = 0.4
+_MIN_TIMEOUT: Final = 1.5
+_FIRST_TIMEOUT: Final = 0.4
 """For a new controller. The witnesses have already waited during its election."""
 _OWN_STALL: Final = 1.0
 """If nobody at all fetches for this long, this controller has stalled or is cut off."""
@@ -34,7 +34,7 @@ _FORGIVEN: Final = 600.0
 
 class _Broker(msgspec.Struct):
     fetched_at: float
-    patience: float = _LEAST_PATIENCE
+    timeout_seconds: float = _MIN_TIMEOUT
     delay: float = 0.0
     """The longest delay of a fetch, fading with time."""
     hears: frozenset[int] | None = None
@@ -47,11 +47,11 @@ class _Broker(msgspec.Struct):
         delay = silence - _INTERVAL
         faded = self.delay * 0.5 ** ((now - self.fetched_at) / _HALF_LIFE)
         self.fetched_at, self.delay = now, max(faded, delay if delay <= _LONGEST_DELAY else 0.0)
-        self.patience = _LEAST_PATIENCE + 2 * self.delay
+        self.timeout_seconds = _MIN_TIMEOUT + 2 * self.delay
 
     @property
     def overdue_at(self) -> float:
-        return self.fetched_at + self.patience
+        return self.fetched_at + self.timeout_seconds
 
 
 class Suspicions:
@@ -75,7 +75,7 @@ class Suspicions:
 
     def inherit(self, broker_id: int, now: float) -> None:
         """This node has become the active controller, and the broker is not fenced."""
-        self._brokers[broker_id] = _Broker(now, _FIRST_PATIENCE)
+        self._brokers[broker_id] = _Broker(now, _FIRST_TIMEOUT)
         self._serving.add(broker_id)
 
     def unfenced(self, broker_id: int, now: float) -> None:
@@ -101,8 +101,8 @@ class Suspicions:
         self._fetched_at = now
         if (broker := self._brokers.get(node_id)) is not None:
             silence = now - broker.fetched_at
-            if silence > _LEAST_PATIENCE and now - _FORGIVEN < broker.fell_silent_at < broker.fetched_at:
-                broker.leads_from = max(broker.leads_from, now + _FIRST_PROBATION)  # it flaps within its patience
+            if silence > _MIN_TIMEOUT and now - _FORGIVEN < broker.fell_silent_at < broker.fetched_at:
+                broker.leads_from = max(broker.leads_from, now + _FIRST_PROBATION)  # it flaps within its timeout
             broker.fetched(now, silence)
 
     def reported(self, broker_id: int, hears: Iterable[int] | None, silent: Iterable[int]) -> None:

@@ -37,7 +37,7 @@ _OVERHEAD: Final = 64 << 10
 """Bytes of a response besides its records, for some hundreds of partitions."""
 _LOOK_SECONDS: Final = 0.01
 _SHORTEST_EMPTY_FETCH: Final = 0.1
-_EPOCH_PATIENCE: Final = 10.0
+_EPOCH_TIMEOUT: Final = 10.0
 """Seconds for which a response waits until the metadata has its epochs. After that it is fetched again."""
 _BREAK_SECONDS: Final = 1.0
 """Between two answers that are further apart, a topic may have been made again and filled, without any error."""
@@ -265,7 +265,7 @@ class Lane:
 
     async def _store(self, offers: list[tuple[PartitionCopy, memoryview]], by_id: bool) -> None:
         self._retentions.clear()
-        deadline = trio.current_time() + _EPOCH_PATIENCE
+        deadline = trio.current_time() + _EPOCH_TIMEOUT
         while offers := [(copy, rest) for copy, records in offers if (rest := await self._offer(copy, records, by_id))]:
             if trio.current_time() >= deadline:
                 return

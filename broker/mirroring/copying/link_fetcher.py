@@ -31,7 +31,7 @@ _LANES: Final = 4
 _SHORTEST_PAUSE: Final = 0.05
 _LONGEST_PAUSE: Final = 1.0
 _METADATA_SECONDS: Final = 10.0
-_OFFSETS_PATIENCE: Final = 5.0
+_OFFSETS_TIMEOUT: Final = 5.0
 _ROUTINE: Final = frozenset(
     {ErrorCode.NONE, ErrorCode.NETWORK_EXCEPTION, ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.FENCED_LEADER_EPOCH}
 )
@@ -232,7 +232,7 @@ async def _offsets(
     places = {(copy.partition.topic, copy.partition.index): copy for copy in copies}
     offsets: dict[PartitionCopy, int] = {}
     for place, response in (
-        await ask_for_offsets(cluster, dict.fromkeys(places, point), patience=_OFFSETS_PATIENCE)
+        await ask_for_offsets(cluster, dict.fromkeys(places, point), timeout_seconds=_OFFSETS_TIMEOUT)
     ).items():
         if isinstance(response, ClientError):
             places[place].problem = str(response)

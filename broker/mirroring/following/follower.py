@@ -31,7 +31,7 @@ from barnabas.server.mirror_selection import Selection
 log = get_logger("barnabas.broker.mirror_follower")
 
 _TIMEOUT: Final = 15.0
-_LEADER_PATIENCE: Final = 2.0
+_LEADER_TIMEOUT: Final = 2.0
 _SURVEY_SECONDS: Final = 60.0
 _MAX_PROBLEMS: Final = 50
 _LONGEST_PROBLEM: Final = 1000
@@ -245,7 +245,7 @@ async def _ends(
     source: Cluster, places: Iterable[TopicPartition], problems: list[str], *, read_committed: bool
 ) -> dict[TopicPartition, int]:
     wanted = await list_offsets(
-        source, dict.fromkeys(places, "latest"), read_committed=read_committed, patience=_LEADER_PATIENCE
+        source, dict.fromkeys(places, "latest"), read_committed=read_committed, timeout_seconds=_LEADER_TIMEOUT
     )
     problems += (
         f"the source does not name an end: {each}" for each in wanted.values() if isinstance(each, ClientError)

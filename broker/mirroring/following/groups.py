@@ -26,7 +26,7 @@ T = TypeVar("T")
 
 _WITHOUT_MEMBERS: Final = ("Empty", "Dead")
 _NO_SETTINGS: Final = "offsets are copied without the settings of a share group"
-_LEADER_PATIENCE: Final = 2.0
+_LEADER_TIMEOUT: Final = 2.0
 _RENEW_SECONDS: Final = 3600.0
 """A group has no members here, so an offset that stands still would expire, perhaps just after a failover."""
 
@@ -126,7 +126,7 @@ class GroupCopier:
         problems += (f"{_NO_SETTINGS}: {error}" for error in outcomes.values() if error is not None)
 
     async def _ends(self, places: set[TopicPartition], problems: list[str]) -> dict[TopicPartition, int]:
-        found = await list_offsets(self._here, dict.fromkeys(sorted(places), "latest"), patience=_LEADER_PATIENCE)
+        found = await list_offsets(self._here, dict.fromkeys(sorted(places), "latest"), timeout_seconds=_LEADER_TIMEOUT)
         _succeeded(found.values(), problems)
         return {place: each.offset for place, each in found.items() if not isinstance(each, ClientError)}
 

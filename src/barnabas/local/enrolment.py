@@ -25,7 +25,7 @@ from barnabas.protocol.acls import Acl, AclFilter
 from barnabas.protocol.errors import ErrorCode
 
 _LOOK_SECONDS: Final = 0.02
-_PATIENCE_SECONDS: Final = 120.0
+_TIMEOUT_SECONDS: Final = 120.0
 
 
 def enrol(layout: Layout, node: NodeSpec, service: Service) -> None:
@@ -62,7 +62,7 @@ async def _enrol(
         for acl in unwanted:
             await admin.delete_acls(AclFilter(**asdict(acl)))
         own = AclFilter(principal=f"User:{login.username}")
-        with trio.fail_after(_PATIENCE_SECONDS):
+        with trio.fail_after(_TIMEOUT_SECONDS):
             for broker in brokers:  # one that knows the ACLs also knows the password, which came before them
                 while True:
                     known = set(await describe_acls(admin.cluster, own, broker=broker))

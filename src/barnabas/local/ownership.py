@@ -19,7 +19,7 @@ from barnabas.local.errors import LayoutError
 from barnabas.local.layout import Layout
 from barnabas.net import real_time
 
-PATIENCE_SECONDS = 30.0
+TIMEOUT_SECONDS = 30.0
 """Nodes whose supervisor was killed stop by themselves, within `barnabas.shutdown.timeout.ms`."""
 POLL_SECONDS = 0.05
 
@@ -32,7 +32,7 @@ def hold(layout: Layout) -> Iterator[None]:
         LayoutError: another `barnabas dev` runs on it, or the nodes of an earlier run do not stop.
     """
     with (layout.directory / ".dev.lock").open("w", encoding="utf-8") as lock:
-        deadline = real_time.monotonic() + PATIENCE_SECONDS
+        deadline = real_time.monotonic() + TIMEOUT_SECONDS
         while not _locked(lock):
             if control.somebody_listens(layout.directory):
                 raise LayoutError(f"another `barnabas dev` runs on {layout.directory}")

@@ -116,7 +116,7 @@ class Supervisor:
         self._write_cluster_file()
         failed = None
         while not self._stop_signals and failed is None:
-            self._poll(self._patience(refresh()))
+            self._poll(self._timeout_seconds(refresh()))
             self._restart_the_dead()
             if self._is_file_old:
                 self._write_cluster_file()
@@ -140,7 +140,7 @@ class Supervisor:
 
     # Rounds
 
-    def _patience(self, refresh_within: float | None) -> float | None:
+    def _timeout_seconds(self, refresh_within: float | None) -> float | None:
         """The maximum time to wait for events."""
         now = time.monotonic()
         waits = [max(0.0, node.restart_at - now) for node in self.nodes.values() if node.restart_at is not None]

@@ -34,7 +34,7 @@ _MAPPED: Final = "::ffff:"
 """The prefix of an IPv4-mapped IPv6 address."""
 BACKLOG: Final = 1024
 """The default number of connections that may wait to be accepted. The system's limit (`somaxconn`) may be lower."""
-_PATIENCE: Final = 0.25
+_TIMEOUT: Final = 0.25
 """Seconds until another address of the same host is tried as well."""
 
 
@@ -336,7 +336,7 @@ class TcpNetwork:
                 for place in places:
                     failed = trio.Event()
                     nursery.start_soon(attempts.connect, place, failed, nursery.cancel_scope)
-                    with trio.move_on_after(_PATIENCE):
+                    with trio.move_on_after(_TIMEOUT):
                         await failed.wait()
         except BaseException:
             attempts.close()

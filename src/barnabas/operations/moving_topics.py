@@ -15,7 +15,7 @@ import trio
 from barnabas.client.admin import Admin, TopicDescription
 from barnabas.client.errors import ClientError
 
-_PATIENCE_SECONDS: Final = 3.0
+_TIMEOUT_SECONDS: Final = 3.0
 
 
 async def with_moves(admin: Admin, topics: Iterable[TopicDescription]) -> tuple[list[TopicDescription], str | None]:
@@ -29,10 +29,10 @@ async def with_moves(admin: Admin, topics: Iterable[TopicDescription]) -> tuple[
     if not suspects:
         return listed, None
     try:
-        with trio.fail_after(_PATIENCE_SECONDS):
+        with trio.fail_after(_TIMEOUT_SECONDS):
             moves = await admin.list_partition_reassignments(suspects)
     except (ClientError, trio.TooSlowError) as error:
-        why = str(error) or f"no controller answers within {_PATIENCE_SECONDS:g} s"
+        why = str(error) or f"no controller answers within {_TIMEOUT_SECONDS:g} s"
         return listed, f"moving partitions may be shown as under-replicated: {why}"
 
     def changed(topic: TopicDescription) -> TopicDescription:

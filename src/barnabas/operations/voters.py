@@ -1,7 +1,7 @@
 """Adds a controller to the voters, or removes it.
 
 A controller that has just started may still lack a part of the metadata, and another change may not be complete yet.
-The cluster refuses until then, so both functions try again for `patience` seconds.
+The cluster refuses until then, so both functions try again for `timeout_seconds`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _FOLLOWING_SECONDS: Final = 1.0
 """Time for a new leader to hear from all its followers."""
 
 
-async def add_voter(admin: Admin, controller: int, address: str, patience: float) -> str:
+async def add_voter(admin: Admin, controller: int, address: str, timeout_seconds: float) -> str:
     """Make the controller a voter. Returns its directory id.
 
     If it was a voter before it lost its disk, the voter with the old directory is removed first. Raises BrokerError if
@@ -38,7 +38,7 @@ async def add_voter(admin: Admin, controller: int, address: str, patience: float
         reason = "It does not follow the metadata log. Start it, and then try again."
         raise BrokerError(ErrorCode.VOTER_NOT_FOUND, f"controller {controller}", reason)
     if voter is not None:
-        await _insist(lambda: admin.remove_raft_voter(controller, voter.directory_id), patience)
+        await _insist(lambda: admin.remove_raft_voter(controller, voter.directory_id), timeout_seconds)
     listeners = {quorum.listener_name: address}
     directory_id = observer.directory_id
 
@@ -52,16 +52,16 @@ async def add_voter(admin: Admin, controller: int, address: str, patience: float
             if added is None or added.directory_id != directory_id:
                 raise  # otherwise an earlier attempt took effect after it timed out
 
-    await _insist(add, patience)
+    await _insist(add, timeout_seconds)
     return directory_id
 
 
-async def remove_voter(admin: Admin, controller: int, patience: float) -> str:
+async def remove_voter(admin: Admin, controller: int, timeout_seconds: float) -> str:
     """Remove the controller from the voters. Returns its directory id. Raises BrokerError if the cluster refuses."""
     voter = _with_id((await admin.describe_quorum()).voters, controller)
     if voter is None:
         raise BrokerError(ErrorCode.VOTER_NOT_FOUND, f"controller {controller}")
-    await _insist(lambda: admin.remove_raft_voter(controller, voter.directory_id), patience)
+    await _insist(lambda: admin.remove_raft_voter(controller, voter.directory_id), timeout_seconds)
     return voter.directory_id
 
 
@@ -76,9 +76,9 @@ def _with_id(replicas: Iterable[QuorumReplica], node: int) -> QuorumReplica | No
     return next((replica for replica in replicas if replica.id == node), None)
 
 
-async def _insist(change: Callable[[], Awaitable[None]], patience: float) -> None:
+async def _insist(change: Callable[[], Awaitable[None]], timeout_seconds: float) -> None:
     """Try again while the cluster says that it is not possible yet."""
-    end = trio.current_time() + patience
+    end = trio.current_time() + timeout_seconds
     while True:
         try:
             return await change()

@@ -29,7 +29,7 @@ from barnabas.service.topics import create_if_missing
 log = get_logger("barnabas.service.topics")
 
 _EVERY_SECONDS: Final = 10.0
-_PATIENCE: Final = 3.0
+_TIMEOUT: Final = 3.0
 """The most seconds by which the witness delays the response to a change."""
 
 
@@ -135,7 +135,7 @@ class Witness:
             except (UnreadableRecords, msgspec.DecodeError):
                 raise UnreadableRecords(f"the topic {self._name} is corrupt. Delete it, and start again") from None
 
-    async def note(self, seconds: float = _PATIENCE) -> None:
+    async def note(self, seconds: float = _TIMEOUT) -> None:
         """Store the present ends. A failure is only logged: the records are committed, and `watch` tries again."""
         if not self._is_allowed:
             return

@@ -19,16 +19,16 @@ if TYPE_CHECKING:
     from barnabas.local.secure.access import ClientAccess
     from barnabas.testing.processes import Cluster
 
-_PATIENCE: Final = 120.0
+_TIMEOUT: Final = 120.0
 """For what takes a few seconds at most, on a busy machine."""
 
 
 def wait_until(is_done: Callable[[], object], what: str) -> None:
     """Raises ClusterError if that takes too long."""
-    deadline = real_time.monotonic() + _PATIENCE
+    deadline = real_time.monotonic() + _TIMEOUT
     while not is_done():
         if real_time.monotonic() > deadline:
-            raise ClusterError(f"waited {_PATIENCE:g} s in vain until {what}")
+            raise ClusterError(f"waited {_TIMEOUT:g} s in vain until {what}")
         time.sleep(POLL_SECONDS)
 
 

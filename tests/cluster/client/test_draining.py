@@ -11,7 +11,7 @@ import trio
 from barnabas.client import Admin, Consumer, blocking
 from barnabas.testing import embedded
 from tests.support.client import kinds
-from tests.support.client.suite import PATIENCE, unique
+from tests.support.client.suite import TIMEOUT, unique
 
 pytestmark = pytest.mark.cluster
 
@@ -79,7 +79,7 @@ def test_sigterm_cuts_off_no_handler_and_repeats_no_record(bootstrap, kind, way)
         try:
             assert program.stderr.readline() == "working\n"
             program.send_signal(signal.SIGTERM)
-            handled, errors = program.communicate(timeout=PATIENCE)
+            handled, errors = program.communicate(timeout=TIMEOUT)
         finally:
             program.kill()
     assert (program.returncode, errors) == (0, "")
@@ -96,7 +96,7 @@ def test_a_drain_may_come_before_the_block(bootstrap, kind):
         consumer.drain()
         async with consumer:
             await consumer.assign({("t", 0): 0})
-            assert (await consumer.read(1, PATIENCE), await consumer.next_columns()) == ([], None)
+            assert (await consumer.read(1, TIMEOUT), await consumer.next_columns()) == ([], None)
 
     kinds.run(kind, main)
 
@@ -112,7 +112,7 @@ async def test_a_consumer_leaves_although_its_join_still_waits_for_another_membe
         async with Consumer(bootstrap, group=group, topics="t", auto_offset_reset="earliest", **slow) as first:
             await anext(first)
             async with Consumer(bootstrap, group=group, topics="t"):
-                with trio.fail_after(PATIENCE):
+                with trio.fail_after(TIMEOUT):
                     while await members() < 2:
                         await trio.lowlevel.checkpoint()
             assert await members() == 1

@@ -16,7 +16,7 @@ from barnabas.testing import kafka
 from tests.support.client import kinds
 from tests.support.client.kinds import Admin, Consumer, Producer, ShareConsumer
 from tests.support.client.queue_suite import LOCK, OVERRIDES, SHORT_LOCKS, eventually, lag_of, new_queue, take
-from tests.support.client.suite import PATIENCE, unique
+from tests.support.client.suite import TIMEOUT, unique
 
 pytestmark = pytest.mark.cluster
 
@@ -35,7 +35,7 @@ def for_kinds(*chosen):
 
     def decorate(test):
         async def in_time(arguments):
-            with anyio.fail_after(2 * PATIENCE):
+            with anyio.fail_after(2 * TIMEOUT):
                 await test(**arguments)
 
         @pytest.mark.parametrize("kind", chosen or kinds.KINDS)

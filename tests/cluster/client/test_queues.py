@@ -241,7 +241,7 @@ def test_a_record_is_kept_while_the_login_is_renewed():
 
 
 async def test_a_missing_topic_is_warned_of_and_read_once_it_exists(one, monkeypatch, caplog):
-    monkeypatch.setattr("barnabas.client.queues.tasks.TOPIC_PATIENCE", 0.01)
+    monkeypatch.setattr("barnabas.client.queues.tasks.TOPIC_TIMEOUT", 0.01)
     named = await new_queue(one.bootstrap, 0) | {"topics": "comes-later"}
     async with ShareConsumer(one.bootstrap, **named) as queue:
         while "topic comes-later does not exist" not in caplog.text:

@@ -347,7 +347,7 @@ def test_schemas_of_all_types_are_decoded_and_failures_say_why(console, kafka):
 
 
 def test_records_stay_readable_while_the_registry_is_down(kafka, monkeypatch):
-    monkeypatch.setattr(writer_schemas, "_PATIENCE", 0.05)
+    monkeypatch.setattr(writer_schemas, "_TIMEOUT", 0.05)
     topic = new_topic(kafka.bootstrap)
     write(kafka.bootstrap, topic, [b"\0\0\0\0\1tea"])
     with running_console(kafka.bootstrap, registry="http://127.0.0.1:1") as url, Browser(url) as console:

@@ -48,7 +48,7 @@ def test_ten_sessions_send_no_request_that_one_has_not_sent(kafka, monkeypatch):
 def quick(monkeypatch):
     monkeypatch.setattr(shared, "Sweep", partial(sweep.Sweep, interval=0.3))
     monkeypatch.setattr(sweep, "_TIMES_ITS_COST", 1)
-    monkeypatch.setattr(brokers, "PATIENCE", 2.0)
+    monkeypatch.setattr(brokers, "TIMEOUT", 2.0)
 
 
 @pytest.mark.costly

@@ -25,7 +25,7 @@ async def sweeping(bootstrap):
     async with Admin(bootstrap) as admin, trio.open_nursery() as nursery:
         sweep = Sweep(admin, interval=3600)
         nursery.start_soon(sweep.run)
-        await sweep.picture(patience=120)
+        await sweep.picture(timeout_seconds=120)
         yield admin, sweep
         nursery.cancel_scope.cancel()
 

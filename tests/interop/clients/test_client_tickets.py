@@ -12,7 +12,7 @@ import pytest
 
 from barnabas.testing import embedded
 from tests.interop.clients import builds
-from tests.interop.clients.client import PATIENCE_SECONDS, Record, Refused, running
+from tests.interop.clients.client import TIMEOUT_SECONDS, Record, Refused, running
 from tests.interop.clients.kinds import KINDS
 from tests.support.security import kerberos
 
@@ -62,7 +62,7 @@ def test_librdkafka(realm: kerberos.Kerberos, bootstrap: str) -> None:
     }
     options = [word for name, value in settings.items() for word in ("-X", f"{name}={value}")]
     command = ["kcat", "-b", bootstrap, *options, "-t", "of-kcat"]
-    sent = subprocess.run([*command, "-P"], input=b"v\n", capture_output=True, timeout=PATIENCE_SECONDS, check=False)
+    sent = subprocess.run([*command, "-P"], input=b"v\n", capture_output=True, timeout=TIMEOUT_SECONDS, check=False)
     assert sent.returncode == 0, sent.stderr
-    read = subprocess.run([*command, "-C", "-e"], capture_output=True, timeout=PATIENCE_SECONDS, check=False)
+    read = subprocess.run([*command, "-C", "-e"], capture_output=True, timeout=TIMEOUT_SECONDS, check=False)
     assert read.stdout == b"v\n", read.stderr

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from barnabas.testing.processes import Cluster
-from tests.interop.clients.client import ALL_CODECS, PATIENCE_SECONDS
+from tests.interop.clients.client import ALL_CODECS, TIMEOUT_SECONDS
 from tests.support.workloads.producer import create_topic, leader_of, wait_for_isr
 
 pytestmark = pytest.mark.cluster
@@ -39,7 +39,7 @@ def topic() -> str:
 def kcat(cluster: Cluster, *arguments: str, text: str = "") -> str:
     """What kcat prints."""
     command = ["kcat", "-q", "-b", cluster.bootstrap, *arguments]
-    done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -85,7 +85,7 @@ class Follower:
 
     def read(self, count: int) -> list[str]:
         assert self._process.stdout is not None
-        watchdog = threading.Timer(PATIENCE_SECONDS, self._process.kill)
+        watchdog = threading.Timer(TIMEOUT_SECONDS, self._process.kill)
         watchdog.start()
         found = [self._process.stdout.readline().rstrip("\n") for _ in range(count)]
         watchdog.cancel()
@@ -126,5 +126,5 @@ def test_survives_the_kill_of_a_leader(barnabas: Cluster, topic: str) -> None:
         wait_for_isr(barnabas.bootstrap, topic, 3)
         write_and_read(2 * SOME)
         stdin.close()
-        assert producer.wait(PATIENCE_SECONDS) == 0
+        assert producer.wait(TIMEOUT_SECONDS) == 0
         assert follower.read(1) == values[-1:]

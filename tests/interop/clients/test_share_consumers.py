@@ -15,7 +15,7 @@ import trio
 
 from barnabas.client.blocking import Producer
 from tests.interop.clients import builds
-from tests.interop.clients.client import PATIENCE_SECONDS
+from tests.interop.clients.client import TIMEOUT_SECONDS
 from tests.interop.clients.kinds import JAVA
 from tests.support.client.queue_suite import eventually, lag_of, new_queue
 from tests.support.kafka import apache_kafka
@@ -37,7 +37,7 @@ def filled(bootstrap, values=(), settings=None):
 
 
 def printed(command):
-    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
     assert done.returncode == 0, done.stderr[-4000:]
     return sorted(done.stdout.splitlines())
 

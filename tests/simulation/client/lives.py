@@ -14,7 +14,7 @@ from tests.simulation.world.pauses import HOST
 if TYPE_CHECKING:
     from tests.simulation.workloads.clients import Workload
 
-PATIENCE: Final = 10.0
+TIMEOUT: Final = 10.0
 """Seconds that such a client has for one request, retries included."""
 
 
@@ -63,7 +63,7 @@ class Lives:
         client = ClientCluster(
             self.world.cluster.bootstrap,
             client_id=name,
-            request_timeout=PATIENCE,
+            request_timeout=TIMEOUT,
             network=network,
             rng=random.Random(f"{self.world.cluster.seed}/{name}"),
         )

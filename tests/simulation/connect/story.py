@@ -30,7 +30,7 @@ from tests.simulation.connect.hosts import SESSION, Host
 from tests.simulation.world.cluster import START_MS
 
 SECONDS = 60.0
-_PATIENCE = 180.0
+_TIMEOUT = 180.0
 """A dead worker's open transaction may hold up readers for a minute."""
 _CONFIGS = {"source": {"connector.class": "Numbers"}, "sink": {"connector.class": "Store", "topics": TOPIC}}
 
@@ -73,7 +73,7 @@ class Story:
                 await self._outlast_all_timeouts(cluster.brokers[0])
             self._outside.ends_at = trio.current_time()
             await self._make_all_run()
-            await settle(partial(self._what_is_wrong, client), _PATIENCE)
+            await settle(partial(self._what_is_wrong, client), _TIMEOUT)
             workers.cancel_scope.cancel()
             for host in self._hosts:
                 host.crash()
@@ -164,7 +164,7 @@ class Story:
                     nursery.start_soon(host.ask, partial(create, f"contested-{number}", str(revision)))
 
     async def _make_all_run(self):
-        with trio.move_on_after(_PATIENCE):
+        with trio.move_on_after(_TIMEOUT):
             if trio.current_time() >= self._outside.ends_at:
                 await trio.sleep(10)  # the last users' requests end
             for name in _CONFIGS:

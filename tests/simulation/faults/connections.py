@@ -22,7 +22,7 @@ from tests.simulation.world.cluster import BROKER_PORT, CONTROLLER_PORT, Node
 
 _MOST: Final = 4
 _NOWHERE: Final = "nowhere"
-_PATIENCE: Final = 5.0
+_TIMEOUT: Final = 5.0
 """Seconds that a client waits which makes no sense."""
 
 
@@ -102,7 +102,7 @@ async def talk_nonsense(nemesis: Nemesis) -> None:
     nemesis.note(f"a client talks nonsense to {node}")
     with _connections() as opened:
         for _ in range(rng.randint(1, _MOST)):
-            with trio.move_on_after(_PATIENCE):
+            with trio.move_on_after(_TIMEOUT):
                 try:
                     await _say(nemesis, node, opened)
                 except OSError as error:

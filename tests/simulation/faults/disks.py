@@ -17,7 +17,7 @@ from tests.simulation.world.disk import Folder, Inode, Platter
 _INDEXES: Final = (".index", ".timeindex", ".snapshot")
 """What is looked up and then seen to be right, or has a CRC. A `.txnindex` is believed, as Apache Kafka does."""
 _METADATA: Final = "__cluster_metadata-0/"
-_PATIENCE: Final = 15.0
+_TIMEOUT: Final = 15.0
 _POLL_SECONDS: Final = 0.1
 
 
@@ -147,7 +147,7 @@ async def replace_disks(nemesis: Nemesis) -> None:
 
 async def _is_free(nemesis: Nemesis, node: Node) -> bool:
     """Whether all is in sync soon, and nothing happens to this node."""
-    limit = trio.current_time() + _PATIENCE
+    limit = trio.current_time() + _TIMEOUT
     while not nemesis.all_in_sync():
         if trio.current_time() > limit:
             return False

@@ -14,7 +14,7 @@ from tests.simulation.faults.schedule import Fault, Nemesis
 from tests.simulation.world.cluster import Violation
 from tests.simulation.world.disk import Folder, Inode, Platter
 
-_PATIENCE: Final = 20.0
+_TIMEOUT: Final = 20.0
 """Seconds in which a broker starts, or else nothing is looked at."""
 _COPY, _UNKNOWN = "old.", "lost-0"
 """How folders are called that somebody left. A broker may set them aside."""
@@ -31,7 +31,7 @@ async def foreign_folders(nemesis: Nemesis) -> None:
         if is_down:
             left = _leave(nemesis, platter)
     life = node.lives
-    await until(lambda: is_ready(node), _PATIENCE)
+    await until(lambda: is_ready(node), _TIMEOUT)
     if left and is_ready(node) and node.lives == life:
         kept = {inode for _, inode in platter.files()}
         if lost := sum(inode not in kept for inode in left):

@@ -13,7 +13,7 @@ from tests.simulation.faults.schedule import Fault, Nemesis
 from tests.simulation.world.cluster import Node, Violation
 from tests.simulation.world.pauses import HOST
 
-_PATIENCE: Final = 15.0
+_TIMEOUT: Final = 15.0
 """Seconds that somebody waits for a node that was restarted, before he goes on to the next one."""
 _LONGEST_START: Final = 20.0
 _LONGEST_STOP: Final = 15.0
@@ -34,7 +34,7 @@ async def restart_in_turn(nemesis: Nemesis) -> None:
         for node in dict.fromkeys(node for part in (parts if brokers_first else parts[::-1]) for node in part):
             if node.id not in nemesis.busy and node.wants_to_run and (in_order or nemesis.may_crash(node)):
                 await _restart(nemesis, node, in_order=in_order)
-                await until(nemesis.all_in_sync, _PATIENCE)
+                await until(nemesis.all_in_sync, _TIMEOUT)
     finally:
         nemesis.restarting = False
 
@@ -45,7 +45,7 @@ async def _restart(nemesis: Nemesis, node: Node, *, in_order: bool) -> None:
         nemesis.note(f"{node} is {'asked to stop' if in_order else 'killed'}, in its turn")
         await (node.stop() if in_order else node.kill())
         await nemesis.start(node)
-        await until(lambda: is_ready(node), _PATIENCE)
+        await until(lambda: is_ready(node), _TIMEOUT)
         nemesis.counts["nodes restarted in turn"] += 1
     finally:
         nemesis.busy.discard(node.id)
@@ -98,7 +98,7 @@ async def stop_without_quorum(nemesis: Nemesis) -> None:
         nemesis.note(f"{', '.join(map(str, gone))} are killed, and {broker} is asked to stop")
         for node in gone:
             await node.kill()
-        await trio.sleep(min(nemesis.length(), _PATIENCE))
+        await trio.sleep(min(nemesis.length(), _TIMEOUT))
         began, fine = trio.current_time(), _is_fine(nemesis)
         await broker.stop()
         took = trio.current_time() - began
@@ -127,14 +127,14 @@ async def start_twice(nemesis: Nemesis) -> None:
     try:
         nemesis.note(f"{node} is started a second time")
         life, fine = node.lives, _is_fine(nemesis)
-        with trio.move_on_after(_PATIENCE) as waiting:
+        with trio.move_on_after(_TIMEOUT) as waiting:
             said = await _second_process(node)
             nemesis.note(f"the second process of {node} ended: {said}")
             nemesis.counts["second processes that were refused"] += 1
             if "another process" not in said and _is_alive(node, life):
                 raise Violation(f"the second process of {node} ended, but because: {said}")
         if waiting.cancelled_caught and fine and _is_fine(nemesis) and _is_alive(node, life):
-            raise Violation(f"the second process of {node} did not end in {_PATIENCE:g} s")
+            raise Violation(f"the second process of {node} did not end in {_TIMEOUT:g} s")
     finally:
         nemesis.busy.discard(node.id)
 

@@ -17,7 +17,7 @@ SKIPPING: Final = (PartitionLog._empty_files.__code__, PartitionLog._write_remot
 NOTING: Final = (DeletedTopics.add.__code__,)
 
 _MAX_CHANGES: Final = 30
-_PATIENCE: Final = 3.0
+_TIMEOUT: Final = 3.0
 _AWAY: Final = 3.0
 """Seconds in which leaders delete the segments that a follower needs next."""
 
@@ -39,7 +39,7 @@ async def _crash_within(name, functions, nemesis: Nemesis, *, is_behind=False) -
         nemesis.note(f"{node} dies {changes} changes after it begins {name}")
         node.die_after(changes, since=functions)
         try:
-            with trio.move_on_after(_PATIENCE * nemesis.plan.pace):
+            with trio.move_on_after(_TIMEOUT * nemesis.plan.pace):
                 await node.ended.wait()
                 nemesis.counts[f"tiers: {'power cuts' if power else 'crashes'} while {name}"] += 1
         finally:

@@ -11,7 +11,7 @@ from tests.simulation.faults.schedule import Fault, Nemesis
 from tests.simulation.workloads.unclean_elections import is_lossy
 from tests.simulation.world.cluster import Node
 
-_PATIENCE: Final = 8.0
+_TIMEOUT: Final = 8.0
 """Seconds, in a short run, in which an ISR shrinks and somebody else is elected; else the fault goes on without."""
 _LONGEST_ALONE: Final = 3.0
 _POLL_SECONDS: Final = 0.1
@@ -77,7 +77,7 @@ def _leads(nemesis: Nemesis, state: Any, node: Node) -> bool:
 
 async def _until(condition: Callable[[], bool], nemesis: Nemesis) -> bool:
     """Whether it comes to that soon enough."""
-    limit = trio.current_time() + _PATIENCE * nemesis.plan.pace
+    limit = trio.current_time() + _TIMEOUT * nemesis.plan.pace
     while not condition():
         if trio.current_time() > limit:
             return False

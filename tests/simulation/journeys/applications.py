@@ -16,7 +16,7 @@ from barnabas.client.errors import ClientError
 from barnabas.client.producer import Producer
 from barnabas.client.queues.share_consumer import ShareConsumer
 from tests.simulation.journeys.ledger import ABORTED, JOBS, KEYED, Entry
-from tests.simulation.mirror.sites import PATIENCE
+from tests.simulation.mirror.sites import TIMEOUT
 from tests.simulation.world.cluster import START_MS, Violation
 
 QUEUE = "workers"
@@ -130,7 +130,7 @@ class Applications:
                 nursery.start_soon(self.drain, site, group)
 
     async def drain(self, site, group):
-        with trio.move_on_after(PATIENCE):
+        with trio.move_on_after(TIMEOUT):
             await self.read(site, group, lambda: not self.unread(group))
         if unread := self.unread(group):
             raise Violation(f"group {group} never gets {len(unread)} records, first {unread[0]}")

@@ -20,7 +20,7 @@ from tests.simulation.faults import schedule
 from tests.simulation.faults.buckets import trouble_bucket
 from tests.simulation.journeys.applications import QUEUE, Applications
 from tests.simulation.journeys.ledger import JOBS, KEYED, LETTERS, Entry, Ledger
-from tests.simulation.mirror.sites import PATIENCE, Site
+from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.world.anatomy import local_start_of
 from tests.simulation.world.bucket import MOODS, URL
 from tests.simulation.world.cluster import Cluster, Violation
@@ -69,11 +69,11 @@ class NotFinalised(Violation):
 
 
 async def until(condition, what):
-    with trio.move_on_after(PATIENCE):
+    with trio.move_on_after(TIMEOUT):
         while not condition():  # noqa: ASYNC110 - nodes have no event for this
             await trio.sleep(0.1)
         return
-    raise Violation(f"{what} after {PATIENCE:g} s")
+    raise Violation(f"{what} after {TIMEOUT:g} s")
 
 
 class Journey:
@@ -149,7 +149,7 @@ class Journey:
         """Run `call(admin)` until it succeeds for each of its subjects, as an operator repeats a command."""
         why = "it does not end"
         self.note(f"{what} at {site}")
-        with trio.move_on_after(2 * PATIENCE):
+        with trio.move_on_after(2 * TIMEOUT):
             while True:
                 try:
                     async with site.client() as client:

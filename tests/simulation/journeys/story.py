@@ -16,7 +16,7 @@ from tests.simulation.journeys import links, mishaps, upgrades
 from tests.simulation.journeys.applications import QUEUE, now_ms
 from tests.simulation.journeys.journey import Journey
 from tests.simulation.journeys.ledger import JOBS, LETTERS
-from tests.simulation.mirror.sites import PATIENCE
+from tests.simulation.mirror.sites import TIMEOUT
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.bucket import small_scale
@@ -115,7 +115,7 @@ async def _travel(journey, done):
 
 async def _check_letters(journey):
     """A worker stays, because a job comes again if its rejection was lost."""
-    ledger, limit = journey.ledger, trio.current_time() + PATIENCE
+    ledger, limit = journey.ledger, trio.current_time() + TIMEOUT
     due = ledger.rejected & {each.value for place in journey.apps.jobs for each in ledger.promised(place)}
     async with trio.open_nursery() as nursery:
         nursery.start_soon(journey.apps.read, journey.home, QUEUE, lambda: False)

@@ -15,7 +15,7 @@ from tests.simulation.journeys.journey import NotFinalised, until
 from tests.simulation.world.cluster import Violation
 from tests.support.releases.previous_release import FIRST_COMMIT
 
-_PATIENCE = 10.0
+_TIMEOUT = 10.0
 """Seconds for which the operator waits for a node, and for its replicas."""
 
 
@@ -70,9 +70,9 @@ async def _roll(journey, nodes, release, *, is_hasty=False):
             await node.stop()
             node.release = release
             await nemesis.start(node)
-            await restarts.until(lambda node=node: restarts.is_ready(node), _PATIENCE)
+            await restarts.until(lambda node=node: restarts.is_ready(node), _TIMEOUT)
             nemesis.busy.discard(node.id)
-            await restarts.until(nemesis.all_in_sync, _PATIENCE * (journey.plan.replicas == 3))
+            await restarts.until(nemesis.all_in_sync, _TIMEOUT * (journey.plan.replicas == 3))
             await trio.sleep(rng.uniform(0, journey.plan.seconds / 3))
 
 

@@ -27,7 +27,7 @@ from tests.simulation.world.anatomy import mirroring_of, replicas_of
 from tests.simulation.world.cluster import Cluster, Violation
 
 LINK = "link"
-PATIENCE = 60.0
+TIMEOUT = 60.0
 _OTHER_ID = "M6ZfhyLqTj2nd0iTQ0Gm7w"
 _SETTINGS = {
     "http.listener": "none",
@@ -109,12 +109,12 @@ class Site:
         configs = {key.replace("_", "."): str(value) for key, value in configs.items()}
         new = NewTopic(name, partitions, len(self.cluster.brokers), configs)
         await self.admin(lambda admin: admin.create_topics([new]))
-        await until(lambda: all(self.leader(name, index) for index in range(partitions)), PATIENCE, f"no {name}")
+        await until(lambda: all(self.leader(name, index) for index in range(partitions)), TIMEOUT, f"no {name}")
 
     async def insist(self, request, answer, is_done=lambda: False):
         """Repeat the request until it is taken, or has evidently been."""
         why = None
-        with trio.move_on_after(PATIENCE):
+        with trio.move_on_after(TIMEOUT):
             while not is_done():
                 try:
                     async with self.client() as client:
@@ -178,11 +178,11 @@ class Site:
                 replica.mirror is None for place in places for replica in self.replicas(*place)
             )
 
-        await until(is_writable, PATIENCE, "the topics are not writable")
+        await until(is_writable, TIMEOUT, "the topics are not writable")
 
     async def read(self, name, index):
         """The batches that a read_committed consumer gets from the log's start on, each with whether it is aborted."""
-        with trio.fail_after(PATIENCE):
+        with trio.fail_after(TIMEOUT):
             while True:
                 try:
                     async with self.client() as client:
@@ -241,7 +241,7 @@ async def until_copied(source, target, names):
             ):
                 yield f"{place} has {bounds[0]} and {bounds[1]}: {progress}, {target.mirror(*place)}"
 
-    with trio.move_on_after(PATIENCE):
+    with trio.move_on_after(TIMEOUT):
         while any(differences()):  # noqa: ASYNC110 - nodes have no event for this
             await trio.sleep(0.1)
         return
@@ -261,7 +261,7 @@ def play(seed, script, *, brokers=1, settings=None, trace=None):
             other = Cluster(seed + 1_000_000, nursery, trace, cluster_id=_OTHER_ID, beside=one, **shape)
             one.start()
             other.start()
-            await until(lambda: one.is_ready() and other.is_ready(), PATIENCE, "the clusters are not ready")
+            await until(lambda: one.is_ready() and other.is_ready(), TIMEOUT, "the clusters are not ready")
             counts = await script(Site(one), Site(other))
             nursery.cancel_scope.cancel()
         return counts or Counter()

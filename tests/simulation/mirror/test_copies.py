@@ -14,7 +14,7 @@ from barnabas.metadata.mirror_records import MirrorState, StopReason
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.mirror_actions import TopicAction
 from barnabas.storage.producers.seal import SEAL_PRODUCER_ID
-from tests.simulation.mirror.sites import PATIENCE, play, until_copied
+from tests.simulation.mirror.sites import TIMEOUT, play, until_copied
 from tests.simulation.scripted.script import until
 from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.bucket import URL
@@ -54,7 +54,7 @@ async def linked(source, target, *first, **configs):
 
 
 async def stop_of(target):
-    await until(lambda: target.mirror(*PLACE).stop_reason, PATIENCE, "the partition has not stopped")
+    await until(lambda: target.mirror(*PLACE).stop_reason, TIMEOUT, "the partition has not stopped")
     stop = target.mirror(*PLACE)
     return StopReason(stop.stop_reason), stop.stop_offset
 
@@ -69,7 +69,7 @@ async def restart(site, *, loses_power=False):
     if loses_power:
         node.lose_unsynced(_Unlucky(), Loss.LATEST)
     node.start()
-    await until(lambda: site.cluster.is_ready() and site.leader(*PLACE), PATIENCE, "the node is not back")
+    await until(lambda: site.cluster.is_ready() and site.leader(*PLACE), TIMEOUT, "the node is not back")
 
 
 def in_two_clusters(**options):
@@ -144,7 +144,7 @@ async def test_only_the_source_trims_a_mirror(source, target):
 
     await target.make_writable(TopicAction.FAIL_OVER, ["t"])
     await go_through(range(10, 18, 2))
-    await until(lambda: target.leader(*PLACE).log.log_start_offset == 4, PATIENCE, "retention has not begun")
+    await until(lambda: target.leader(*PLACE).log.log_start_offset == 4, TIMEOUT, "retention has not begun")
 
 
 @in_two_clusters()
@@ -186,7 +186,7 @@ async def test_records_that_the_source_loses_stop_the_copy_also_after_its_own_re
 async def test_a_topic_that_is_made_again_stops_the_copy(source, target):
     await linked(source, target, b"a")
     await source.admin(lambda admin: admin.delete_topics(["t"]))
-    await until(lambda: "no topic t" in target.progress(*PLACE).problem, PATIENCE, "no problem is shown")
+    await until(lambda: "no topic t" in target.progress(*PLACE).problem, TIMEOUT, "no problem is shown")
     await source.create("t")
     await write(source, b"other", b"others")
     assert await stop_of(target) == (StopReason.TOPIC_REPLACED, 0)
@@ -294,7 +294,7 @@ async def test_a_throttle_sets_the_rate_and_the_lag_shows_the_backlog(source, ta
     await source.create("t")
     await write(source, *[bytes(10_000)] * 50)
     await target.link_to(source, throttle=50_000)
-    await until(lambda: target.leader(*PLACE) and target.leader(*PLACE).high_watermark, PATIENCE, "nothing is copied")
+    await until(lambda: target.leader(*PLACE) and target.leader(*PLACE).high_watermark, TIMEOUT, "nothing is copied")
     await trio.sleep(5)  # simulated, like all times here
     progress = target.progress(*PLACE)
     assert 23 <= progress.copied_offset <= 28
@@ -315,7 +315,7 @@ async def test_a_full_disk_shows_as_a_problem(source, target):
     await linked(source, target, b"a")
     with mock.patch.object(replicas_of(target.cluster.nodes[0]).disk_space, "may_write", return_value=False):
         await write(source, b"b")
-        await until(lambda: "is full" in target.progress(*PLACE).problem, PATIENCE, "no problem is shown")
+        await until(lambda: "is full" in target.progress(*PLACE).problem, TIMEOUT, "no problem is shown")
     await until_copied(source, target, ["t"])
 
 
@@ -346,7 +346,7 @@ async def check_a_commit_across_a_restart(target):
     async with target.client() as client, Producer(client, transactional_id="own") as producer, producer.transaction():
         await producer.send("t", b"own", timestamp=START_MS)
         await restart(target)
-    await until(lambda: target.leader(*PLACE).log.producers.unstable.first is None, PATIENCE, "it is still open")
+    await until(lambda: target.leader(*PLACE).log.producers.unstable.first is None, TIMEOUT, "it is still open")
     assert list((await values(target)).values()) == [b"own"]
 
 
@@ -392,7 +392,7 @@ async def test_a_default_that_a_reversed_link_sets_on_the_topic_is_no_longer_ret
         await trio.sleep(1)
     with mock.patch("barnabas.broker.mirroring.copying.partition_copy.PartitionCopy.is_ready", return_value=False):
         await turn_round(old, new)
-        await until(lambda: "delete.retention.ms" in old.image.configs.of_topic("t"), PATIENCE, "nothing follows")
+        await until(lambda: "delete.retention.ms" in old.image.configs.of_topic("t"), TIMEOUT, "nothing follows")
     await until_copied(new, old, ["t"])
 
 
@@ -405,7 +405,7 @@ async def test_only_the_source_makes_a_mirror_compacted(source, target):
     with pytest.raises(BrokerError, match="from its source"):
         await target.admin(compact)
     await source.admin(compact)
-    await until(lambda: target.leader(*PLACE).log.config.compact, PATIENCE, "the setting has not followed")
+    await until(lambda: target.leader(*PLACE).log.config.compact, TIMEOUT, "the setting has not followed")
 
 
 @in_two_clusters()

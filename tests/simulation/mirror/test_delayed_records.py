@@ -20,7 +20,7 @@ from barnabas.operations.mirror import cuts, ending, links
 from barnabas.operations.mirror.status import link_status, list_links
 from barnabas.protocol.mirror_actions import TopicAction
 from tests.simulation.delays.shop import now
-from tests.simulation.mirror.sites import LINK, PATIENCE, until_copied
+from tests.simulation.mirror.sites import LINK, TIMEOUT, until_copied
 from tests.simulation.mirror.test_copies import in_two_clusters, play, values
 from tests.simulation.scripted.script import until
 
@@ -64,11 +64,11 @@ async def forwarder(site):
 
 async def forward(site):
     async with forwarder(site) as running:
-        await until(lambda: running.forwarded, PATIENCE, "nothing is forwarded")
+        await until(lambda: running.forwarded, TIMEOUT, "nothing is forwarded")
 
 
 async def arrived(site):
-    await until(lambda: (log := site.leader("t", 0)).last_stable_offset == log.log.log_end_offset, PATIENCE, "open")
+    await until(lambda: (log := site.leader("t", 0)).last_stable_offset == log.log.log_end_offset, TIMEOUT, "open")
     return list((await values(site)).values())
 
 
@@ -112,7 +112,7 @@ async def test_a_forwarder_leaves_a_copy_alone_and_the_doctor_is_silent_until_th
         await until_copied(old, new, BOTH)
         assert (await alarms(old), await alarms(new)) == (["delayed-overdue"], [])
         await ending.promote(client, LINK, source=None)
-        await until(lambda: running.forwarded, PATIENCE, "nothing is forwarded")
+        await until(lambda: running.forwarded, TIMEOUT, "nothing is forwarded")
     assert await arrived(new) == [b"later"]
 
 

@@ -21,7 +21,7 @@ from barnabas.operations.errors import OperationError
 from barnabas.operations.mirror import ending
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
-from tests.simulation.mirror.sites import LAST_VERSION_WITH_NAMES, LINK, PATIENCE, Site, until_copied
+from tests.simulation.mirror.sites import LAST_VERSION_WITH_NAMES, LINK, TIMEOUT, Site, until_copied
 from tests.simulation.mirror.test_copies import (
     _CLEANING,
     _COMPACTED,
@@ -50,7 +50,7 @@ async def findings(site):
 
 async def started(cluster, **settings):
     cluster.start()
-    await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+    await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
     site = Site(cluster)
     await site.create("t", unclean_leader_election_enable="true", **settings)
     return site
@@ -104,7 +104,7 @@ def test_a_follower_serves_no_records_that_an_unclean_election_has_cut():
         request = FetchRequest(topics=[FetchRequest.FetchTopic(topic="t", partitions=[part])])
         with mock.patch.object(Partition, "truncating", side_effect=WireError(ErrorCode.UNKNOWN_SERVER_ERROR)):
             first.start()
-            await until(cluster.is_ready, PATIENCE, "the broker is not back")
+            await until(cluster.is_ready, TIMEOUT, "the broker is not back")
             await trio.sleep(1)
             async with site.client() as client:
                 connection = await client.to((await client.refresh()).nodes[first.id])

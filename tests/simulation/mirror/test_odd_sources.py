@@ -15,7 +15,7 @@ from barnabas.protocol.messages.describe_configs import DescribeConfigsResponse
 from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.messages.metadata import MetadataResponse
 from barnabas.protocol.types import ZERO_UUID
-from tests.simulation.mirror.sites import LINK, PATIENCE, play, until_copied
+from tests.simulation.mirror.sites import LINK, TIMEOUT, play, until_copied
 from tests.simulation.mirror.test_copies import (
     PLACE,
     in_two_clusters,
@@ -71,7 +71,7 @@ def fetching_by_name():
 
 async def make_again(source):
     await source.admin(lambda admin: admin.delete_topics(["t"]))
-    await until(lambda: not source.replicas(*PLACE), PATIENCE, "the topic is still there")
+    await until(lambda: not source.replicas(*PLACE), TIMEOUT, "the topic is still there")
     await source.create("t")
     await write(source, b"x", b"y", b"z")
 
@@ -176,7 +176,7 @@ async def test_a_link_may_be_paused_just_as_the_source_answers(source, target):
             fetcher.close()
             closed.set()
 
-    with answers(change), trio.fail_after(PATIENCE):
+    with answers(change), trio.fail_after(TIMEOUT):
         await closed.wait()
     await target.alter_link(paused=1)
     await write(source, b"b")
@@ -198,6 +198,6 @@ async def test_cleaned_records_wait_while_the_source_hides_its_settings(source, 
     await miss_a_tombstone(source, target)
     with answers(hide):
         await target.alter_link(paused=0)
-        await until(complains, PATIENCE, "no problem shows")
+        await until(complains, TIMEOUT, "no problem shows")
         assert await values(target) == {0: b"a"}
     assert await stop_of(target) == (StopReason.OUTRUN, 0)

@@ -25,7 +25,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest, OffsetCommitResponse
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchResponse
 from barnabas.protocol.mirror_actions import TopicAction
-from tests.simulation.mirror.sites import LINK, PATIENCE, until_copied
+from tests.simulation.mirror.sites import LINK, TIMEOUT, until_copied
 from tests.simulation.mirror.test_copies import PLACE, START_MS, in_two_clusters, linked, restart, stop_of, trim, write
 from tests.simulation.scripted.script import until
 
@@ -53,7 +53,7 @@ async def positions(site):
 async def work(site, last):
     """What the queue delivers, up to this value."""
     done = []
-    with trio.fail_after(PATIENCE):
+    with trio.fail_after(TIMEOUT):
         async with site.client() as client, ShareConsumer(client, group="workers", topics=["t"]) as queue:
             async for record in queue:
                 done.append(record.value)
@@ -267,7 +267,7 @@ async def test_a_failover_before_an_emptied_copy_is_filled_again_moves_groups_ba
     await place_groups(old, 2)
     await old.link_to(new, paused=1)
     await old.order(TopicAction.ADOPT, {"t": {0: 2}})
-    await until(lambda: (led := old.leader(*PLACE)) and not led.log.log_end_offset, PATIENCE, "it is not emptied")
+    await until(lambda: (led := old.leader(*PLACE)) and not led.log.log_end_offset, TIMEOUT, "it is not emptied")
     await old.make_writable(TopicAction.FAIL_OVER, ["t"])
     assert await positions(old) == (0, 0)
 
@@ -324,7 +324,7 @@ async def test_a_waiting_letter_says_that_its_record_was_deleted(site, other):
     await site.create("dlq.t", errors_deadletterqueue_group_enable="true")
     await write(site, b"next")
     assert await work(site, b"next") == [b"next"]
-    await until(lambda: site.leader("dlq.t", 0).high_watermark == 2, PATIENCE, "letters are missing")
+    await until(lambda: site.leader("dlq.t", 0).high_watermark == 2, TIMEOUT, "letters are missing")
     letters = [each for batch, _ in await site.read("dlq.t", 0) for each in batch.records()]
     said = [(each.value, "__barnabas.errors.record.missing" in dict(each.headers)) for each in letters]
     assert said == [(None, True), (b"kept", False)]
@@ -341,10 +341,10 @@ async def test_a_reversal_names_a_committed_transaction_that_the_failover_has_ab
         for producer in (kept, dropped):
             await producer.begin_transaction()
             await producer.send("t", b"open", timestamp=START_MS)
-        await until(lambda: new.leader(*PLACE).high_watermark == 3, PATIENCE, "nothing is copied")
+        await until(lambda: new.leader(*PLACE).high_watermark == 3, TIMEOUT, "nothing is copied")
         await new.make_writable(TopicAction.FAIL_OVER, ["t"])
         await kept.commit_transaction()
         await dropped.abort_transaction()
-    await until(lambda: old.leader(*PLACE).high_watermark == 5, PATIENCE, "the markers are missing")
+    await until(lambda: old.leader(*PLACE).high_watermark == 5, TIMEOUT, "the markers are missing")
     _, transaction = await reverse(old, new)
     assert "aborted the transaction that began at offset 1," in transaction

@@ -10,7 +10,7 @@ import trio
 from barnabas.broker.partitions.used_buckets import UsedBuckets
 from barnabas.client.admin import TOPIC, Admin
 from barnabas.operations.api import tier_status
-from tests.simulation.mirror.sites import PATIENCE, Site, play
+from tests.simulation.mirror.sites import TIMEOUT, Site, play
 from tests.simulation.mirror.test_copies import PLACE, in_two_clusters, trim, values, write
 from tests.simulation.mirror.test_tiered_sites import SETTINGS, offload_all, roll
 from tests.simulation.scripted.controllers.backups import copy_of
@@ -34,7 +34,7 @@ async def upload(site, *records):
         [offset] = await write(site, record)
         roll(site)
         status = site.leader(*PLACE).on_change.__self__.status
-        await until(lambda: status().remote_end > offset, PATIENCE, "nothing is uploaded")  # noqa: B023 - awaited here
+        await until(lambda: status().remote_end > offset, TIMEOUT, "nothing is uploaded")  # noqa: B023 - awaited here
 
 
 async def restart_without(site, is_removed):
@@ -45,7 +45,7 @@ async def restart_without(site, is_removed):
     for name in [name for name in files if is_removed(name)]:
         del files[name]
     node.start()
-    await until(lambda: site.cluster.is_ready() and site.leader(*PLACE), PATIENCE, "the node is not back")
+    await until(lambda: site.cluster.is_ready() and site.leader(*PLACE), TIMEOUT, "the node is not back")
 
 
 def segments_from(offset):
@@ -77,11 +77,11 @@ async def test_a_follower_keeps_the_last_copy_of_a_segment_until_it_is_given_up(
     await offload_all(site)
     del site.cluster.store.objects.contents[segments_in_bucket(site)[0]]
     node.start()
-    await until(site.cluster.is_ready, PATIENCE, "the node is not back")
+    await until(site.cluster.is_ready, TIMEOUT, "the node is not back")
     await trio.sleep(_MANY_ATTEMPTS)
     assert replicas_of(node).by_name["t"][0].log.local_start_offset == 0
     await trim(site, 1)
-    await until(lambda: site.is_settled(*PLACE), PATIENCE, "the follower does not catch up")
+    await until(lambda: site.is_settled(*PLACE), TIMEOUT, "the follower does not catch up")
 
 
 @in_two_clusters(settings=SETTINGS)
@@ -132,7 +132,7 @@ async def test_a_whole_log_moves_to_a_copy_of_its_bucket(site, other):
     await offload_all(site)
     site.cluster.store.objects.url = "file:///copy"
     await restart_without(site, segments_from(4))
-    await until(lambda: site.topic("t").partitions[0].bucket == "file:///copy", PATIENCE, "the URL is the old one")
+    await until(lambda: site.topic("t").partitions[0].bucket == "file:///copy", TIMEOUT, "the URL is the old one")
     assert await values(site) == ALL
 
 
@@ -156,7 +156,7 @@ def test_a_short_leader_does_not_go_on_from_an_outdated_bucket_at_the_same_url(i
     async def script(cluster):
         site, objects, [node] = Site(cluster), cluster.store.objects, cluster.brokers
         cluster.start()
-        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
         await site.create("t", remote_storage_enable="true", unclean_leader_election_enable="true")
         await upload(site, b"a")
         outdated, disks = dict(objects.contents), {path: copy_of(each) for path, each in node.platters.items()}
@@ -169,7 +169,7 @@ def test_a_short_leader_does_not_go_on_from_an_outdated_bucket_at_the_same_url(i
             node.replace_disks(*node.platters)
         with mock.patch.object(objects, "contents", outdated):
             node.start()
-            await until(lambda: cluster.is_ready() and site.leader(*PLACE), 10 * PATIENCE, "nobody leads")
+            await until(lambda: cluster.is_ready() and site.leader(*PLACE), 10 * TIMEOUT, "nobody leads")
             assert "offsets before 3 were uploaded" in await complaint(site)
         assert await write(site, b"d") == [3]
         assert await values(site) == ALL | {3: b"d"}
@@ -226,5 +226,5 @@ async def test_the_manual_turns_off_a_topic_with_unlimited_retention(site, other
     assert not await complaint(site)
     assert await values(site) == ALL | {3: b"d"}
     await alter(turn_off)
-    await until(lambda: not segments_in_bucket(site), PATIENCE, "objects stay in the bucket")
+    await until(lambda: not segments_in_bucket(site), TIMEOUT, "objects stay in the bucket")
     assert await values(site) == {3: b"d"}

@@ -20,7 +20,7 @@ from barnabas.protocol.mirror_actions import TopicAction
 from barnabas.protocol.records.aborted_transactions import without_aborted
 from barnabas.protocol.records.batch import iter_batches
 from barnabas.storage.bucket.errors import Unavailable
-from tests.simulation.mirror.sites import PATIENCE, play, until_copied
+from tests.simulation.mirror.sites import TIMEOUT, play, until_copied
 from tests.simulation.mirror.test_copies import PLACE, linked, restart, stop_of, values, write
 from tests.simulation.scripted.script import until
 from tests.simulation.world.anatomy import replicas_of
@@ -40,12 +40,12 @@ async def offloaded(site, name="t"):
     def has_one_segment():
         return all(len(each.log.segments) == 1 for each in site.replicas(name, 0))
 
-    await until(has_one_segment, PATIENCE, "closed segments stay on the disk")
+    await until(has_one_segment, TIMEOUT, "closed segments stay on the disk")
 
 
 async def offload_all(site):
     await site.admin(lambda admin: admin.alter_configs(TOPIC, {"t": {"local.retention.bytes": "0"}}))
-    await until(lambda: not any(each.log.size for each in site.replicas(*PLACE)), PATIENCE, "records stay on the disk")
+    await until(lambda: not any(each.log.size for each in site.replicas(*PLACE)), TIMEOUT, "records stay on the disk")
 
 
 async def verify(site):
@@ -85,7 +85,7 @@ def test_a_transaction_across_a_cut_ends_as_at_the_new_site(brokers, is_cut_remo
             roll(old)
             await producer.send("t", b"second", timestamp=START_MS)
             await write(old, b"b")
-            await until(lambda: new.leader(*PLACE).high_watermark == 4, PATIENCE, "the copy is behind")
+            await until(lambda: new.leader(*PLACE).high_watermark == 4, TIMEOUT, "the copy is behind")
             await new.make_writable(TopicAction.FAIL_OVER, ["t"])
         await offloaded(old)
         if is_cut_remote:
@@ -122,7 +122,7 @@ def test_a_follower_does_not_show_the_old_outcome_of_a_transaction_across_a_cut(
             await producer.send("t", b"first", timestamp=START_MS)
             roll(old)
             await write(old, b"b")
-            await until(lambda: new.leader(*PLACE).high_watermark == 3, PATIENCE, "the copy is behind")
+            await until(lambda: new.leader(*PLACE).high_watermark == 3, TIMEOUT, "the copy is behind")
             await new.make_writable(TopicAction.FAIL_OVER, ["t"])
         if is_tiered:
             await offloaded(old)
@@ -133,7 +133,7 @@ def test_a_follower_does_not_show_the_old_outcome_of_a_transaction_across_a_cut(
         replica = manager.by_name["t"][0]
         with mock.patch.object(manager.fetchers, "follow"):
             await old.order(TopicAction.ADOPT, {"t": {0: 3}})
-            await until(lambda: replica.mirror, PATIENCE, "the follower has not heard of the cut")
+            await until(lambda: replica.mirror, TIMEOUT, "the follower has not heard of the cut")
             seen = [await first_at(old, node, 1)]
         manager.fetchers.follow(replica)
         await until_copied(new, old, ["t"])
@@ -143,7 +143,7 @@ def test_a_follower_does_not_show_the_old_outcome_of_a_transaction_across_a_cut(
         if is_tiered:
             await offload_all(old)
         await old.cluster.brokers[old.leader(*PLACE).broker_id - 1].stop()
-        await until(lambda: replica.leader, PATIENCE, "the follower does not lead")
+        await until(lambda: replica.leader, TIMEOUT, "the follower does not lead")
         assert await values(old) == {0: b"a", 2: b"b"}
 
     play(1, script, brokers=3, settings=SETTINGS)
@@ -187,14 +187,14 @@ def test_a_transaction_across_a_cut_ends_as_at_the_new_site_under_the_next_leade
             await producer.send("t", b"first", timestamp=START_MS)
             roll(old)
             await write(old, b"b")
-            await until(lambda: new.leader(*PLACE).high_watermark == 3, PATIENCE, "the copy is behind")
+            await until(lambda: new.leader(*PLACE).high_watermark == 3, TIMEOUT, "the copy is behind")
             await new.make_writable(TopicAction.FAIL_OVER, ["t"])
         await offloaded(old)
         await old.link_to(new)
         await old.alter_link(paused=int(not has_marker))
         await old.order(TopicAction.ADOPT, {"t": {0: 3}})
         end = 5 if has_marker else 3
-        await until(lambda: old.is_settled(*PLACE) and old.leader(*PLACE).high_watermark == end, PATIENCE, "no cut")
+        await until(lambda: old.is_settled(*PLACE) and old.leader(*PLACE).high_watermark == end, TIMEOUT, "no cut")
         node = old.cluster.brokers[old.leader(*PLACE).broker_id - 1]
         with trouble():
             await node.stop()
@@ -235,7 +235,7 @@ def test_the_copy_of_a_restored_topic_shows_the_same_records_or_stops(commits, h
             await (producer.abort_transaction() if commits and not has_markers else producer.commit_transaction())
         await verify(source)
         await target.link_to(source)
-        await until(lambda: target.topic("t"), PATIENCE, "there is no copy")
+        await until(lambda: target.topic("t"), TIMEOUT, "there is no copy")
         if has_markers:
             await until_copied(source, target, ["t"])
             assert await values(target) == await values(source) == ({0: b"cut", 2: b"new"} if commits else {2: b"new"})
@@ -275,7 +275,7 @@ def test_a_reversed_link_compares_a_last_batch_that_is_only_in_the_bucket():
         old.cluster.store.moods[""] = "down"
         await old.link_to(new)
         await old.order(TopicAction.ADOPT, {"t": {0: 3}})
-        await until(lambda: "bucket" in getattr(old.progress(*PLACE), "problem", ""), PATIENCE, "it does not wait")
+        await until(lambda: "bucket" in getattr(old.progress(*PLACE), "problem", ""), TIMEOUT, "it does not wait")
         old.cluster.store.moods.clear()
         assert await stop_of(old) == (StopReason.DIVERGED, 0)
 

@@ -12,7 +12,7 @@ from tests.simulation.scripted.script import until
 from tests.simulation.sql.hosts import Host as Server
 from tests.simulation.streams import faults
 from tests.simulation.streams.hosts import Host
-from tests.simulation.streams.stage import PATIENCE
+from tests.simulation.streams.stage import TIMEOUT
 from tests.simulation.world.cluster import Violation
 
 
@@ -43,7 +43,7 @@ class Applications:
         return sum(step.late for it in statuses for each in it.instances.values() for step in each.steps.values())
 
     async def strike(self, host, fault):
-        await until(lambda: host.process, PATIENCE, "an instance does not start")
+        await until(lambda: host.process, TIMEOUT, "an instance does not start")
         await faults.KINDS[fault](host, host.process)
 
     async def _run(self, host):
@@ -89,7 +89,7 @@ class Servers:
     async def start(self, client, nursery):
         for host in self.hosts:
             nursery.start_soon(host.run)
-        await until(lambda: all(host.engine for host in self.hosts), PATIENCE, "the servers do not start")
+        await until(lambda: all(host.engine for host in self.hosts), TIMEOUT, "the servers do not start")
         is_done = await self.hosts[0].ask(lambda sql: sql.run("\n".join(self._case.statements())))
         assert is_done, "a statement is refused; the trace says why"
         return self._case.output
@@ -104,7 +104,7 @@ class Servers:
         return sum(step["late"] for query in answer["queryDescriptions"] for step in query["skippedRows"])
 
     async def strike(self, host, fault):
-        await until(lambda: host.engine, PATIENCE, "a server does not start")
+        await until(lambda: host.engine, TIMEOUT, "a server does not start")
         host.downtime = host.rng.choice([0.05, host.rng.uniform(0, 3 * faults.SESSION)])
         if fault in ("pause", "cut_off"):
             await faults.KINDS[fault](host, None)

@@ -37,7 +37,7 @@ from tests.simulation.world.cluster import Violation
 from tests.simulation.world.disk import Loss
 from tests.support.small_snapshots import small_snapshots
 
-_HOST, _ROWS, _PATIENCE = "client-1", "captured-rows", 120.0
+_HOST, _ROWS, _TIMEOUT = "client-1", "captured-rows", 120.0
 _STREAM = f"CREATE STREAM captured (n STRING) WITH (kafka_topic='{_ROWS}', value_format='KAFKA');"
 _QUERY = "CREATE STREAM copied WITH (kafka_topic='copied-rows') AS SELECT * FROM captured;"
 
@@ -52,7 +52,7 @@ class Machine:
         self.sql = Host(
             cluster, _HOST, {"ksql.streams.auto.offset.reset": "earliest", "ksql.streams.session.timeout.ms": 6000}
         )
-        self.sql.downtime = _PATIENCE
+        self.sql.downtime = _TIMEOUT
         self.registry, self.herder, self.network = Node(), None, None
 
     def source(self):
@@ -102,11 +102,11 @@ class Machine:
         async with Background() as nursery:
             nursery.start_soon(self.sql.run)
             try:
-                with trio.fail_after(_PATIENCE):
+                with trio.fail_after(_TIMEOUT):
                     await nursery.start(run)
             except (ClientError, NodeFailure, trio.TooSlowError) as error:
                 raise Violation(f"a service does not start: {error!r}") from None
-            await until(lambda: self.sql.engine, _PATIENCE, "a service does not start: SQL")
+            await until(lambda: self.sql.engine, _TIMEOUT, "a service does not start: SQL")
             self.check_changes()
             yield nursery
             self.network.die()
@@ -152,7 +152,7 @@ class Machine:
     async def work(self, nursery):
         before = self.rows
         nursery.start_soon(self.repeat, self.insert, 0.2)
-        await until(lambda: self.confirmed > before, _PATIENCE, "the source does not go on")
+        await until(lambda: self.confirmed > before, _TIMEOUT, "the source does not go on")
         for change in self.register, self.configure, self.execute:
             nursery.start_soon(self.repeat, change, 0.5)
         await trio.sleep(self.rng.uniform(0.2, 2))
@@ -161,7 +161,7 @@ class Machine:
         numbers = []
         async with Consumer(client, isolation_level="read_committed") as consumer:
             await consumer.assign({(topic, 0): "earliest"})
-            with trio.move_on_after(_PATIENCE):
+            with trio.move_on_after(_TIMEOUT):
                 async for record in consumer:
                     numbers.append(int(record.value))
                     if numbers[-1] == self.rows - 1:
@@ -202,7 +202,7 @@ async def cut_power_under_services(cluster, *, cuts=2, exactly_once=True, old_to
             await node.crash_host(machine.rng, machine.rng.choice(list(Loss)))
             node.recover_host()
             node.start()
-            await until(cluster.is_ready, _PATIENCE, "the node is not back")
+            await until(cluster.is_ready, _TIMEOUT, "the node is not back")
         async with machine.services(), cluster.client("client-0") as client:
             for change in machine.register, machine.configure, machine.execute, machine.insert:
                 await change()
@@ -213,7 +213,7 @@ async def cut_power_under_services(cluster, *, cuts=2, exactly_once=True, old_to
 def run_seed(seed, **chosen):
     async def script(cluster):
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         await cut_power_under_services(cluster, **{"exactly_once": seed % 2 == 0, "old_topics": seed % 4 < 2} | chosen)
 
     with small_snapshots():

@@ -37,7 +37,7 @@ ONE_BROKER: Final[Mapping[str, object]] = {
     "log.cleaner.backoff.ms": 500,
     "log.retention.check.interval.ms": 1000,
 }
-_PATIENCE: Final = 400.0
+_TIMEOUT: Final = 400.0
 """Seconds in which nodes get ready, and a group its first record."""
 _WHILE: Final = 2.0
 """Seconds between two records: segments roll, and cleaner and retention look again."""
@@ -114,9 +114,9 @@ async def _start(cluster: Cluster) -> None:
 
 
 async def _until(condition: Callable[[], bool], what: str) -> None:
-    limit = trio.current_time() + _PATIENCE
+    limit = trio.current_time() + _TIMEOUT
     while not condition():
-        assert trio.current_time() < limit, f"{what}: not after {_PATIENCE:g} s"
+        assert trio.current_time() < limit, f"{what}: not after {_TIMEOUT:g} s"
         await trio.sleep(0.05)
 
 
@@ -134,7 +134,7 @@ async def _use(cluster: Cluster) -> dict[str, list[bytes]]:
                         await plain.send("plain", value, key=b"k", partition=0, timestamp=_now_ms())
                 await trio.sleep(_WHILE)
         async with Consumer(client, group="g", topics="kept", auto_offset_reset="earliest") as consumer:
-            with trio.fail_after(_PATIENCE):
+            with trio.fail_after(_TIMEOUT):
                 await consumer.__anext__()
             await consumer.commit()
     return await _read(cluster)

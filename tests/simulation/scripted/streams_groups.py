@@ -61,7 +61,7 @@ _PARTITIONS: Final = 4
 _PROCESSES: Final = 3
 _THREADS: Final = 2
 _SECONDS: Final = 25.0
-_PATIENCE: Final = 90.0
+_TIMEOUT: Final = 90.0
 _EXPECTED: Final = frozenset(
     {
         ErrorCode.NONE,
@@ -78,7 +78,7 @@ def run_seed(seed: int) -> None:
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         async with cluster.client("client-0") as client:
             await Admin(client).create_topics([NewTopic("in", _PARTITIONS, 3)])
         application = _Application(cluster)
@@ -91,8 +91,8 @@ def run_seed(seed: int) -> None:
             await nemesis.heal()
             await nemesis.repair()
             application.is_calm = True
-            await until(cluster.is_ready, _PATIENCE, "the cluster is not ready again")
-            await until(application.is_settled, _PATIENCE, "the application has not settled")
+            await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready again")
+            await until(application.is_settled, _TIMEOUT, "the application has not settled")
             await _check_replay(cluster)
             nursery.cancel_scope.cancel()
 
@@ -168,7 +168,7 @@ class _Application:
 
 async def _ask(coordinator: Coordinator, request: StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse | None:
     with suppress(ClientError, ConnectionLost):
-        answer = await coordinator.request(request, StreamsGroupHeartbeatResponse, patience=2.0)
+        answer = await coordinator.request(request, StreamsGroupHeartbeatResponse, timeout_seconds=2.0)
         if answer.error_code in COORDINATOR_MOVED:
             coordinator.forget()
         is_early_leave = answer.error_code == ErrorCode.GROUP_ID_NOT_FOUND and request.member_epoch < 0
@@ -190,11 +190,11 @@ def _coordinated(cluster: Cluster) -> list[tuple[Node, StreamsGroup]]:
 
 async def _check_replay(cluster: Cluster) -> None:
     await trio.sleep(2 * _HEARTBEAT)
-    await until(lambda: len(_coordinated(cluster)) == 1, _PATIENCE, "the group has no single coordinator")
+    await until(lambda: len(_coordinated(cluster)) == 1, _TIMEOUT, "the group has no single coordinator")
     [(node, group)] = _coordinated(cluster)
     before = durable_state(group)
     await node.kill()
-    await until(lambda: any(other is not node for other, _ in _coordinated(cluster)), _PATIENCE, "nobody takes over")
+    await until(lambda: any(other is not node for other, _ in _coordinated(cluster)), _TIMEOUT, "nobody takes over")
     after = next(durable_state(group) for other, group in _coordinated(cluster) if other is not node)
     if after != before:
         raise Violation(f"the group was {before}, and is replayed as {after}")

@@ -8,7 +8,7 @@ import trio
 from barnabas.client.admin import TOPIC, Admin, NewTopic
 from barnabas.client.errors import BrokerError
 from barnabas.server.quorum.driver import Quorum
-from tests.simulation.mirror.sites import PATIENCE, Site
+from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.scripted.script import play, until
 
 
@@ -23,7 +23,7 @@ def test_the_answer_waits_for_a_slow_disk_but_not_for_ever(delay, is_known):
 
     async def script(cluster):
         cluster.start()
-        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
         async with Site(cluster).client() as client:
             admin = Admin(client)
             with mock.patch.object(Quorum, "read_committed", slowly):

@@ -18,7 +18,7 @@ from barnabas.client import Admin, Consumer, NewTopic, Producer
 from tests.simulation.scripted.script import until
 from tests.simulation.sql.hosts import Host
 from tests.simulation.streams import faults
-from tests.simulation.streams.stage import PATIENCE, play
+from tests.simulation.streams.stage import TIMEOUT, play
 
 _SECONDS = 15.0
 _PRODUCTS = [f"product-{number}" for number in range(6)]
@@ -110,9 +110,9 @@ class Shop:
             return sorted([json.loads(record.value)["N"] async for record in consumer])
 
     async def settle(self):
-        end = trio.current_time() + PATIENCE
+        end = trio.current_time() + TIMEOUT
         while wrong := await self._objection():
-            assert trio.current_time() < end, f"{PATIENCE:g} s after the last fault, {wrong}"
+            assert trio.current_time() < end, f"{TIMEOUT:g} s after the last fault, {wrong}"
             await trio.sleep(1)
 
     async def _objection(self):
@@ -157,7 +157,7 @@ async def _shop(cluster, client, servers, settings=()):
     async with Producer(client) as producer, trio.open_nursery() as nursery:
         for host in hosts:
             nursery.start_soon(host.run)
-        await until(lambda: all(host.engine for host in hosts), PATIENCE, "the servers do not start")
+        await until(lambda: all(host.engine for host in hosts), TIMEOUT, "the servers do not start")
         shop = Shop(cluster, client, producer, hosts)
         assert await shop.execute(hosts[0], _ORDERS)
         assert await shop.execute(hosts[-1], _TOTALS)
@@ -254,7 +254,7 @@ async def _standby_answers(cluster, client):
             await shop.order()
         await shop.settle()
         await trio.sleep(3 * faults.SESSION)
-        other.downtime = PATIENCE
+        other.downtime = TIMEOUT
         other.kill()
         allowed = "SET 'ksql.query.pull.enable.standby.reads'='true';"
         answers = [await shop.look_up(one, product, allowed) for product, _, _ in shop.totals()]

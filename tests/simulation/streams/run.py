@@ -20,7 +20,7 @@ from barnabas.streams.topology.topology import Topology
 from tests.simulation.faults.schedule import Nemesis, Plan
 from tests.simulation.streams import faults, shop
 from tests.simulation.streams.hosts import Host
-from tests.simulation.streams.stage import PATIENCE, play
+from tests.simulation.streams.stage import TIMEOUT, play
 from tests.simulation.trace import Trace
 from tests.simulation.world.cluster import Cluster, Violation
 
@@ -130,11 +130,11 @@ async def _settle(client: ClientCluster, hosts: Sequence[Host]) -> None:
 
 async def _catch_up(client: ClientCluster, hosts: Sequence[Host]) -> None:
     """Wait until the tasks are spread evenly, and the group has committed the ends of all its inputs."""
-    end = trio.current_time() + PATIENCE
+    end = trio.current_time() + TIMEOUT
     topology = hosts[0].new_app().topology()
     while wrong := _unbalanced(hosts, topology) or await _behind(client, topology) or _closing(hosts):
         if trio.current_time() > end:
-            raise Violation(f"{PATIENCE:g} s after the last fault, {wrong}")
+            raise Violation(f"{TIMEOUT:g} s after the last fault, {wrong}")
         await trio.sleep(0.5)
 
 

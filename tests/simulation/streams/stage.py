@@ -18,7 +18,7 @@ from tests.simulation.world import scheduler
 from tests.simulation.world.cluster import START_MS, Cluster
 from tests.simulation.world.pauses import HOST
 
-PATIENCE: Final = 90.0
+TIMEOUT: Final = 90.0
 _CLOCK: Final = SimpleNamespace(time_ns=lambda: (START_MS + int(trio.current_time() * 1000)) * 1_000_000)
 """For the timestamps that producers give to records."""
 Story = Callable[[Cluster, ClientCluster], Awaitable[None]]
@@ -48,8 +48,8 @@ def play(
                 settings=_settings(brokers) | (settings or {}),
             )
             cluster.start()
-            await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
-            async with cluster.client("client-4", request_timeout=PATIENCE) as client:
+            await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
+            async with cluster.client("client-4", request_timeout=TIMEOUT) as client:
                 await story(cluster, client)
             nursery.cancel_scope.cancel()
 

@@ -19,7 +19,7 @@ from barnabas.client.cluster import Cluster as ClientCluster
 from barnabas.client.consumer import Consumer
 from barnabas.client.errors import ClientError
 from barnabas.client.groups.committed import CommitFailed
-from tests.simulation.client.lives import PATIENCE, Lives
+from tests.simulation.client.lives import TIMEOUT, Lives
 from tests.simulation.history.group_watch import GroupWatch
 from tests.simulation.history.groups import GroupHistory, Seat
 from tests.simulation.history.operations import Place
@@ -233,7 +233,7 @@ class _Member(Lives):
             on_assigned=self._assigned(seat),
             on_revoked=self._released(seat, "gave up"),
             on_lost=self._released(seat, "lost"),
-            request_timeout=PATIENCE,
+            request_timeout=TIMEOUT,
         )
         GroupWatch(self.world.cluster, history, seat).attach(consumer)
         async with consumer:

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 MAX_BYTES: Final = 4000
 """`max.message.bytes`"""
 
-_PATIENCE: Final = 10.0
+_TIMEOUT: Final = 10.0
 _HASTE: Final = 0.3
 """Seconds for an answer, after which a producer asks again."""
 _LAST_SEQUENCE: Final = (1 << 31) - 1
@@ -47,7 +47,7 @@ async def produce(world: Workload, number: int, name: str, rng: random.Random, p
     promise, sends = world.history.promises[name], world.history.sends[place]
     extremes, more_rng = world.load.extremes, random.Random(f"{world.cluster.seed}/{name}/extremes")
     async with (
-        world.client(number, name, _HASTE if "hasty producers" in extremes else _PATIENCE) as client,
+        world.client(number, name, _HASTE if "hasty producers" in extremes else _TIMEOUT) as client,
         Producer(
             client,
             acks="all" if promise.acks == -1 else 1,

@@ -25,7 +25,7 @@ from barnabas.client.offsets import ListedOffset, list_offsets
 from barnabas.client.producer import Producer
 from barnabas.client.producer.transactions import TransactionAborted
 from barnabas.protocol.errors import ErrorCode
-from tests.simulation.client.lives import PATIENCE, Lives
+from tests.simulation.client.lives import TIMEOUT, Lives
 from tests.simulation.history.isolation import IsolationHistory
 from tests.simulation.history.operations import Place
 from tests.simulation.history.transactions import Instance, Log, Outcome, Transaction, TransactionHistory
@@ -283,7 +283,7 @@ async def hanging(client: ClientCluster, places: Sequence[Place]) -> str | None:
 
 
 def new_reader(client: ClientCluster, wait: float = 0.5) -> Consumer[Any, Any]:
-    return Consumer(client, isolation_level="read_committed", request_timeout=PATIENCE, fetch_max_wait=wait)
+    return Consumer(client, isolation_level="read_committed", request_timeout=TIMEOUT, fetch_max_wait=wait)
 
 
 async def _committed(client: ClientCluster, place: Place) -> Log:
@@ -298,8 +298,8 @@ def new_producer(client: ClientCluster, transactional_id: str, rng: random.Rando
         client,
         transactional_id=transactional_id,
         transaction_timeout=_TIMEOUT,
-        delivery_timeout=PATIENCE,
-        request_timeout=PATIENCE,
+        delivery_timeout=TIMEOUT,
+        request_timeout=TIMEOUT,
     )
 
     async def is_second() -> bool:
@@ -408,7 +408,7 @@ class _Processor(Lives):
             auto_offset_reset="earliest",
             fetch_max_wait=self.world.load.fetch_wait,
             isolation_level="read_committed",
-            request_timeout=PATIENCE,
+            request_timeout=TIMEOUT,
         )
         async with new_producer(client, self.name, self.rng) as producer, consumer:
             async for records in consumer.batches():

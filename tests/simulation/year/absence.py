@@ -13,7 +13,7 @@ from tests.simulation.scripted.script import until
 from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.cluster import Violation
 from tests.simulation.year import files
-from tests.simulation.year.applications import ABORTED, COMPACTED, PATIENCE, Sent
+from tests.simulation.year.applications import ABORTED, COMPACTED, TIMEOUT, Sent
 from tests.simulation.year.stage import KILLED, RUNNING, STOPPED, play
 from tests.simulation.year.together import goes_on
 
@@ -69,7 +69,7 @@ async def _until_removed(tombstone, nodes):
         batches = files.batches(node, COMPACTED)
         return any(each.is_transactional and each.records_count and each.base_offset <= tombstone for each in batches)
 
-    with trio.move_on_after(5 * PATIENCE):
+    with trio.move_on_after(5 * TIMEOUT):
         while any(map(has_trace, nodes)):  # noqa: ASYNC110 - disks have no event for this
             await trio.sleep(1)
         return
@@ -78,11 +78,11 @@ async def _until_removed(tombstone, nodes):
 
 async def _make_leader(year, node):
     order = sorted(year.state_of(COMPACTED).replicas, key=lambda each: each != node.id)
-    await until(year.cluster.is_ready, PATIENCE, "the host is not ready")
+    await until(year.cluster.is_ready, TIMEOUT, "the host is not ready")
     await year.admin(lambda admin: admin.alter_partition_reassignments({(COMPACTED, 0): order}))
-    await until(lambda: node.id in year.state_of(COMPACTED).isr, PATIENCE, "the host does not catch up")
+    await until(lambda: node.id in year.state_of(COMPACTED).isr, TIMEOUT, "the host does not catch up")
     await year.admin(lambda admin: admin.elect_leaders([(COMPACTED, 0)]))
-    await until(lambda: year.state_of(COMPACTED).leader == node.id, PATIENCE, "the host does not lead")
+    await until(lambda: year.state_of(COMPACTED).leader == node.id, TIMEOUT, "the host does not lead")
 
 
 def counting_copies():
@@ -106,7 +106,7 @@ def tombstone_is_lost_without_room(seed):
         with mock.patch.object(space, "has_room", lambda _, needed, **__: needed < size / 2):
             (segment,) = (each for each in files.segments(node, COMPACTED) if each.start <= tombstone < each.end)
             segment.inode.data[:] = bytes(len(segment.inode.data))
-            await trio.sleep(PATIENCE / 2)  # several rounds of the scrubber
+            await trio.sleep(TIMEOUT / 2)  # several rounds of the scrubber
             if not any("deleted key" in each.waits_for for each in await year.reported("repairs")):
                 raise Violation("a log was patched from a log without its tombstone")
         await _make_leader(year, node)
@@ -127,8 +127,8 @@ def slow_copy(seed):
         async with year.apps.running():
             async with year.meanwhile(node, STOPPED):
                 node.configure({"replica.fetch.max.bytes": "200"})
-                await trio.sleep(PATIENCE / 2)
-            await trio.sleep(PATIENCE)
+                await trio.sleep(TIMEOUT / 2)
+            await trio.sleep(TIMEOUT)
             if node.id in year.state_of(COMPACTED).isr:
                 raise Violation("the copy is not slow")
             await _throttle(year, node, "10000000")

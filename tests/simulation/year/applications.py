@@ -15,7 +15,7 @@ from tests.simulation.world.cluster import Violation
 PLAIN, COMPACTED, TRANSACTIONAL, TIERED, QUIET = TOPICS = ("plain", "compacted", "transactional", "tiered", "quiet")
 OFFSETS, TRANSACTIONS = INTERNAL = ("__consumer_offsets", "__transaction_state")
 ABORTED = b"aborted"
-PATIENCE = 60.0
+TIMEOUT = 60.0
 
 
 class Sent(NamedTuple):
@@ -61,7 +61,7 @@ class Applications:
                 nursery.start_soon(keep_on, name)
             yield
             ending.set()
-            nursery.cancel_scope.relative_deadline = PATIENCE
+            nursery.cancel_scope.relative_deadline = TIMEOUT
         if works:
             raise Violation(f"the cluster does not serve the writers {list(works)}")
 

@@ -9,7 +9,7 @@ from tests.simulation.world.anatomy import parts_of
 from tests.simulation.world.cluster import DIRECTORY, Violation
 from tests.simulation.world.doctor import alarms
 from tests.simulation.year import files
-from tests.simulation.year.applications import ABORTED, COMPACTED, INTERNAL, OFFSETS, PATIENCE, PLAIN, TIERED, TOPICS
+from tests.simulation.year.applications import ABORTED, COMPACTED, INTERNAL, OFFSETS, PLAIN, TIERED, TIMEOUT, TOPICS
 
 
 async def audit(year):
@@ -40,10 +40,10 @@ async def audit(year):
 
 
 async def until_repaired(year):
-    limit = trio.current_time() + PATIENCE
+    limit = trio.current_time() + TIMEOUT
     while flaw := next(flaws(year), None) or await year.reported("repairs"):
         if trio.current_time() > limit:
-            raise Violation(f"not repaired after {PATIENCE:g} s: {flaw}")
+            raise Violation(f"not repaired after {TIMEOUT:g} s: {flaw}")
         await trio.sleep(1)
 
 

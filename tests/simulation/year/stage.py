@@ -25,8 +25,8 @@ from tests.simulation.year import files
 from tests.simulation.year.applications import (
     COMPACTED,
     INTERNAL,
-    PATIENCE,
     TIERED,
+    TIMEOUT,
     TOPICS,
     TRANSACTIONAL,
     Applications,
@@ -170,7 +170,7 @@ def play(seed, nodes, script, *, settings=None, trace=None, title=None):
         async with trio.open_nursery() as nursery:
             year = Year(Cluster(seed, nursery, trace, settings=given, **shape))
             year.cluster.start()
-            await until(year.cluster.is_ready, PATIENCE, "the cluster is not ready")
+            await until(year.cluster.is_ready, TIMEOUT, "the cluster is not ready")
             for topic in TOPICS:
                 await year.create(topic, **_CONFIGS.get(topic, {}))
             for _ in range(4):

@@ -8,7 +8,7 @@ import trio
 from barnabas.broker.logs.disk_space import DiskSpace
 from barnabas.broker.replication.new_copies import NewCopies
 from tests.simulation.year import absence, files
-from tests.simulation.year.applications import COMPACTED, PATIENCE
+from tests.simulation.year.applications import COMPACTED, TIMEOUT
 from tests.simulation.year.stage import KILLED, STOPPED, play
 from tests.simulation.year.together import goes_on
 
@@ -37,7 +37,7 @@ def test_the_old_log_stays_until_the_host_is_in_sync_if_there_is_room(has_room, 
 def test_a_short_absence_needs_no_copy():
     async def script(year):
         async with year.apps.running():
-            await trio.sleep(PATIENCE)
+            await trio.sleep(TIMEOUT)
             assert year.leader(COMPACTED, 0).log.removed_below
             async with year.meanwhile(year.by_role(COMPACTED)[0], KILLED):
                 await trio.sleep(10)  # half of delete.retention.ms

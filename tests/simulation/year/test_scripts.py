@@ -17,7 +17,7 @@ from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.cluster import DIRECTORY
 from tests.simulation.world.disk import Loss
 from tests.simulation.year import events, files
-from tests.simulation.year.applications import PATIENCE, PLAIN, TIERED, TRANSACTIONAL
+from tests.simulation.year.applications import PLAIN, TIERED, TIMEOUT, TRANSACTIONAL
 from tests.simulation.year.audit import audit, flaws
 from tests.simulation.year.stage import AGE, RUNNING, SCRUB_INTERVAL, STOPPED, play
 from tests.simulation.year.together import goes_on, last_leader_loses_its_folder, on_two_nodes
@@ -246,7 +246,7 @@ async def _crash_in_repair(event, state, loss, changes, year):
     node, made = year.by_role(TRANSACTIONAL)[0], count()
     await event(year, node, TRANSACTIONAL, state)
     node.before_each_change(lambda disk: disk is node.platters[DIRECTORY] and next(made) == changes and node._die())
-    with trio.move_on_after(PATIENCE):
+    with trio.move_on_after(TIMEOUT):
         while not node.ended.is_set() and any(flaws(year)):  # noqa: ASYNC110 - nodes have no event for this
             await trio.sleep(1)
     await trio.sleep(AGE)

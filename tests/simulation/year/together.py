@@ -4,7 +4,7 @@ import trio
 
 from tests.simulation.scripted.script import until
 from tests.simulation.year import files
-from tests.simulation.year.applications import PATIENCE, PLAIN
+from tests.simulation.year.applications import PLAIN, TIMEOUT
 from tests.simulation.year.audit import audit
 from tests.simulation.year.stage import play
 
@@ -14,7 +14,7 @@ async def on_two_nodes(year):
     leader, peer, third = year.by_role(PLAIN)
     year.known_alarms = {"min-isr-equals-replicas"}
     await year.admin(lambda admin: admin.alter_partition_reassignments({(PLAIN, 0): [leader.id, peer.id]}))
-    await until(lambda: not files.segments(third, PLAIN), PATIENCE, "the third replica stays")
+    await until(lambda: not files.segments(third, PLAIN), TIMEOUT, "the third replica stays")
     return leader, peer
 
 
@@ -28,7 +28,7 @@ def last_leader_loses_its_folder(seed):
     async def script(year):
         leader, peer = await on_two_nodes(year)
         await peer.kill()
-        await until(lambda: year.state_of(PLAIN).isr == (leader.id,), PATIENCE, "the peer stays in sync")
+        await until(lambda: year.state_of(PLAIN).isr == (leader.id,), TIMEOUT, "the peer stays in sync")
         await leader.stop()
         del files.root(leader)[f"{PLAIN}-0"]
         for node in leader, peer:

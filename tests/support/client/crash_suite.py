@@ -17,7 +17,7 @@ from barnabas.client.consumer.group_membership import GroupProtocol
 from barnabas.client.errors import BrokerError, ClientError
 from tests.support.client.suite import unique
 
-PATIENCE: Final = 120.0
+TIMEOUT: Final = 120.0
 RECORDS_BETWEEN: Final = 30
 """Acknowledged by each producer before a kill, while the broker is down, and when it is back."""
 PAUSE: Final = 0.03
@@ -134,7 +134,7 @@ async def check_brokers_are_killed(
         created = (await admin.create_topics([NewTopic(topic, 2, 2, {"min.insync.replicas": "1"})]))[topic]
         assert not isinstance(created, BrokerError), created
     work = Work(bootstrap, topic)
-    with trio.fail_after(PATIENCE * len(brokers)):
+    with trio.fail_after(TIMEOUT * len(brokers)):
         async with trio.open_nursery() as reading:
             for protocol in PROTOCOLS:
                 reading.start_soon(work.read_as_member, protocol)

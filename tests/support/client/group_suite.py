@@ -17,7 +17,7 @@ from barnabas.client import Assignor, AssignorFailed, BrokerError, MemberAssignm
 from barnabas.protocol.errors import ErrorCode
 from tests.support.client.guide import GUIDE
 from tests.support.client.kinds import Admin, Consumer, of_this_kind
-from tests.support.client.suite import PATIENCE, new_topic, unique
+from tests.support.client.suite import TIMEOUT, new_topic, unique
 from tests.support.waiting import eventually
 
 GroupMembership = of_this_kind("GroupMembership")
@@ -28,7 +28,7 @@ QUICK = {"auto_offset_reset": "earliest", "heartbeat_interval": 0.1, "auto_commi
 
 async def until(condition):
     """The blocking clients call back in other threads, so no event would do for all kinds."""
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         await anyio.to_thread.run_sync(eventually, condition, abandon_on_cancel=True)
 
 
@@ -91,7 +91,7 @@ async def check_the_loop_changes_its_topics(bootstrap, protocol, assignor):
         assert calls.made == [("assigned", {old, kept}), ("revoked", {old} | again), ("assigned", {new} | again)]
 
         consumer.subscribe(re.compile(old))
-        assert [record.offset for record in await consumer.next_batch(2, PATIENCE)] == [3, 4]
+        assert [record.offset for record in await consumer.next_batch(2, TIMEOUT)] == [3, 4]
         consumer.unsubscribe()
         consumer.subscribe(old)
         assert (await anext(consumer)).offset == 5

@@ -19,7 +19,7 @@ from barnabas.client.admin import GROUP, TOPIC, ShareOffset
 from barnabas.client.errors import BrokerError, ConfigurationError
 from barnabas.protocol.errors import ErrorCode
 from tests.support.client.kinds import Admin, Consumer, Producer, ShareConsumer
-from tests.support.client.suite import PATIENCE, new_topic, unique
+from tests.support.client.suite import TIMEOUT, new_topic, unique
 
 OVERRIDES = ("group.share.min.record.lock.duration.ms=1000",)
 LOCK = 2.0
@@ -27,7 +27,7 @@ SHORT_LOCKS = {"share.record.lock.duration.ms": int(LOCK * 1000)}
 
 
 async def eventually(ask, wanted):
-    with anyio.move_on_after(PATIENCE):
+    with anyio.move_on_after(TIMEOUT):
         while await ask() != wanted:  # noqa: ASYNC110 - the cluster tells nobody
             await anyio.sleep(0.05)
     assert await ask() == wanted
@@ -314,7 +314,7 @@ async def check_administration(bootstrap):
 
 def _in_time(check):
     async def run(bootstrap):
-        with anyio.fail_after(2 * PATIENCE):
+        with anyio.fail_after(2 * TIMEOUT):
             await check(bootstrap)
 
     return run

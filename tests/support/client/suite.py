@@ -29,7 +29,7 @@ Check = Callable[[str], Awaitable[None]]
 Place = tuple[str, int]
 
 PARTITIONS: Final = 4
-PATIENCE: Final = 60.0
+TIMEOUT: Final = 60.0
 """Seconds for a group to settle: Apache Kafka's first rebalance waits for 3 of them."""
 
 
@@ -107,7 +107,7 @@ class Member:
 
     async def until(self, done: Callable[[], bool]) -> None:
         """Wait for a state of this member; every change is looked at."""
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             while not done():
                 await self.changed.wait()
 
@@ -119,7 +119,7 @@ async def settled(*members: Member, partitions: int = PARTITIONS) -> None:
         owned = [place for member in members for place in member.owned]
         return len(owned) == partitions == len(set(owned)) and all(member.owned for member in members)
 
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         while not is_settled():
             async with anyio.create_task_group() as nursery:
                 for member in members:
@@ -171,7 +171,7 @@ async def check_committed_offsets_are_where_the_next_begins(bootstrap: str, prot
             auto_offset_reset="earliest",
             enable_auto_commit=False,
         ) as consumer:
-            with anyio.fail_after(PATIENCE):
+            with anyio.fail_after(TIMEOUT):
                 for _ in range(wanted):
                     read.append((await anext(consumer)).offset)
                 await consumer.commit()
@@ -185,7 +185,7 @@ async def check_a_record_in_hand_is_not_committed_by_itself(bootstrap: str) -> N
 
     async def fail_at_the_fourth() -> None:
         async with Consumer(bootstrap, group=group, topics=topic, auto_offset_reset="earliest") as consumer:
-            with anyio.fail_after(PATIENCE):
+            with anyio.fail_after(TIMEOUT):
                 async for record in consumer:
                     if record.offset == 3:
                         raise RuntimeError("the user's code fails")
@@ -193,7 +193,7 @@ async def check_a_record_in_hand_is_not_committed_by_itself(bootstrap: str) -> N
     with pytest.raises(RuntimeError):
         await fail_at_the_fourth()
     async with Consumer(bootstrap, group=group, topics=topic) as consumer:
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             assert (await anext(consumer)).offset == 3
 
 
@@ -242,7 +242,7 @@ async def check_transactions_are_seen_whole_or_not_at_all(bootstrap: str) -> Non
 
 async def commits_show(bootstrap: str, topic: str, values: Counter[bytes | None]) -> None:
     """Return once read_committed sees these and no others: a commit is decided before its markers are written."""
-    with anyio.fail_after(PATIENCE):
+    with anyio.fail_after(TIMEOUT):
         while await values_of(bootstrap, topic, "read_committed") != values:
             pass  # each look asks the brokers
 
@@ -251,7 +251,7 @@ async def values_of(bootstrap: str, topic: str, isolation: str, *, partitions: i
     """All that a topic holds now."""
     async with Consumer(bootstrap, isolation_level=isolation) as consumer:  # type: ignore[arg-type]
         await consumer.assign({(topic, number): "earliest" for number in range(partitions)}, stop_at_end=True)
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             return Counter([record.value async for record in consumer])
 
 
@@ -264,7 +264,7 @@ async def check_exactly_once(bootstrap: str, protocol: GroupProtocol) -> None:
         Producer(bootstrap, transactional_id=group) as producer,
         Consumer(bootstrap, auto_offset_reset="earliest", **settings) as consumer,  # type: ignore[arg-type]
     ):
-        with anyio.fail_after(PATIENCE):
+        with anyio.fail_after(TIMEOUT):
             while done < 120:
                 attempts += 1
                 try:
@@ -317,7 +317,7 @@ async def check_what_does_not_fit_is_refused(bootstrap: str) -> None:
         with pytest.raises(ConfigurationError, match="no group"):
             await consumer.commit()
     async with Consumer(bootstrap, group=unique("g"), topics=topic, auto_offset_reset="none") as consumer:
-        with pytest.raises(BrokerError, match="no committed offset"), anyio.fail_after(PATIENCE):
+        with pytest.raises(BrokerError, match="no committed offset"), anyio.fail_after(TIMEOUT):
             await anext(consumer)
 
 
@@ -426,7 +426,7 @@ async def check_a_setting_that_is_a_list_is_added_to(bootstrap: str) -> None:
 
         async def becomes(change: Append | Subtract, expected: set[str]) -> None:
             assert (await admin.alter_configs(TOPIC, {topic: {setting: change}}))[topic] is None
-            with anyio.fail_after(PATIENCE):
+            with anyio.fail_after(TIMEOUT):
                 while True:  # the broker that answers may hear of it a little later
                     values = (await admin.describe_configs(TOPIC, [topic]))[topic]
                     assert not isinstance(values, BrokerError)

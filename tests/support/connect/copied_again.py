@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from barnabas.connect.changes.copies import PATIENCE
+from barnabas.connect.changes.copies import TIMEOUT
 from barnabas.connect.changes.headers import Copy
 from barnabas.connect.data import DataError
 from tests.support.connect.copied_tables import SOURCE, CapturedTable
@@ -29,7 +29,7 @@ class Target:
         driver.flush()
 
     def wait(self, driver):
-        self.now += PATIENCE
+        self.now += TIMEOUT
         driver.tick()
 
     def state(self, driver):
@@ -165,7 +165,7 @@ class Cases:
         with copy.driver() as driver:
             late = filled(table, 1, 3)
             copy.send(driver, table.snapshot(*rows(1, 2))[1], late[0])
-            copy.now += PATIENCE
+            copy.now += TIMEOUT
             copy.send(driver, late[1])
             assert copy.state(driver).state == "copying"
 

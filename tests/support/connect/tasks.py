@@ -12,7 +12,7 @@ from barnabas.connect.runtime.settings import WorkerSettings
 from barnabas.connect.runtime.task import Listener
 from barnabas.connect.runtime.worker import Worker
 
-PATIENCE = 60
+TIMEOUT = 60
 QUICK = {
     "key.converter": "StringConverter",
     "value.converter": "StringConverter",
@@ -61,7 +61,7 @@ async def running(worker: Worker, config, *, number=0, heard=None, crash=False):
 
 async def until(condition):
     """`condition` may be async."""
-    with trio.fail_after(PATIENCE):
+    with trio.fail_after(TIMEOUT):
         while not (await found if hasattr(found := condition(), "__await__") else found):  # noqa: ASYNC110
             await trio.sleep(0.01)
 
@@ -71,7 +71,7 @@ async def records_of(bootstrap, topic, count=None):
     async with Consumer(bootstrap, isolation_level="read_committed", fetch_max_wait=0.05) as consumer:
         await consumer.assign({(topic, 0): "earliest"}, stop_at_end=count is None)
         records = []
-        with trio.fail_after(PATIENCE):
+        with trio.fail_after(TIMEOUT):
             async for record in consumer:
                 records.append(record)
                 if len(records) == count:

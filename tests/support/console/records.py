@@ -31,8 +31,8 @@ def patient(monkeypatch):
         (dead_letters, "PAGE_SECONDS"),
         (firsts, "_SECONDS"),
         (produce, "REGISTRY_SECONDS"),
-        (reader, "_PATIENCE"),
-        (writer_schemas, "_PATIENCE"),
+        (reader, "_TIMEOUT"),
+        (writer_schemas, "_TIMEOUT"),
     ):
         monkeypatch.setattr(module, name, 120)
 

@@ -18,7 +18,7 @@ from typing import Any, cast
 from tests.support.kafka import apache_kafka
 
 PROGRAM = Path(__file__).resolve().parents[2] / "interop" / "kafka" / "Tools.java"
-PATIENCE_SECONDS = 180.0
+TIMEOUT_SECONDS = 180.0
 TOOLS = {
     "kafka-acls": "org.apache.kafka.tools.AclCommand",
     "kafka-broker-api-versions": "org.apache.kafka.tools.BrokerApiVersionsCommand",
@@ -94,11 +94,11 @@ class Tools:
         assert stdout is not None
         stdin.write(json.dumps(request) + "\n")
         stdin.flush()
-        watchdog = threading.Timer(PATIENCE_SECONDS, self._process.kill)
+        watchdog = threading.Timer(TIMEOUT_SECONDS, self._process.kill)
         watchdog.start()
         line = stdout.readline()
         watchdog.cancel()
-        assert line, f"no answer to {request} within {PATIENCE_SECONDS:.0f} s\n{self.logged()}"
+        assert line, f"no answer to {request} within {TIMEOUT_SECONDS:.0f} s\n{self.logged()}"
         return cast("dict[str, Any]", json.loads(line))
 
 

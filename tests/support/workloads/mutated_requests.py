@@ -21,7 +21,7 @@ from barnabas.server.requests.apis import APIS
 from tests.support.client.nonsense_answers import Twister, filled
 
 _AT_ONCE: Final = 10
-_PATIENCE: Final = 0.02
+_TIMEOUT: Final = 0.02
 """Seconds to wait for answers. Some requests get none, or wait for others."""
 _CORRUPT: Final = 0.1
 _DIFFERENT: Final = 1000
@@ -81,7 +81,7 @@ def send_mutated(
             for frame in first:
                 connection.sendall(frame)
                 connection.recv(65536)
-            connection.settimeout(_PATIENCE)
+            connection.settimeout(_TIMEOUT)
             while count > 0:
                 requests = [damaged(rng.choice(frames), rng) for _ in range(min(_AT_ONCE, count))]
                 count -= len(requests)

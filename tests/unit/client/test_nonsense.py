@@ -27,7 +27,7 @@ from tests.support.client.fake_group import FakeGroup
 from tests.support.client.nonsense_answers import Twister, filled
 
 SEEDS = range(10)
-PATIENCE = 600.0
+TIMEOUT = 600.0
 """Seconds of the test's clock in which everything must have ended."""
 
 OF_ADMIN = [
@@ -163,7 +163,7 @@ async def test_clients_raise_only_their_errors_and_end(
 ) -> None:
     rng = random.Random(f"{use} {seed}")
     brokers = await start(nursery, rng)
-    with trio.fail_after(PATIENCE):
+    with trio.fail_after(TIMEOUT):
         async with cluster_of(brokers, rng) as cluster:
             await USES[use](cluster)
 
@@ -174,7 +174,7 @@ async def test_calls_of_admins_raise_only_their_errors_and_end(
 ) -> None:
     rng = random.Random(name)
     brokers = await start(nursery, rng)
-    with trio.fail_after(PATIENCE):
+    with trio.fail_after(TIMEOUT):
         async with cluster_of(brokers, rng) as cluster:
             with suppress(ClientError):
                 await CALLS[name](Admin(cluster))

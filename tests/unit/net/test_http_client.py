@@ -42,7 +42,7 @@ async def server(answer, *, tls=None, endless=False):
 
 async def on_trio(port, request, seconds=30.0):
     with closing(await TcpNetwork().connect(HOST, port)) as transport:
-        return await exchange(transport, HOST, request, patience=seconds)
+        return await exchange(transport, HOST, request, timeout_seconds=seconds)
 
 
 async def blocking(port, request, seconds=30.0):

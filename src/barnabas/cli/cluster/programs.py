@@ -19,11 +19,11 @@ from barnabas.operations.doctor.health import worst_first
 from barnabas.streams.operations.health import check_applications
 
 
-async def diagnose_with_applications(admin: Admin, between: float, patience: float) -> Diagnosis:
+async def diagnose_with_applications(admin: Admin, between: float, timeout_seconds: float) -> Diagnosis:
     """Raises ClientError if no broker answers."""
     diagnosis = await diagnose(admin, between=between)
     topics = ((each.name, len(each.partitions)) for each in diagnosis.seen.snapshot.topics)
-    found = await check_applications(admin, topics, patience)
+    found = await check_applications(admin, topics, timeout_seconds)
     return replace(diagnosis, findings=worst_first([*diagnosis.findings, *found]))
 
 

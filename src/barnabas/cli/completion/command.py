@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 app = noun("Completion of commands, options and names in a shell.")
 
-_PATIENCE: Final = 1.5
+_TIMEOUT: Final = 1.5
 """Seconds to wait for the cluster. After that, the user has gone back to typing."""
 
 
@@ -79,7 +79,7 @@ def _quietly(names: Callable[[], Iterable[str]]) -> Iterable[str]:
 
 def _access(given: Mapping[str, str]) -> Access:
     file = given.get("command_config")
-    asked = Asked(given.get("bootstrap"), _PATIENCE, given.get("profile"), None if file is None else Path(file))
+    asked = Asked(given.get("bootstrap"), _TIMEOUT, given.get("profile"), None if file is None else Path(file))
     return resolve(asked)
 
 
@@ -95,7 +95,7 @@ def _ask(access: Access, kind: Kind) -> list[str]:
     from barnabas.cli.connection.session import with_admin  # noqa: PLC0415 - 200 ms on each Tab
 
     async def ask(admin: Admin) -> list[str]:
-        with trio.move_on_after(_PATIENCE):
+        with trio.move_on_after(_TIMEOUT):
             match kind:
                 case Kind.TOPIC:
                     return [topic.name for topic in await admin.list_topics()]

@@ -140,7 +140,7 @@ class _Console:
         self._most: Final[float] = math.inf if found.max_messages in (None, -1) else found.max_messages
         if self._most < 0:
             raise UsageError("--max-messages is a number of records, or -1 for no limit")
-        self._patience: Final[float] = (
+        self._timeout_seconds: Final[float] = (
             math.inf if found.timeout_ms is None or found.timeout_ms < 0 else found.timeout_ms / 1000
         )
         self.processed = 0
@@ -164,11 +164,11 @@ class _Console:
         async with Consumer(access.bootstrap, **settings, **access.security) as consumer, telling(consumer, access):
             if self._found.partition is not None:
                 await consumer.assign({(self._found.topic, self._found.partition): self._start})
-            elif self._patience < math.inf:
+            elif self._timeout_seconds < math.inf:
                 await consumer.cluster.refresh()  # a cluster that does not answer must not look like an empty topic
             while self.processed < self._most:
                 batch: list[ConsumerRecord] | None = None
-                with trio.move_on_after(self._patience):
+                with trio.move_on_after(self._timeout_seconds):
                     batch = await consumer.next_batch(int(min(_MOST, self._most - self.processed)))
                 if batch is None:
                     return

@@ -115,9 +115,9 @@ def _finish(measured: Measured, records: int, plan: Plan, began: float) -> None:
     measured.seconds = trio.current_time() - began
 
 
-async def consume(consumer: Consumer[Any, Any], plan: Plan, patience: float, progress: Progress) -> Measured:
+async def consume(consumer: Consumer[Any, Any], plan: Plan, timeout_seconds: float, progress: Progress) -> Measured:
     """Read the planned number of records from the beginning, or all of them. Raises CommandError if no record arrives
-    for `patience` seconds.
+    for `timeout_seconds`.
     """
     partitions = (await find_topic(consumer.cluster, plan.topic)).partitions
     await consumer.assign({(plan.topic, number): "earliest" for number in partitions}, stop_at_end=True)
@@ -125,11 +125,12 @@ async def consume(consumer: Consumer[Any, Any], plan: Plan, patience: float, pro
     times, began = measured.timed("wait for a batch"), trio.current_time()
     while measured.records < plan.records:
         asked, batch = trio.current_time(), None
-        with trio.move_on_after(patience) as scope:
+        with trio.move_on_after(timeout_seconds) as scope:
             batch = await consumer.next_batch()
         if scope.cancelled_caught:
             raise CommandError(
-                f"no record of {plan.topic} arrived for {patience:g} s; `barnabas topic describe {plan.topic}` shows "
+                f"no record of {plan.topic} arrived for {timeout_seconds:g} s; "
+                f"`barnabas topic describe {plan.topic}` shows "
                 "whether its partitions have leaders"
             )
         if batch is None:
@@ -144,11 +145,11 @@ async def consume(consumer: Consumer[Any, Any], plan: Plan, patience: float, pro
 
 
 async def end_to_end(
-    producer: Producer[Any, Any], consumer: Consumer[Any, Any], plan: Plan, patience: float, progress: Progress
+    producer: Producer[Any, Any], consumer: Consumer[Any, Any], plan: Plan, timeout_seconds: float, progress: Progress
 ) -> Measured:
     """Send at a steady pace, and time each record until a waiting consumer receives it.
 
-    Other producers' records are skipped. Raises CommandError if a record does not arrive within `patience` seconds.
+    Other producers' records are skipped. Raises CommandError if a record does not arrive within `timeout_seconds`.
     """
     partitions = sorted((await find_topic(producer.cluster, plan.topic)).partitions)
     await consumer.assign({(plan.topic, number): "latest" for number in partitions})
@@ -174,7 +175,7 @@ async def end_to_end(
         nursery.start_soon(send_all)
         while arrival.count < plan.records:
             record = None
-            with trio.move_on_after(patience):
+            with trio.move_on_after(timeout_seconds):
                 record = await anext(consumer)
             if record is None:
                 nursery.cancel_scope.cancel()
@@ -184,7 +185,7 @@ async def end_to_end(
                 progress(arrival.count)
     if arrival.count < plan.records:
         raise CommandError(
-            f"{plan.records - arrival.count} of {plan.records} records did not come back within {patience:g} s"
+            f"{plan.records - arrival.count} of {plan.records} records did not come back within {timeout_seconds:g} s"
         )
     _finish(measured, arrival.count, plan, began)
     return measured

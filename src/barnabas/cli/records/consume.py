@@ -89,7 +89,7 @@ def consume(
         start,
         follow=follow,
         max_records=max_records,
-        patience=access.timeout,
+        timeout_seconds=access.timeout,
         group=group,
         isolation=isolation_level,
         queue=queue,
@@ -246,7 +246,7 @@ async def _print_as_member(
             left -= len(batch)
         if batch or source.follow or not _has_joined(member):
             progress_at = trio.current_time()
-        elif trio.current_time() - progress_at > source.patience:
+        elif trio.current_time() - progress_at > source.timeout_seconds:
             if member.assignment:
                 raise _stalled(source)
             raise CommandError(f"other members of group {source.group} read all partitions; --follow waits for one")
@@ -300,7 +300,7 @@ async def print_records(
 
 def _stalled(source: Source) -> CommandError:
     return CommandError(
-        f"no record of {source.topic} arrived for {source.patience:g} s, though its end is not reached; "
+        f"no record of {source.topic} arrived for {source.timeout_seconds:g} s, though its end is not reached; "
         "`barnabas topic describe` shows whether its partitions have leaders, and can read their bucket if it is tiered"
     )
 
@@ -313,11 +313,11 @@ async def _print(
     chooser: RecordFilter | None,
 ) -> bool:
     """Returns True if everything was read, and False if no record arrived for too long."""
-    patience = float("inf") if source.follow else source.patience
+    timeout_seconds = float("inf") if source.follow else source.timeout_seconds
     printed = skipped = 0
     while source.max_records is None or printed < source.max_records:
         batch: list[ConsumerRecord] | None = None
-        with trio.move_on_after(patience) as scope:
+        with trio.move_on_after(timeout_seconds) as scope:
             batch = await consumer.next_batch()
         if batch is None:
             return not scope.cancelled_caught

@@ -54,7 +54,7 @@ class Source:
     start: Start | Since | Last
     follow: bool
     max_records: int | None
-    patience: float
+    timeout_seconds: float
     """Seconds to wait for a broker's response, or for the next record before the end. A longer wait is an error."""
     group: str | None = None
     isolation: Isolation = Isolation.UNCOMMITTED
@@ -106,7 +106,7 @@ def source_of(
     *,
     follow: bool,
     max_records: int | None,
-    patience: float,
+    timeout_seconds: float,
     group: str | None,
     isolation: Isolation,
     queue: str | None,
@@ -124,7 +124,7 @@ def source_of(
             f"a share group has its own isolation level: `barnabas config alter group {queue} "
             "--set share.isolation.level=read_committed`"
         )
-    return Source(topic, partitions, _parse_start(start), follow, max_records, patience, group, isolation, queue)
+    return Source(topic, partitions, _parse_start(start), follow, max_records, timeout_seconds, group, isolation, queue)
 
 
 def _parse_start(text: str) -> Start | Since | Last:

@@ -135,7 +135,7 @@ def remove(
 
 
 async def _jobs_of(
-    user: str, services: list[tuple[str, HttpEndpoint]], patience: float
+    user: str, services: list[tuple[str, HttpEndpoint]], timeout_seconds: float
 ) -> tuple[list[OwnedJob], list[str]]:
     """Also why some could not be listed. An outage of a service must not keep a user in the cluster."""
     from barnabas.connect.client import ConnectClient  # noqa: PLC0415 - few commands need them
@@ -146,9 +146,9 @@ async def _jobs_of(
     for role, endpoint in services:
         try:
             if role == "connect":
-                jobs += await connectors_of(user, ConnectClient(endpoint, timeout=patience))
+                jobs += await connectors_of(user, ConnectClient(endpoint, timeout=timeout_seconds))
             else:
-                jobs += await queries_of(user, SqlClient(endpoint, timeout=patience))
+                jobs += await queries_of(user, SqlClient(endpoint, timeout=timeout_seconds))
         except ClientError as error:
             problems.append(str(error))
     return list(dict.fromkeys(jobs)), problems

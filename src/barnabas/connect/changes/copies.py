@@ -35,7 +35,7 @@ Chore = Literal["count", "remove", "look"]
 Key = tuple[str, ...]
 """The sorted names of a key's fields. Empty for an event that has none."""
 
-PATIENCE: Final = 600.0
+TIMEOUT: Final = 600.0
 """The seconds without progress after which a sink no longer expects the rest of a snapshot."""
 _MAX_HOLES: Final = 50
 _MORE_HOLES: Final = ""
@@ -216,7 +216,7 @@ class Copied(Struct, frozen=True, omit_defaults=True):
         return self.source is not None and (is_own or self.confirmed == self.snapshot)
 
     def chore(self, rules: Rules, *, is_overdue: bool) -> Chore | None:
-        """`is_overdue` says that `progress` has been the same for `PATIENCE`."""
+        """`is_overdue` says that `progress` has been the same for `TIMEOUT`."""
         if not self.is_noting:
             return None
         if self.is_complete and self.may_remove(rules):

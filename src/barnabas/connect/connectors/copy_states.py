@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from barnabas.connect.api import setting
 from barnabas.connect.api.tables import STATES, TableState
-from barnabas.connect.changes.copies import PATIENCE, Copied
+from barnabas.connect.changes.copies import TIMEOUT, Copied
 from barnabas.connect.changes.headers import Copy, snapshot_command
 
 IN_SYNC: Final = TableState("in sync")
@@ -84,11 +84,11 @@ def _state_with_stale_rows(copied: Copied) -> TableState:
     return TableState("out of sync", why, _SET.format("keep"))
 
 
-class Patience:
+class StallTimer:
     """Tells when a snapshot has made no progress for long."""
 
     def __init__(self, commit_interval: float = 0.0) -> None:
-        self._seconds: Final = PATIENCE + commit_interval
+        self._seconds: Final = TIMEOUT + commit_interval
         self._progress: object = None
         self._since = 0.0
 

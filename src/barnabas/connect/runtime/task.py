@@ -47,7 +47,7 @@ class Task:
         self._config: Final = dict(config)
         self._listener: Final = listener
         self._control: Final = Control()
-        self._patience = trio.CancelScope()
+        self._timeout_scope = trio.CancelScope()
         self._grace: Final = services.settings.task_shutdown_graceful_timeout_ms / 1000
         self._is_over = False
         self._is_source = False
@@ -100,17 +100,17 @@ class Task:
         """Stop in the same way, and start again at once."""
         self._control.stopping, self._written = True, set()
         self.statistics.flush_error = None
-        self._patience.deadline = min(self._patience.deadline, trio.current_time() + self._grace)
+        self._timeout_scope.deadline = min(self._timeout_scope.deadline, trio.current_time() + self._grace)
         self._control.on_stop()
         self._control.wake()
 
     async def _run_once(self) -> bool:
         """Returns whether a restart may help."""
         try:
-            with trio.move_on_after(self._grace if self._control.stopping else inf) as self._patience:
+            with trio.move_on_after(self._grace if self._control.stopping else inf) as self._timeout_scope:
                 async with AsyncExitStack() as stack:
                     await self._attempt(stack)
-            if self._patience.cancelled_caught:
+            if self._timeout_scope.cancelled_caught:
                 _log.warning("a task did not stop in time", connector=self.connector, task=self.number)
         except Exception as error:  # noqa: BLE001 - the task's status shows it
             self._fail(error)
@@ -200,9 +200,9 @@ class Task:
 
     def _show_health(self, state: State) -> None:
         self._loop_state = state
-        patience = self._services.settings.unhealthy_after_ms / 1000
+        timeout_seconds = self._services.settings.unhealthy_after_ms / 1000
         trouble = source_trouble if self._is_source else sink_trouble
-        why = None if state == "PAUSED" else trouble(self.statistics, trio.current_time(), patience)
+        why = None if state == "PAUSED" else trouble(self.statistics, trio.current_time(), timeout_seconds)
         self._show(state if why is None else "FAILED", why)
 
     def _show(self, state: State, trace: str | None = None) -> None:

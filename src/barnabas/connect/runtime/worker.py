@@ -47,7 +47,7 @@ from barnabas.service.masking import shown_names
 from barnabas.service.renamed_topics import belongs_to_service
 
 Config = Mapping[str, str]
-_PATIENCE: Final = 60.0
+_TIMEOUT: Final = 60.0
 """Seconds for a plugin's response. Kafka's REST API waits for 90."""
 _MAX_TASKS: Final = 10_000
 _NOTHING_TO_DO: Final = (ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.TRANSACTIONAL_ID_NOT_FOUND)
@@ -329,9 +329,9 @@ class Worker:
 
     async def _in_thread(self, function: Callable[..., Any], *arguments: object, with_loop: bool = False) -> Any:
         async with self._services.runner("connector", with_loop=with_loop) as runner:
-            with trio.move_on_after(_PATIENCE):
+            with trio.move_on_after(_TIMEOUT):
                 return await runner.call(function, *arguments)
-        raise ConnectError(f"the connector gave no answer in {_PATIENCE:g} s")
+        raise ConnectError(f"the connector gave no answer in {_TIMEOUT:g} s")
 
 
 def _raise_first(outcomes: Mapping[Any, ClientError | None]) -> None:

@@ -24,7 +24,7 @@ log = get_logger("barnabas.console")
 T = TypeVar("T")
 
 FRESH_SECONDS: Final = 3.0
-_PATIENCE: Final = 1 / 6
+_TIMEOUT: Final = 1 / 6
 """The part of the cluster's timeout for which pages wait. After that, they show at once that there is no response."""
 _UNCLAIMED_SECONDS: Final = 60.0
 """How long a slow answer is kept for the page that gave up on it, and will ask again."""
@@ -74,7 +74,7 @@ class Recent:
                 return NoResultYet()
             if len(self._answers) >= _MAX_ANSWERS:
                 del self._answers[min(self._answers, key=lambda name: self._answers[name].until)]
-            response = self._answers[key] = _PendingResult(now + self._link.cluster.timeout * _PATIENCE)
+            response = self._answers[key] = _PendingResult(now + self._link.cluster.timeout * _TIMEOUT)
             self._open += 1
             self._link.start_soon(self._ask, response, ask, seconds)
         with trio.move_on_at(response.awaited_until):

@@ -33,7 +33,7 @@ _LONGEST_INTERVAL: Final = 300.0
 _LONGEST_AFTER_TROUBLE: Final = 30.0
 """A check that has waited for something dead took long, and cost little."""
 _OVERDUE_SECONDS: Final = 15.0
-_PATIENCE: Final = 1.0
+_TIMEOUT: Final = 1.0
 """Seconds that the first page waits for the doctor."""
 _OUTSIDE_ACLS: Final = Finding(
     Severity.NOTE,
@@ -121,7 +121,7 @@ class Checkup:
         """What may be shown now. Waits only for a moment."""
         state, history = _state(picture), sweep.history
         looks = (partial(service_findings, visit), partial(_streams, visit, picture), partial(_cluster, visit, picture))
-        with trio.move_on_after(_PATIENCE):
+        with trio.move_on_after(_TIMEOUT):
             async with trio.open_nursery() as nursery:
                 for part, look in zip(self._parts.values(), looks, strict=True):
                     nursery.start_soon(part.keep_fresh, look, state, history)

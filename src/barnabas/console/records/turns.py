@@ -11,7 +11,7 @@ import trio
 from barnabas.console.frame import Problem
 from barnabas.operations.records.limits import holding_records
 
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 
 
 class Turns:
@@ -29,7 +29,7 @@ class Turns:
             free = self._free.get()
         except LookupError:
             self._free.set(free := trio.Semaphore(self._most))
-        with trio.move_on_after(_PATIENCE) as waiting:
+        with trio.move_on_after(_TIMEOUT) as waiting:
             await free.acquire()
         if waiting.cancelled_caught:
             raise Problem(f"The console is busy with other {self._what}.", status=503, advice="Try again in a moment.")

@@ -1,4 +1,4 @@
-"""How one pass talks to brokers: over connections of its own, with little patience, and with rests for the pages."""
+"""How one pass talks to brokers: over connections of its own, with little timeout, and with rests for the pages."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from barnabas.protocol.message import RequestMessage, ResponseMessage
 M = TypeVar("M", bound=ResponseMessage)
 T = TypeVar("T")
 
-PATIENCE: Final = 5.0
+TIMEOUT: Final = 5.0
 """Seconds for one response. A broker that needs longer is not asked again in the same pass."""
 _BROKERS_AT_ONCE: Final = 4
 _SLICE_SECONDS: Final = 0.001
@@ -80,12 +80,12 @@ class Brokers:
         if broker in self.silent:
             raise TimedOut(f"broker {broker} does not answer")
         await self.pace.rest()
-        why = f"no answer within {PATIENCE:g} s"
+        why = f"no answer within {TIMEOUT:g} s"
         try:
-            with trio.move_on_after(PATIENCE) as connecting:
+            with trio.move_on_after(TIMEOUT) as connecting:
                 connection = await self._cluster.to(self.nodes[broker], purpose=self._purpose)
                 connecting.deadline = float("inf")
-                return await self._cluster.request(connection, message, answer, version, request_timeout=PATIENCE)
+                return await self._cluster.request(connection, message, answer, version, request_timeout=TIMEOUT)
         except ConnectionLost as error:
             why = error.why
         self.silent.add(broker)

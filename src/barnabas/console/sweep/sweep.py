@@ -16,7 +16,7 @@ from barnabas.client.admin.cluster import quorum_of, quorum_request
 from barnabas.client.errors import BrokerError, ClientError, TimedOut
 from barnabas.client.metadata import NO_LEADER
 from barnabas.console.frame.trust import Age
-from barnabas.console.sweep.brokers import PATIENCE, Brokers, Pace
+from barnabas.console.sweep.brokers import TIMEOUT, Brokers, Pace
 from barnabas.console.sweep.facts import Gap, GroupFacts, Patch, Survey, TopicFacts
 from barnabas.console.sweep.groups import read_groups
 from barnabas.console.sweep.rows import Picture
@@ -81,9 +81,9 @@ class Sweep:
         """The seconds since the last good picture was taken."""
         return None if self._latest is None else time.time() - self._latest.taken
 
-    async def picture(self, patience: float = 3.0) -> Picture | None:
-        """The last good picture. Waits at most `patience` seconds if there is none."""
-        with trio.move_on_after(patience):
+    async def picture(self, timeout_seconds: float = 3.0) -> Picture | None:
+        """The last good picture. Waits at most `timeout_seconds` if there is none."""
+        with trio.move_on_after(timeout_seconds):
             if self._age.seconds >= self._trust / 2:
                 self._doubted.set()
             while self.latest is None and not self.failure:
@@ -128,7 +128,7 @@ class Sweep:
         """
         self._waiting += 1
         try:
-            with trio.move_on_after(PATIENCE), suppress(ClientError):
+            with trio.move_on_after(TIMEOUT), suppress(ClientError):
                 if self._survey is not None and (topics or groups):
                     await self._patch(self._survey.cluster, frozenset(topics), frozenset(groups))
                     return
@@ -166,7 +166,7 @@ class Sweep:
     async def _describe_cluster(self) -> ClusterDescription:
         """A second attempt goes to another broker, because the first one has a request pending."""
         for _ in range(3):
-            with trio.move_on_after(PATIENCE):
+            with trio.move_on_after(TIMEOUT):
                 if self._admin.cluster.view.cluster_id is None or not self._admin.cluster.view.nodes:
                     await self._admin.cluster.refresh()
                 return await self._admin.describe_cluster()

@@ -25,7 +25,7 @@ from barnabas.operations.voters import add_voter, remove_voter
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.settings.definitions import node_definitions
 
-_PATIENCE: Final = 5.0
+_TIMEOUT: Final = 5.0
 _FORGOTTEN: Final = (ErrorCode.BROKER_ID_NOT_REGISTERED, ErrorCode.CONTROLLER_ID_NOT_REGISTERED)
 
 
@@ -33,9 +33,9 @@ async def act(admin: Admin, layout: Layout, view: View, action: Action, member: 
     node, rate = member.id, int(quantity(layout.nodes.move_throttle) or 0) or None
     match action:
         case Action.ADD_VOTER:
-            await add_voter(admin, node, f"{layout.host(member)}:{names.CONTROLLER_PORT}", _PATIENCE)
+            await add_voter(admin, node, f"{layout.host(member)}:{names.CONTROLLER_PORT}", _TIMEOUT)
         case Action.REMOVE_VOTER:
-            await remove_voter(admin, node, _PATIENCE)
+            await remove_voter(admin, node, _TIMEOUT)
         case Action.OPEN:
             await undo_drain(admin, node)
         case Action.FILL:

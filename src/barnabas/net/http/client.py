@@ -12,17 +12,17 @@ from barnabas.net.send_queue import SendQueue
 from barnabas.net.transport import Transport
 
 
-async def exchange(transport: Transport, host: str, request: Request, *, patience: float = inf) -> Response:
+async def exchange(transport: Transport, host: str, request: Request, *, timeout_seconds: float = inf) -> Response:
     """Send the request with this `Host` header, and return the response.
 
-    `patience` limits each wait for the other side, in seconds. The caller limits the time for the whole.
+    `timeout_seconds` limits each wait for the other side, in seconds. The caller limits the time for the whole.
     """
     conversation = Conversation(host, request)
     buffer, response = memoryview(bytearray(PIECE)), None
     try:
-        await _send(transport, conversation, patience)
+        await _send(transport, conversation, timeout_seconds)
         while response is None:
-            with trio.fail_after(patience):
+            with trio.fail_after(timeout_seconds):
                 count = await transport.recv_into(buffer)
             response = conversation.receive(bytes(buffer[:count]))
             if response is None:
@@ -72,11 +72,11 @@ class Download:
         self._is_whole = self._conversation.receive(bytes(self._buffer[:count])) is not None
 
 
-async def _send(transport: Transport, conversation: Conversation, patience: float) -> None:
+async def _send(transport: Transport, conversation: Conversation, timeout_seconds: float) -> None:
     queue = SendQueue()
     queue.extend([conversation.request])
     while queue.size:
         queue.sent(transport.send_nowait(queue.head()))
         if queue.size:
-            with trio.fail_after(patience):
+            with trio.fail_after(timeout_seconds):
                 await transport.wait_writable()

@@ -143,8 +143,8 @@ async def reader(admin: Admin, group: str | None = None) -> AsyncIterator[Consum
 
 async def next_records(consumer: Consumer, place: TopicPartition, span: range) -> list[ConsumerRecord]:
     """The assigned partition's next records within this span. Empty at its end. TimedOut if the leader sends none."""
-    patience = consumer.cluster.request_timeout
-    with trio.move_on_after(patience):
+    timeout_seconds = consumer.cluster.request_timeout
+    with trio.move_on_after(timeout_seconds):
         records = await consumer.next_batch(_RECORDS_AT_ONCE) or []
         return [record for record in records if record.offset < span.stop]
-    raise TimedOut(f"{place[0]}-{place[1]}: no records came within {patience:g} s")
+    raise TimedOut(f"{place[0]}-{place[1]}: no records came within {timeout_seconds:g} s")

@@ -23,7 +23,7 @@ _COMMAND_TOPIC: Final = re.compile("_barnabas-sql-.*_command_topic")
 _STATUS_KEY: Final = re.compile(b"topology$|instance/")
 _STATUS_CONFIG: Final = {"segment.bytes": "1048576", "delete.retention.ms": "600000"}
 _UNSEEN: Final = (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-_PATIENCE: Final = 60
+_TIMEOUT: Final = 60
 
 
 class _Source(msgspec.Struct):
@@ -89,7 +89,7 @@ async def _records(admin: Admin, topic: str, *, whole: bool) -> list[tuple[bytes
     from barnabas.client.consumer import Consumer  # noqa: PLC0415 - most runs read no records
 
     found: list[tuple[bytes, bytes]] = []
-    with trio.move_on_after(_PATIENCE):
+    with trio.move_on_after(_TIMEOUT):
         try:
             async with Consumer(
                 admin.cluster, isolation_level="read_committed", auto_offset_reset="earliest", tracing=False
@@ -104,4 +104,4 @@ async def _records(admin: Admin, topic: str, *, whole: bool) -> list[tuple[bytes
                 raise
             return None
         return found
-    raise OperationError(f"the topic {topic} tells what programs use, and could not be read within {_PATIENCE} s")
+    raise OperationError(f"the topic {topic} tells what programs use, and could not be read within {_TIMEOUT} s")

@@ -51,7 +51,7 @@ async def _has_old_records(admin: Admin, snapshot: Snapshot) -> bool:
     firsts: dict[TopicPartition, OffsetSpec] = {
         (topic.name, each): 0 for topic in snapshot.topics for each in topic.partitions
     }
-    found = (await ask_for_offsets(admin.cluster, firsts, patience=_TIMEOUT_SECONDS / 2)).values()
+    found = (await ask_for_offsets(admin.cluster, firsts, timeout_seconds=_TIMEOUT_SECONDS / 2)).values()
     limit = time.time() * 1000 - _FIRST_RUN_MS
     return any(0 <= each.timestamp < limit for each in found if not isinstance(each, ClientError))
 

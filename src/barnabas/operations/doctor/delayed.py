@@ -17,7 +17,7 @@ from barnabas.operations.notation import duration_text
 from barnabas.operations.snapshot import Snapshot
 from barnabas.operations.wording import counted
 
-_PATIENCE_SECONDS: Final = 20.0
+_TIMEOUT_SECONDS: Final = 20.0
 _WHY: Final = "they stay in their waiting topic, and no consumer gets them"
 
 
@@ -26,10 +26,10 @@ async def ask_for_overdue(admin: Admin, snapshot: Snapshot, failures: list[str])
     if not any(topic.name.startswith(WAITING_PREFIX) for topic in snapshot.topics):
         return []
     try:
-        with trio.fail_after(_PATIENCE_SECONDS):
+        with trio.fail_after(_TIMEOUT_SECONDS):
             found = await find_overdue(admin)
     except (ClientError, trio.TooSlowError) as error:
-        failures.append(f"delayed records: {str(error) or f'no response in {_PATIENCE_SECONDS:g} s'}")
+        failures.append(f"delayed records: {str(error) or f'no response in {_TIMEOUT_SECONDS:g} s'}")
         return []
     failures += [f"delayed records of {each.target}: {each.error}" for each in found if each.error is not None]
     return found

@@ -50,19 +50,19 @@ class _Trouble(Exception):
 
 async def check_services(
     services: Sequence[tuple[str, HttpEndpoint]],
-    patience: float,
+    timeout_seconds: float,
     *,
     quotes: bool = True,
     obstacle: _Obstacle | None = None,
     reads_metrics: bool = False,
 ) -> list[ServiceReport]:
-    """Each service is a role and its address. `patience` is the seconds that one response may take.
+    """Each service is a role and its address. `timeout_seconds` is the seconds that one response may take.
 
     Without `quotes`, errors' texts stay out, because they may have records. `obstacle(role)` tells why the user must
     not look into a service that is ready, and whether a permission is all that lacks. No login is sent before it has
     returned None. With `reads_metrics`, the metrics add the failed connectors and queries that the user may not list.
     """
-    visits = [_Visit(role, endpoint, patience, quotes, obstacle) for role, endpoint in services]
+    visits = [_Visit(role, endpoint, timeout_seconds, quotes, obstacle) for role, endpoint in services]
     async with trio.open_nursery() as nursery:
         for visit in visits:
             nursery.start_soon(visit.run, reads_metrics)
@@ -75,10 +75,10 @@ class _Readiness(msgspec.Struct):
 
 class _Visit:
     def __init__(
-        self, role: str, endpoint: HttpEndpoint, patience: float, quotes: bool, obstacle: _Obstacle | None
+        self, role: str, endpoint: HttpEndpoint, timeout_seconds: float, quotes: bool, obstacle: _Obstacle | None
     ) -> None:
         self._quotes, self._obstacle = quotes, obstacle
-        self._endpoint, self._patience, self._role = endpoint, patience, role
+        self._endpoint, self._timeout_seconds, self._role = endpoint, timeout_seconds, role
         self.report: Final = ServiceReport(role, endpoint.url)
         self.name: Final = f"{role} at {endpoint.url}"
         self.has_users_file = False
@@ -135,7 +135,7 @@ class _Visit:
         ]
         request = Request("POST" if body else "GET", to.path + path, headers, body, _MAX_BYTES)
         try:
-            with trio.fail_after(self._patience), closing(await to.connect()) as transport:
+            with trio.fail_after(self._timeout_seconds), closing(await to.connect()) as transport:
                 return await exchange(transport, to.authority, request)
         except TlsError as error:
             advice = "check its certificate, and name the CA that signed it with --ca-file"
@@ -144,7 +144,7 @@ class _Visit:
             advice = f"start it with `barnabas {start} --config FILE`, or give its address with --{self._role}"
             raise _Trouble("unreachable", f"does not answer: {error.strerror or error}", advice) from None
         except trio.TooSlowError:
-            raise _Trouble("unreachable", f"has not answered within {self._patience:g} s", _READ_LOG) from None
+            raise _Trouble("unreachable", f"has not answered within {self._timeout_seconds:g} s", _READ_LOG) from None
 
     def read(self, answer: Response, shape: type[T], *also: int) -> T:
         """`also` has the statuses besides 200 whose body has this shape."""

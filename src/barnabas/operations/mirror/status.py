@@ -18,7 +18,7 @@ from barnabas.operations.wording import listed
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.describe_mirror_links import DescribeMirrorLinksRequest, DescribeMirrorLinksResponse
 
-_PATIENCE: Final = 5.0
+_TIMEOUT: Final = 5.0
 """Seconds after which a silent broker is left out."""
 _PAUSE: Final = 0.1
 _STALE_SECONDS: Final = 3.0
@@ -226,11 +226,11 @@ async def list_links(
     request = DescribeMirrorLinksRequest(links=None if name is None else [name])
 
     async def ask(broker: int) -> DescribeMirrorLinksResponse:
-        with trio.move_on_after(_PATIENCE):
+        with trio.move_on_after(_TIMEOUT):
             response = await cluster.ask(request, _Response, broker=broker)
             check(response.error_code, "mirror links", response.error_message)
             return response
-        raise TimedOut(f"broker {broker}: no answer within {_PATIENCE:g} s")
+        raise TimedOut(f"broker {broker}: no answer within {_TIMEOUT:g} s")
 
     backoff = cluster.backoff("mirror links")
     while True:

@@ -16,7 +16,7 @@ T = TypeVar("T")
 _THREADS: Final = trio.lowlevel.RunVar[trio.CapacityLimiter]("record threads")
 _LARGE: Final = trio.lowlevel.RunVar[trio.CapacityLimiter]("large records")
 _HOLDER: Final[ContextVar[object | None]] = ContextVar("holder of records", default=None)
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 
 
 class Limits(msgspec.Struct, frozen=True):
@@ -56,7 +56,7 @@ async def wait_for_large() -> None:
     """Wait until this block may hold large records. Raises TimedOut."""
     holder, limiter = _HOLDER.get(), _only_one(_LARGE)
     if holder is not None and holder not in limiter.statistics().borrowers:
-        with trio.move_on_after(_PATIENCE) as waiting:
+        with trio.move_on_after(_TIMEOUT) as waiting:
             await limiter.acquire_on_behalf_of(holder)
         if waiting.cancelled_caught:
             raise TimedOut("other requests are busy with large records")

@@ -23,7 +23,7 @@ from barnabas.protocol.messages.fetch import FetchRequest, FetchResponse
 from barnabas.protocol.records.batch import CorruptRecords
 from barnabas.protocol.types import ZERO_UUID, TopicPartition
 
-_PATIENCE: Final = 5.0
+_TIMEOUT: Final = 5.0
 """Seconds after which a leader that does not name its offsets is left out. Reading may take the client's timeout."""
 _FETCH_BYTES: Final = 2 * 1024 * 1024
 _LEAST_PARTITION_BYTES: Final = 16 * 1024
@@ -80,17 +80,17 @@ class TopicReader:
         """The offset of this point in each partition, or -1 if no record is that recent."""
         found: dict[int, int] = {}
         wanted = list(partitions)
-        patience = self._cluster.request_timeout if isinstance(spec, int) else _PATIENCE
+        timeout_seconds = self._cluster.request_timeout if isinstance(spec, int) else _TIMEOUT
         while wanted := [number for number in wanted if number not in found and number not in self.troubles]:
             await self._pause_after_failure(wanted)
             places: dict[TopicPartition, OffsetSpec] = {(self.topic, number): spec for number in wanted}
             began = trio.current_time()
             responses = await ask_for_offsets(
-                self._cluster, places, read_committed=self._read_committed, patience=patience
+                self._cluster, places, read_committed=self._read_committed, timeout_seconds=timeout_seconds
             )
             for (_, number), response in responses.items():
                 if isinstance(response, ClientError):
-                    self._failed([number], response, is_last=trio.current_time() - began >= patience)
+                    self._failed([number], response, is_last=trio.current_time() - began >= timeout_seconds)
                 else:
                     found[number] = response.offset
         return found
@@ -150,15 +150,15 @@ class TopicReader:
     async def _fetch_from(
         self, leader: Node, offsets: Mapping[int, int], responses: dict[int, FetchResponse.PartitionData]
     ) -> None:
-        request, patience = self._request(offsets), self._cluster.request_timeout
+        request, timeout_seconds = self._request(offsets), self._cluster.request_timeout
         version = LAST_VERSION_WITH_NAMES if request.topics[0].topic_id == ZERO_UUID else None
         try:
-            with trio.fail_after(patience):
+            with trio.fail_after(timeout_seconds):
                 connection = await self._cluster.to(leader, purpose="records")
                 response = await self._cluster.request(connection, request, FetchResponse, version)
             check(response.error_code, f"topic {self.topic}")
         except trio.TooSlowError:
-            self._failed(offsets, TimedOut(f"{leader}: no answer within {patience:g} s"), is_last=True)
+            self._failed(offsets, TimedOut(f"{leader}: no answer within {timeout_seconds:g} s"), is_last=True)
         except ConnectionLost as error:
             self._failed(offsets, TimedOut(f"{leader}: {error}"))
         except ClientError as error:

@@ -19,7 +19,7 @@ from barnabas.operations.records.bounds import check_avro, check_protobuf
 from barnabas.operations.records.limits import aside
 from barnabas.schemas.avro.parser import parse_avro
 
-_PATIENCE: Final = 3.0
+_TIMEOUT: Final = 3.0
 _MAX_KEPT: Final = 200
 _MAX_FIELDS: Final = 1_000_000
 _KEPT_SECONDS: Final = 300.0
@@ -56,7 +56,7 @@ class WriterSchemas:
                 return known
         found: WriterSchema | str
         try:
-            with trio.fail_after(_PATIENCE):
+            with trio.fail_after(_TIMEOUT):
                 written = await written_with(self._registry, *key)
             found = await aside(partial(prepared, written))
         except trio.TooSlowError:

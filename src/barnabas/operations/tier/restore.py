@@ -37,7 +37,7 @@ from barnabas.storage.remote.documents import CorruptObject, encode
 from barnabas.storage.remote.head import Head
 from barnabas.storage.remote.names import HEAD, cluster_folder
 
-_PATIENCE: Final = 120.0
+_TIMEOUT: Final = 120.0
 """Seconds for which the replicas may make no progress."""
 _PAUSE: Final = 0.2
 _PARTITIONS_AT_ONCE: Final = 2
@@ -130,7 +130,7 @@ class _Restore:
 
     async def _described(self, topic_id: str | None) -> TopicDescription:
         """The broker that answers may not know a new topic yet."""
-        name, deadline = self.plan.name, trio.current_time() + _PATIENCE / 10
+        name, deadline = self.plan.name, trio.current_time() + _TIMEOUT / 10
         while True:
             topic = (await self.admin.describe_topics([name]))[name]
             if isinstance(topic, TopicDescription) and topic_id in (None, topic.topic_id):
@@ -146,7 +146,7 @@ class _Restore:
         fewest, deadline = None, 0.0
         while waiting := await self._waiting_replicas(await self._described(topic_id)):
             if fewest is None or len(waiting) < fewest:
-                fewest, deadline = len(waiting), trio.current_time() + _PATIENCE
+                fewest, deadline = len(waiting), trio.current_time() + _TIMEOUT
             if trio.current_time() > deadline:
                 raise OperationError(
                     f"the records are in {self.copier.target.url}, but some replicas have not found them: "

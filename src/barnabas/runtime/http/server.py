@@ -36,7 +36,7 @@ _SCHEME_AND_HOST: Final = re.compile(r"^https?://[^/]*/?", re.IGNORECASE)
 """A request may name a whole URL instead of a path (RFC 9112, section 3.2.2)."""
 _MAX_HEAD_BYTES: Final = 16 * 1024
 _READ_BYTES: Final = 4096
-_BYTES_FOR_PATIENCE: Final = 256 * 1024
+_BYTES_FOR_TIMEOUT: Final = 256 * 1024
 _LINGER_SECONDS: Final = 2.0
 _LENGTH: Final = re.compile(rb"^content-length[ \t]*:(.*)$", re.IGNORECASE | re.MULTILINE)
 
@@ -47,7 +47,7 @@ class HttpLimits(msgspec.Struct, frozen=True):
     max_connections: int = 64
     """Further connections are closed at once."""
     max_body_bytes: int = 1024 * 1024
-    patience: float = 30.0
+    timeout_seconds: float = 30.0
     """The time a client gets to send a head or a body, or to read a response. It is renewed for each 256 KiB."""
 
 
@@ -302,7 +302,7 @@ class _HttpConnection:
         self._h11.receive_data(bytes(self._buffer[:count]))
 
     def _deadline(self, began_at: float, done: int) -> float:
-        return began_at + self._limits.patience * (1 + done // _BYTES_FOR_PATIENCE)
+        return began_at + self._limits.timeout_seconds * (1 + done // _BYTES_FOR_TIMEOUT)
 
     # -- out -----------------------------------------------------------------------------------------------------
 

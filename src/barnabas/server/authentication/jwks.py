@@ -30,7 +30,7 @@ log = get_logger("barnabas.server.token_keys")
 
 _DOUBLINGS: Final = 20
 _SHORTEST_PAUSE: Final = 0.1
-_PATIENCE: Final = 1.0
+_TIMEOUT: Final = 1.0
 """How long a login with a known key waits for the keys that another login is reading."""
 _LEAST_RSA_BITS: Final = 2048
 _PUBLIC_PARTS: Final = ("kty", "crv", "n", "e", "x", "y")
@@ -117,7 +117,7 @@ class TokenKeys:
         try:
             now = trio.current_time()
             if now >= self._old_at or (searching and now >= self._next_search):
-                self._patient_until = now + _PATIENCE
+                self._patient_until = now + _TIMEOUT
                 await self._read(searching)
         finally:
             self._patient_until = inf

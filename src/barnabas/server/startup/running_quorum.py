@@ -179,8 +179,8 @@ async def _ask_all(
     """Repeats the question until a leader has answered, or no server is in doubt. Raises NodeFailure."""
     servers, node_id = {*bootstrap_servers(settings, listener="")}, settings.int("node.id")
     network = network_to(controller_listener(settings), settings, network)
-    patience_ends = trio.current_time() + _PROBE_SECONDS
-    deadline = patience_ends + _ANSWER_SECONDS
+    timeout_ends = trio.current_time() + _PROBE_SECONDS
+    deadline = timeout_ends + _ANSWER_SECONDS
     while True:
         responses: list[_ProbeResult] = []
         async with trio.open_nursery() as nursery:
@@ -194,9 +194,9 @@ async def _ask_all(
             return verdicts
         if trio.current_time() >= deadline:
             raise NodeFailure(_cannot_find_out(node_id, doubt.reason))
-        if trio.current_time() >= patience_ends:
+        if trio.current_time() >= timeout_ends:
             on_wait(f"waiting to find out whether node {node_id} is a voter already: {doubt.reason}")
-            patience_ends = deadline
+            timeout_ends = deadline
         servers.update(response.leader for response in responses if response.leader is not None)
         await trio.sleep(_PAUSE_SECONDS)
 

@@ -20,14 +20,14 @@ from barnabas.streams.runtime.session import Session
 if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric
 
-_PATIENCE: Final = 5.0
+_TIMEOUT: Final = 5.0
 _STATES: Final = ("RUNNING", "PAUSED", "ERROR")
 
 
 async def health(context: Context) -> dict[str, Any]:
     """A query that has failed does not make its server unhealthy."""
     reaches_kafka = False
-    with trio.move_on_after(_PATIENCE):
+    with trio.move_on_after(_TIMEOUT):
         try:
             await context.commands.catch_up()
             reaches_kafka = True

@@ -25,7 +25,7 @@ _RECENT_SECONDS: Final = 600.0
 
 
 async def check_applications(
-    admin: Admin, topics: Iterable[tuple[str, int]], patience: float, *, quotes: bool = True
+    admin: Admin, topics: Iterable[tuple[str, int]], timeout_seconds: float, *, quotes: bool = True
 ) -> list[Finding]:
     """`topics` has names and numbers of partitions. Without `quotes`, errors' texts stay out: they may have records.
 
@@ -43,15 +43,17 @@ async def check_applications(
             except ClientError as error:
                 advice = f"check that you may read the topic {status_topic(name)}, and that it has a leader"
                 found[name] = [not_checked(f"application {name}", f"its status cannot be read: {error}", advice)]
-            waiting.deadline = trio.current_time() + patience
+            waiting.deadline = trio.current_time() + timeout_seconds
 
-    with trio.move_on_after(patience) as waiting:
+    with trio.move_on_after(timeout_seconds) as waiting:
         async with trio.open_nursery() as nursery:
             for name in names:
                 nursery.start_soon(ask, name, waiting)
     findings = [finding for name in names for finding in found.get(name, ())]
     if late := [status_topic(name) for name in names if name not in found]:
-        findings.append(not_checked("streams applications", f"no answer within {patience:g} s for {listed(late)}"))
+        findings.append(
+            not_checked("streams applications", f"no answer within {timeout_seconds:g} s for {listed(late)}")
+        )
     return findings
 
 

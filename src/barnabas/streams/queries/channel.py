@@ -35,7 +35,7 @@ _MAX_AGE: Final = 300.0
 _HANDSHAKE_SECONDS: Final = 10.0
 _CONNECTIONS: Final = 32
 """How many questions an instance has in flight."""
-_LIMITS: Final = HttpLimits(max_connections=256, patience=10.0)
+_LIMITS: Final = HttpLimits(max_connections=256, timeout_seconds=10.0)
 
 Q = TypeVar("Q", bound=Question)
 

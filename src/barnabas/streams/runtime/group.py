@@ -55,7 +55,7 @@ class Group(Assignor):
         self._offer: Final = offer
         self._wakeup: Final = wakeup
         self._is_sealed = is_sealed
-        self._patience: Final = settings.session_timeout
+        self._timeout_seconds: Final = settings.session_timeout
         self.layout: Final[Layout] = offer().layout
         self.answer = GroupAssignment()
         """The leader's last one."""
@@ -119,7 +119,7 @@ class Group(Assignor):
     def rest(self, is_idle: bool) -> bool:
         """Send fewer heartbeats while idle and alone: then no task waits for a rebalance. Returns whether it does."""
         rests = is_idle and len(self.answer.peers) == 1
-        self.consumer._group().beat_every(self._patience / _HEARTBEATS * (_SLOWER_AT_REST if rests else 1))
+        self.consumer._group().beat_every(self._timeout_seconds / _HEARTBEATS * (_SLOWER_AT_REST if rests else 1))
         return rests
 
     def close(self) -> None:
@@ -185,7 +185,7 @@ class Group(Assignor):
         self._owned -= places
         released = self._released = trio.Event()
         self._changed()
-        with trio.move_on_after(self._patience):
+        with trio.move_on_after(self._timeout_seconds):
             await released.wait()
             return
         self._on_lost(places)

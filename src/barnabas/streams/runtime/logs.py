@@ -18,7 +18,7 @@ from barnabas.client.offsets import ListedOffset, OffsetSpec, list_offsets
 from barnabas.protocol.types import TopicPartition
 from barnabas.streams.assignment.protocol import Span
 
-_LEADERS_PATIENCE: Final = 2.0
+_LEADERS_TIMEOUT: Final = 2.0
 
 
 async def log_spans(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[TopicPartition, Span]:
@@ -43,23 +43,23 @@ async def log_ends(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[T
 
 async def known_spans(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[TopicPartition, Span]:
     """Those that can be had in a short time."""
-    with trio.move_on_after(3 * _LEADERS_PATIENCE):
-        responses = await _ask(cluster, places, _LEADERS_PATIENCE)
+    with trio.move_on_after(3 * _LEADERS_TIMEOUT):
+        responses = await _ask(cluster, places, _LEADERS_TIMEOUT)
         return {place: found for place, found in responses.items() if not isinstance(found, ClientError)}
     return {}
 
 
 async def known_ends(cluster: Cluster, places: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
     """Those of the partitions whose leaders answer."""
-    responses = await list_offsets(cluster, dict.fromkeys(places, "latest"), patience=_LEADERS_PATIENCE)
+    responses = await list_offsets(cluster, dict.fromkeys(places, "latest"), timeout_seconds=_LEADERS_TIMEOUT)
     return {place: found.offset for place, found in responses.items() if not isinstance(found, ClientError)}
 
 
 async def _ask(
-    cluster: Cluster, places: Sequence[TopicPartition], patience: float
+    cluster: Cluster, places: Sequence[TopicPartition], timeout_seconds: float
 ) -> dict[TopicPartition, Span | ClientError]:
     async def at(point: OffsetSpec) -> dict[TopicPartition, ListedOffset | ClientError]:
-        return await list_offsets(cluster, dict.fromkeys(places, point), patience=patience)
+        return await list_offsets(cluster, dict.fromkeys(places, point), timeout_seconds=timeout_seconds)
 
     starts, ends = await at("earliest"), await at("latest")
     return {place: _span(starts[place], ends[place]) for place in places}

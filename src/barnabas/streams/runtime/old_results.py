@@ -18,7 +18,7 @@ from barnabas.streams.state.timed import FOREVER
 from barnabas.streams.task.ready import Output
 
 _INTERVAL: Final = 15.0
-_NEW_TOPIC_PATIENCE, _NEW_TOPIC_PAUSE = 5.0, 0.2
+_NEW_TOPIC_TIMEOUT, _NEW_TOPIC_PAUSE = 5.0, 0.2
 _FRESH_MS: Final = 60_000
 """A younger result is not worth a request."""
 _DAY_MS: Final = 86_400_000
@@ -28,7 +28,7 @@ _OWN_FEATURE: Final = "barnabas.version"
 async def inherit_retention(admin: Admin, inputs: Collection[str], outputs: Collection[str]) -> None:
     """Let these new topics keep their records as long as any of the inputs does."""
     try:
-        found = await _retentions(admin, [*inputs, *outputs], trio.current_time() + _NEW_TOPIC_PATIENCE)
+        found = await _retentions(admin, [*inputs, *outputs], trio.current_time() + _NEW_TOPIC_TIMEOUT)
         longest = max((found[it] for it in inputs if it in found), default=0)
         change = {"retention.ms": str(-1 if longest == FOREVER else longest)}
         shorter = {it: change for it in outputs if found.get(it, FOREVER) < longest}

@@ -8,7 +8,7 @@ import pytest
 
 from barnabas.client import ClientClosed, UndecodableRecord
 from barnabas.client.aio import Admin, Consumer, Producer
-from tests.support.client.suite import PATIENCE, unique
+from tests.support.client.suite import TIMEOUT, unique
 
 pytestmark = pytest.mark.cluster
 
@@ -57,7 +57,7 @@ def odd_ones_fail(value):
 def test_a_read_that_is_cancelled_in_any_turn_loses_nothing(bootstrap, take, deserializer):
     async def main():
         topic, offsets = await topic_of(bootstrap, 30), []
-        async with Consumer(bootstrap, value_deserializer=deserializer) as consumer, asyncio.timeout(PATIENCE):
+        async with Consumer(bootstrap, value_deserializer=deserializer) as consumer, asyncio.timeout(TIMEOUT):
             await consumer.assign({(topic, 0): 0}, stop_at_end=True)
             attempt = 0
             while offsets[-1:] != [29]:
@@ -95,7 +95,7 @@ def test_a_transaction_that_is_cancelled_in_any_turn_is_not_left_open(bootstrap)
 
 def test_a_timeout_around_the_block_commits_only_finished_records(bootstrap):
     async def read(topic):
-        async with asyncio.timeout(PATIENCE) as limit, member(bootstrap, topic) as consumer:
+        async with asyncio.timeout(TIMEOUT) as limit, member(bootstrap, topic) as consumer:
             async for record in consumer:
                 if record.offset == 4:
                     limit.reschedule(0)
@@ -143,7 +143,7 @@ async def in_a_task(call):
     return await asyncio.ensure_future(call)
 
 
-@pytest.mark.parametrize("through", [partial(asyncio.wait_for, timeout=PATIENCE), in_a_task], ids=["wait_for", "task"])
+@pytest.mark.parametrize("through", [partial(asyncio.wait_for, timeout=TIMEOUT), in_a_task], ids=["wait_for", "task"])
 @pytest.mark.parametrize("take", [anext, lambda c: c.read(1), lambda c: c.read_columns(1)], ids=range(3))
 def test_a_record_that_another_task_has_fetched_is_not_committed_half_done(bootstrap, through, take):
     async def read(consumer, topic, reached):
@@ -169,7 +169,7 @@ def test_the_last_record_is_committed_after_wait_for_in_the_same_task(bootstrap)
         topic = await topic_of(bootstrap, 6)
         async with member(bootstrap, topic) as consumer:
             for _ in range(5):
-                await asyncio.wait_for(anext(consumer), PATIENCE)
+                await asyncio.wait_for(anext(consumer), TIMEOUT)
         return await committed(bootstrap, topic)
 
     assert asyncio.run(main()) == 5

@@ -17,7 +17,7 @@ from aiokafka import AIOKafkaProducer
 from barnabas.client import ClientClosed, ConfigurationError, blocking
 from barnabas.client.aio import Admin, Cluster, Consumer, Producer
 from barnabas.client.guest import turns
-from tests.support.client.suite import PATIENCE, unique
+from tests.support.client.suite import TIMEOUT, unique
 
 pytestmark = pytest.mark.cluster
 
@@ -33,7 +33,7 @@ def waiting(request, monkeypatch):
 
 async def round_trip(bootstrap):
     topic = unique("t")
-    async with Producer(bootstrap) as producer, Consumer(bootstrap) as consumer, asyncio.timeout(PATIENCE):
+    async with Producer(bootstrap) as producer, Consumer(bootstrap) as consumer, asyncio.timeout(TIMEOUT):
         await producer.send(topic, b"there and back", partition=0)
         await consumer.assign({(topic, 0): 0})
         assert sniffio.current_async_library() == "asyncio"
@@ -68,7 +68,7 @@ def test_another_thread_cannot_steer_a_consumer_and_does_it_no_harm(bootstrap):
     async def main():
         topic = unique("t")
         consumer = Consumer(bootstrap, group=topic, topics=topic, auto_offset_reset="earliest")
-        async with Producer(bootstrap) as producer, consumer, asyncio.timeout(PATIENCE):
+        async with Producer(bootstrap) as producer, consumer, asyncio.timeout(TIMEOUT):
             await producer.send(topic, b"first", partition=0)
             await anext(consumer)
             for method, *arguments in (
@@ -165,7 +165,7 @@ def test_callbacks_see_asyncio_and_the_context_of_the_block(bootstrap):
     tenant, seen = ContextVar("tenant"), []
 
     async def note(_):
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(TIMEOUT):
             await asyncio.sleep(0)
             seen.append((tenant.get(), sniffio.current_async_library()))
 
@@ -185,7 +185,7 @@ def test_callbacks_see_asyncio_and_the_context_of_the_block(bootstrap):
 
 def output_of(program, *arguments):
     command = [sys.executable, "-W", "error", "-c", program, *arguments]
-    ended = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=False)
     return ended.stdout + ended.stderr
 
 

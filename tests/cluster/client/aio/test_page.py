@@ -15,7 +15,7 @@ from tests.support.client import asyncio_page as page
 
 pytestmark = pytest.mark.cluster
 
-PATIENCE = 120
+TIMEOUT = 120
 ENDLESS_WAITS = 'group="billing", fetch_max_wait=3000, request_timeout=3600, auto_commit_interval=3600,'
 """With these, a service that waits out a poll or a request never stops, and only its last commit counts."""
 
@@ -45,7 +45,7 @@ def service(bootstrap, folder, loop):
             subprocess.Popen(
                 command, cwd=folder, pass_fds=[listener.fileno()], stderr=subprocess.PIPE, text=True
             ) as server,
-            httpx.Client(base_url=address, timeout=PATIENCE, trust_env=False) as http,
+            httpx.Client(base_url=address, timeout=TIMEOUT, trust_env=False) as http,
         ):
             try:
                 yield server, http
@@ -63,10 +63,10 @@ def test_the_service_commits_and_leaves_on_sigterm(tmp_path, loop):
         with service(bootstrap, tmp_path, loop) as (server, http):
             for number, order in enumerate([b"tea", b"milk", b"jam"]):
                 assert http.post("/orders", content=order).json() == {"partition": 0, "offset": number}
-                assert [record.value for record in invoices.read(max_wait=PATIENCE)] == [order.upper()]
+                assert [record.value for record in invoices.read(max_wait=TIMEOUT)] == [order.upper()]
             assert http.post("/orders", content=b"late").is_success  # its answer comes after that for the third invoice
             server.send_signal(signal.SIGTERM)
-            log = server.communicate(timeout=PATIENCE)[1]
+            log = server.communicate(timeout=TIMEOUT)[1]
         assert "Application shutdown complete" in log
         assert [line for line in log.splitlines() if not line.startswith("INFO:")] == []
         written = invoices.offsets({("invoices", 0): "latest"})["invoices", 0]
@@ -81,5 +81,5 @@ def test_the_service_stops_before_an_order_that_it_cannot_bill(tmp_path):
         producer.send("orders", b"tea")
         producer.send("orders", None)
         with service(bootstrap, tmp_path, "asyncio") as (server, _):
-            assert "has no attribute 'upper'" in server.communicate(timeout=PATIENCE)[1]
+            assert "has no attribute 'upper'" in server.communicate(timeout=TIMEOUT)[1]
         assert admin.group_offsets("billing")["orders", 0].offset == 1

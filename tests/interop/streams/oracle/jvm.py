@@ -13,7 +13,7 @@ from tests.support.kafka.apache_kafka import RELEASE, ROOT
 from tests.support.kafka.downloads import alone, fetch
 
 SOURCES = Path(__file__).parent
-PATIENCE_SECONDS = 180.0
+TIMEOUT_SECONDS = 180.0
 _QUICK = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
 
 
@@ -46,11 +46,11 @@ def kafka_streams(directory):
 
 def _ask(process, case):
     print(json.dumps(case), file=process.stdin, flush=True)
-    watchdog = threading.Timer(PATIENCE_SECONDS, process.kill)
+    watchdog = threading.Timer(TIMEOUT_SECONDS, process.kill)
     watchdog.start()
     line = process.stdout.readline()
     watchdog.cancel()
-    assert line, f"Kafka Streams has ended, or gave no answer within {PATIENCE_SECONDS:.0f} s"
+    assert line, f"Kafka Streams has ended, or gave no answer within {TIMEOUT_SECONDS:.0f} s"
     answer = json.loads(line)
     assert "error" not in answer, answer["error"]
     return {topic: list(map(tuple, records)) for topic, records in answer["outputs"].items()}

@@ -24,7 +24,7 @@ from tests.simulation.world.anatomy import newest_image_of, quorum_of
 from tests.simulation.world.cluster import CONTROLLER_PORT, Cluster, Node, Violation
 
 _CHANGES: Final = 6
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 _SILENCE: Final = 10.0
 """Seconds for which a partition may acknowledge nothing: controllers are not on the way of records."""
 _SNAPSHOTS: Final = {"metadata.log.max.record.bytes.between.snapshots": 1, "metadata.max.retention.bytes": 0}
@@ -38,10 +38,10 @@ def run(seed: int) -> None:
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         sends = Sends("t", 2, 2)
         cluster.nursery.start_soon(sends.run, cluster)
-        await until(lambda: sends.all_arrived, _PATIENCE, "nothing was acknowledged")
+        await until(lambda: sends.all_arrived, _TIMEOUT, "nothing was acknowledged")
         async with cluster.client("client-1") as client:
             await _History(cluster, rng, Admin(client), joins=joins).play()
         if min(sends.last.values()) < trio.current_time() - _SILENCE:
@@ -62,11 +62,11 @@ class _History:
     async def play(self) -> None:
         for _ in range(_CHANGES):
             await self._change()
-            await until(self._is_agreed, _PATIENCE, f"no agreement on the voters: {self._known()}")
+            await until(self._is_agreed, _TIMEOUT, f"no agreement on the voters: {self._known()}")
             await self._create_topic()
         names = {f"topic-{number}" for number in range(self._topics)}
         for node in self._cluster.nodes:
-            await until(partial(self._knows, node, names), _PATIENCE, f"{node} does not know all topics")
+            await until(partial(self._knows, node, names), _TIMEOUT, f"{node} does not know all topics")
         await self._restart_leader()
 
     async def _restart_leader(self) -> None:
@@ -76,12 +76,12 @@ class _History:
             node = self._cluster.active_controller()
             return node is not None and quorum_of(node).high_watermark is not None
 
-        await until(has_committed, _PATIENCE, "no controller is active")
+        await until(has_committed, _TIMEOUT, "no controller is active")
         leader = self._cluster.active_controller()
         epoch = quorum_of(leader).epoch
         await leader.kill()
         leader.start()
-        await until(self._is_agreed, _PATIENCE, f"no agreement on the voters after the restart of {leader}")
+        await until(self._is_agreed, _TIMEOUT, f"no agreement on the voters after the restart of {leader}")
         if quorum_of(leader)._node._persisted.epoch < epoch:
             raise Violation(f"{leader} has forgotten its vote in epoch {epoch}")
 
@@ -94,17 +94,15 @@ class _History:
             await self._replace(node)
         elif len(voters) > 1 and not self._joins:
             await self._insist(
-                lambda: remove_voter(self._admin, node.id, _PATIENCE), lambda: self._known().get(node.id) is None
+                lambda: remove_voter(self._admin, node.id, _TIMEOUT), lambda: self._known().get(node.id) is None
             )
 
     async def _add(self, node: Node) -> None:
         address = f"{node.host}:{CONTROLLER_PORT}"
         if self._joins:
-            await until(lambda: self._has_vote(node), _PATIENCE, f"{node} does not join")
+            await until(lambda: self._has_vote(node), _TIMEOUT, f"{node} does not join")
         else:
-            await self._insist(
-                lambda: add_voter(self._admin, node.id, address, _PATIENCE), lambda: self._has_vote(node)
-            )
+            await self._insist(lambda: add_voter(self._admin, node.id, address, _TIMEOUT), lambda: self._has_vote(node))
 
     async def _replace(self, node: Node) -> None:
         """The controller comes back with an empty disk, and gets its vote again."""
@@ -112,7 +110,7 @@ class _History:
         node.replace_disks(*node.platters)
         await trio.sleep(self._rng.choice([0.0, 0.5, 4.0]))
         node.start()
-        await until(self._cluster.is_ready, _PATIENCE, f"not ready though {node} has a new disk")
+        await until(self._cluster.is_ready, _TIMEOUT, f"not ready though {node} has a new disk")
         await self._add(node)
 
     async def _insist(self, change: Callable[[], Awaitable[str]], is_done: Callable[[], bool]) -> None:
@@ -120,7 +118,7 @@ class _History:
         again.
         """
         self._cluster.nursery.start_soon(self._disturb)
-        end = trio.current_time() + _PATIENCE
+        end = trio.current_time() + _TIMEOUT
         while not is_done():
             try:
                 await change()

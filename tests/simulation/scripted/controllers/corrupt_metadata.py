@@ -10,7 +10,7 @@ import trio
 from barnabas.server.quorum.metadata_log import METADATA_FOLDER, QUORUM_STATE
 from barnabas.storage.disk.checkpoint import META_PROPERTIES, MetaProperties
 from tests.simulation.scripted.controllers import new_disks
-from tests.simulation.scripted.disks.changes.stage import PATIENCE, Stage, perform
+from tests.simulation.scripted.disks.changes.stage import TIMEOUT, Stage, perform
 from tests.simulation.scripted.script import until
 from tests.simulation.world.cluster import DIRECTORY, Node, Violation
 
@@ -78,7 +78,7 @@ async def returns(stage: Stage, node: Node, before: bytes) -> None:
     node.start()
     await stage.until_ready()
     if node.is_controller:
-        await until(lambda: new_disks.has_vote(cluster, node), PATIENCE, f"{node} has not rejoined the quorum")
+        await until(lambda: new_disks.has_vote(cluster, node), TIMEOUT, f"{node} has not rejoined the quorum")
     check_identity(node, before)
     await stage.until_whole()
     await stage.write()
@@ -113,7 +113,7 @@ async def keeps_its_copy(node: Node) -> str:
     """Start the node, whose log is corrupt. Returns its last words."""
     before = directory_id(node), root(node)[METADATA_FOLDER]
     said = ""
-    with trio.move_on_after(4 * PATIENCE):
+    with trio.move_on_after(4 * TIMEOUT):
         said = await node.start_again()
     if quarantined(node) or (directory_id(node), root(node)[METADATA_FOLDER]) != before:
         raise Violation(f"{node} gives up its metadata log without a living quorum")

@@ -35,7 +35,7 @@ _SETTINGS: Final[dict[str, object]] = {
     "broker.heartbeat.interval.ms": 500,
     "replica.lag.time.max.ms": 1000,
 }
-_PATIENCE: Final = 60.0
+_TIMEOUT: Final = 60.0
 _OUT_OF_SYNC: Final = 4.0
 """Seconds in which the balancer looks several times."""
 
@@ -46,13 +46,13 @@ def run(seed: int) -> None:
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         async with trio.open_nursery() as nursery:
             nursery.start_soon(_watch, cluster)
             async with cluster.client("client-0") as client:
                 await Admin(client).create_topics([NewTopic(TOPIC, assignments=list(_ASSIGNMENTS))])
                 await _write(client, _RECORDS)
-                await until(lambda: _rests(cluster), _PATIENCE, "the balancer does not come to rest")
+                await until(lambda: _rests(cluster), _TIMEOUT, "the balancer does not come to rest")
                 await _drain(cluster, client, rng)
             nursery.cancel_scope.cancel()
 
@@ -86,7 +86,7 @@ async def _drain(cluster: Cluster, client: ClientCluster, rng: random.Random) ->
     for route in routes:
         route.cut()
     await _write(client, 1)  # a replica that lacks nothing stays in sync
-    await until(lambda: any(len(state.isr) < 2 for state in _partitions(cluster)), _PATIENCE, "all stay in sync")
+    await until(lambda: any(len(state.isr) < 2 for state in _partitions(cluster)), _TIMEOUT, "all stay in sync")
     await Admin(client).alter_configs(BROKER, {str(drained.id): {CORDONED: "*"}})
     await trio.sleep(_OUT_OF_SYNC)
     for route in routes:
@@ -96,7 +96,7 @@ async def _drain(cluster: Cluster, client: ClientCluster, rng: random.Random) ->
     controller = cluster.active_controller()
     assert controller is not None
     await controller.kill()
-    await until(lambda: not _state(cluster, first.index).is_reassigning, _PATIENCE, f"{first} does not end")
+    await until(lambda: not _state(cluster, first.index).is_reassigning, _TIMEOUT, f"{first} does not end")
     controller.start()
 
     second = await _next_move(cluster)
@@ -105,14 +105,14 @@ async def _drain(cluster: Cluster, client: ClientCluster, rng: random.Random) ->
     gone = {drained.id, target.id}
     await until(
         lambda: all(gone.isdisjoint(state.replicas) for state in _partitions(cluster)),
-        _PATIENCE * 2,
+        _TIMEOUT * 2,
         f"a partition stays on {drained}, which is drained, or on {target}, which is gone",
     )
 
 
 async def _next_move(cluster: Cluster) -> Any:
     """The partition that the balancer moves next."""
-    await until(lambda: any(state.is_reassigning for state in _partitions(cluster)), _PATIENCE, "no partition moves")
+    await until(lambda: any(state.is_reassigning for state in _partitions(cluster)), _TIMEOUT, "no partition moves")
     return next(state for state in _partitions(cluster) if state.is_reassigning)
 
 

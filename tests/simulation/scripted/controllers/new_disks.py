@@ -11,7 +11,7 @@ from tests.simulation.world.anatomy import quorum_of
 from tests.simulation.world.cluster import Cluster, Node, Violation
 
 SETTINGS = {"barnabas.auto.rejoin": True}
-PATIENCE = 60.0
+TIMEOUT = 60.0
 
 
 def has_vote(cluster: Cluster, node: Node) -> bool:
@@ -24,19 +24,19 @@ def has_vote(cluster: Cluster, node: Node) -> bool:
 async def replace_controllers_disk(cluster: Cluster, node: Node) -> None:
     """Returns when it votes again. It needs two other voters. A node with both roles also loses its replicas."""
     await _restart_empty(cluster, node)
-    await until(lambda: has_vote(cluster, node), PATIENCE, f"{node} has not rejoined the quorum")
+    await until(lambda: has_vote(cluster, node), TIMEOUT, f"{node} has not rejoined the quorum")
 
 
 async def _restart_empty(cluster: Cluster, node: Node) -> None:
     await node.kill()
     node.replace_disks(*node.platters)
     node.start()
-    await until(cluster.is_ready, PATIENCE, f"the cluster is not ready though {node} has a new disk")
+    await until(cluster.is_ready, TIMEOUT, f"the cluster is not ready though {node} has a new disk")
 
 
 async def remove(cluster: Cluster, node: Node) -> None:
     async with cluster.client("client-1") as client:
-        await remove_voter(Admin(client), node.id, PATIENCE)
+        await remove_voter(Admin(client), node.id, TIMEOUT)
 
 
 async def stays_out(cluster: Cluster, node: Node) -> None:
@@ -50,7 +50,7 @@ def run(seed: int) -> None:
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
         for node in cluster.controllers:
             await replace_controllers_disk(cluster, node)
         await remove(cluster, node)

@@ -7,7 +7,7 @@ import trio
 
 from tests.simulation.fixed_seeds import seeds
 from tests.simulation.scripted.controllers import new_disks
-from tests.simulation.scripted.controllers.new_disks import PATIENCE, has_vote
+from tests.simulation.scripted.controllers.new_disks import TIMEOUT, has_vote
 from tests.simulation.scripted.script import play, until
 from tests.simulation.world.anatomy import quorum_of
 from tests.simulation.world.cluster import CLUSTER_ID
@@ -19,8 +19,8 @@ def test_only_a_voter_rejoins(seed):
 
 
 async def all_vote(cluster):
-    await until(lambda: all(has_vote(cluster, each) for each in cluster.controllers), PATIENCE, "a vote is missing")
-    await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+    await until(lambda: all(has_vote(cluster, each) for each in cluster.controllers), TIMEOUT, "a vote is missing")
+    await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
 
 
 async def start_blank(node):
@@ -65,10 +65,10 @@ def test_a_blank_disk_rejoins_with_a_new_identity(place, others_are_down):
 def test_a_removed_controller_with_a_blank_disk_is_no_newcomer():
     async def story(cluster):
         node = cluster.controllers[2]
-        await until(lambda: node.id in cluster.newest_image.cluster.controllers, PATIENCE, "it is not registered")
+        await until(lambda: node.id in cluster.newest_image.cluster.controllers, TIMEOUT, "it is not registered")
         await new_disks.remove(cluster, node)
         await start_blank(node)
-        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
         await new_disks.stays_out(cluster, node)
 
     with_auto_format(story)

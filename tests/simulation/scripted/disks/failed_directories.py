@@ -16,7 +16,7 @@ from tests.simulation.world.cluster import Cluster, Node
 TOPIC: Final = "t"
 PARTITIONS: Final = 12
 
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 _FAILOVER: Final = 10.0
 """Seconds; less than `replica.lag.time.max.ms`, after which a follower that is silent is waited for no longer."""
 _SETTINGS: Final[dict[str, object]] = {"broker.session.timeout.ms": 3000}
@@ -28,11 +28,11 @@ def run(seed: int) -> None:
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         sends = Sends(TOPIC, PARTITIONS, 3)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(sends.run, cluster)
-            await until(lambda: sends.all_arrived, _PATIENCE, "not every partition takes records")
+            await until(lambda: sends.all_arrived, _TIMEOUT, "not every partition takes records")
             await _fail(cluster, sends, rng.choice(cluster.brokers))
             nursery.cancel_scope.cancel()
 
@@ -52,12 +52,12 @@ async def _fail(cluster: Cluster, sends: Sends, node: Node) -> None:
         return all((node.id in state.isr) == (index not in lost) for index, state in _partitions(cluster).items())
 
     await until(is_written, _FAILOVER, "a partition takes no records though only one directory failed")
-    await until(is_led_by_others, _PATIENCE, f"{node} is not in sync with just what is in its other directory")
+    await until(is_led_by_others, _TIMEOUT, f"{node} is not in sync with just what is in its other directory")
     platter.failing = None
     await node.kill()
     node.start()
     await until(
-        lambda: all(len(state.isr) == 3 for state in _partitions(cluster).values()), _PATIENCE, "not all in sync again"
+        lambda: all(len(state.isr) == 3 for state in _partitions(cluster).values()), _TIMEOUT, "not all in sync again"
     )
 
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 import trio
 
 from barnabas.client.admin import TOPIC
-from tests.simulation.scripted.disks.changes.stage import PATIENCE, Place, Stage, perform
+from tests.simulation.scripted.disks.changes.stage import TIMEOUT, Place, Stage, perform
 from tests.simulation.scripted.script import until
 from tests.simulation.world.cluster import DIRECTORY, Node, Violation
 from tests.simulation.world.disk import ROOM
@@ -96,7 +96,7 @@ async def one_host(stage: Stage) -> None:
 
     leave_free(node, ROOM)
     await stage.until_whole()
-    await until(lambda: all(stage.state(each).has_preferred_leader for each in ORDERS), PATIENCE, "it does not lead")
+    await until(lambda: all(stage.state(each).has_preferred_leader for each in ORDERS), TIMEOUT, "it does not lead")
     assert await _causes(stage) == []
 
 
@@ -124,7 +124,7 @@ async def trimmed_while_out(stage: Stage) -> None:
         assert [stage.log(node, each).log_start_offset for each in ORDERS] == [offset] * 3
     await stage.admin.delete_topics(["idle"])
     names = node.platters[DIRECTORY].root.names
-    await until(lambda: not any(name.startswith("idle") for name in names), PATIENCE, "a deleted topic stays")
+    await until(lambda: not any(name.startswith("idle") for name in names), TIMEOUT, "a deleted topic stays")
 
 
 async def all_hosts(stage: Stage) -> None:
@@ -133,7 +133,7 @@ async def all_hosts(stage: Stage) -> None:
     for node in nodes:
         leave_free(node, LIMIT - 1)
     with trio.move_on_after(_SOON):
-        await until(lambda: any(len(stage.state(each).isr) < 2 for each in stage.records), PATIENCE, "")
+        await until(lambda: any(len(stage.state(each).isr) < 2 for each in stage.records), TIMEOUT, "")
         raise Violation("full replicas leave an ISR that needs them")
     await stage.until_whole()
     await nothing_changes(stage)
@@ -150,7 +150,7 @@ async def another_host_fails(stage: Stage) -> None:
     leave_free(third, LIMIT - 1)
     await leaves(stage, third)
     await first.kill()
-    await until(lambda: all(3 in stage.state(each).isr for each in stage.records), PATIENCE, "it does not help out")
+    await until(lambda: all(3 in stage.state(each).isr for each in stage.records), TIMEOUT, "it does not help out")
     await nothing_changes(stage)
     await takes_records(stage)
     first.start()
@@ -197,4 +197,4 @@ async def drained_by_the_balancer(stage: Stage) -> None:
     leave_free(node, 0)
     await leaves(stage, node)
     await stage.cordon(3)
-    await until(lambda: all(3 not in stage.state(each).replicas for each in ORDERS), 4 * PATIENCE, "it is not drained")
+    await until(lambda: all(3 not in stage.state(each).replicas for each in ORDERS), 4 * TIMEOUT, "it is not drained")

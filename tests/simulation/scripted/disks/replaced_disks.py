@@ -27,7 +27,7 @@ ALONE: Final = "alone"
 """Each of its partitions is on one broker only."""
 
 _ROUNDS: Final = 3
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 _QUIET: Final = 1.0
 """Seconds after which a partition without a leader is not about to get one."""
 _SETTINGS: Final[dict[str, object]] = {"broker.session.timeout.ms": 3000, "barnabas.log.continue.after.loss": False}
@@ -41,7 +41,7 @@ def run(seed: int) -> None:
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         client = cluster.client("client-0")
         async with client, Producer(client) as producer:
             await _History(cluster, rng, Admin(client), producer).play()
@@ -95,7 +95,7 @@ class _History:
         gone = {place for place in self._records if not any(map(_holder_of(place), self._cluster.brokers))}
         for node in nodes:
             await self._start(node)
-        await until(self._cluster.is_ready, _PATIENCE, "not ready though all disks are replaced")
+        await until(self._cluster.is_ready, _TIMEOUT, "not ready though all disks are replaced")
         if len(nodes) == len(self._cluster.brokers):
             await self._decide(gone)
         return gone
@@ -129,7 +129,7 @@ class _History:
             await self._until_complete(place for place in self._records if self._state(place).leader > 0)
             await node.stop()
             node.start()
-            await until(self._cluster.is_ready, _PATIENCE, f"not ready though {node} is started")
+            await until(self._cluster.is_ready, _TIMEOUT, f"not ready though {node} is started")
 
     # What must be
 
@@ -149,7 +149,7 @@ class _History:
     async def _until_complete(self, places: Iterable[Place]) -> None:
         """Wait until these are led, and every replica has as many records as were written."""
         for place in list(places):
-            await until(partial(self._is_complete, place), _PATIENCE, f"{place} is not led and complete")
+            await until(partial(self._is_complete, place), _TIMEOUT, f"{place} is not led and complete")
 
     def _is_complete(self, place: Place) -> bool:
         state = self._state(place)

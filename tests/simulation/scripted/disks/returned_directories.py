@@ -20,7 +20,7 @@ from tests.simulation.world.cluster import Cluster, Node, Violation
 TOPIC: Final = "t"
 PARTITIONS: Final = 8
 
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 _SETTINGS: Final[dict[str, object]] = {
     "broker.session.timeout.ms": 3000,
     "min.insync.replicas": 2,
@@ -34,11 +34,11 @@ def run(seed: int) -> None:
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         sends = Sends(TOPIC, PARTITIONS, 2)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(sends.run, cluster)
-            await until(lambda: min(sends.count.values()) > 3, _PATIENCE, "not every partition takes records")
+            await until(lambda: min(sends.count.values()) > 3, _TIMEOUT, "not every partition takes records")
             await _fail(cluster, sends, rng)
             nursery.cancel_scope.cancel()
 
@@ -49,17 +49,17 @@ async def _fail(cluster: Cluster, sends: Sends, rng: random.Random) -> None:
     node, other = rng.sample(cluster.brokers, 2)
     path, platter = [*node.platters.items()][1]  # the metadata log is in the first one
     platter.failing = errno.EIO
-    await until(lambda: not _uses(node, path), _PATIENCE, f"{node} does not notice that {path} fails")
+    await until(lambda: not _uses(node, path), _TIMEOUT, f"{node} does not notice that {path} fails")
     await trio.sleep(rng.uniform(0.5, 1.5))
     await other.kill()
     await trio.sleep(rng.uniform(0.0, 1.0))
     platter.crash(rng)
     platter.failing = None
-    await until(lambda: _uses(node, path), _PATIENCE, f"{node} does not use {path} again")
+    await until(lambda: _uses(node, path), _TIMEOUT, f"{node} does not use {path} again")
     await trio.sleep(rng.uniform(0.0, 1.0))
     acknowledged = dict(sends.count)
     other.start()
-    await until(lambda: _all_in_sync(cluster), _PATIENCE, "not all in sync again")
+    await until(lambda: _all_in_sync(cluster), _TIMEOUT, "not all in sync again")
     for each in cluster.brokers:
         for replica in replicas_of(each):
             if replica.topic == TOPIC and replica.log.log_end_offset < acknowledged[replica.index]:

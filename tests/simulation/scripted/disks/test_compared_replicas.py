@@ -8,7 +8,7 @@ import trio
 from barnabas.client.admin import Admin
 from barnabas.client.producer import Producer
 from barnabas.operations.replica_comparison import compare_replicas
-from tests.simulation.mirror.sites import PATIENCE
+from tests.simulation.mirror.sites import TIMEOUT
 from tests.simulation.mirror.test_copies import PLACE, trim, values, write
 from tests.simulation.mirror.test_tiered_sites import TIERED, offloaded, roll
 from tests.simulation.scripted.disks.test_inherited_starts import kill, lead, run
@@ -33,7 +33,7 @@ async def compact(site, value=b"b"):
     await write(site, *[b"v"] * 5, key=b"a")
     await settled(site)
     roll(site)
-    await until(lambda: all(each.log.size < 500 for each in site.replicas(*PLACE)), PATIENCE, "nothing is compacted")
+    await until(lambda: all(each.log.size < 500 for each in site.replicas(*PLACE)), TIMEOUT, "nothing is compacted")
 
 
 async def upgrade(site, nodes, damage=lambda: None):
@@ -72,7 +72,7 @@ def test_a_batch_has_moved_within_a_gap(damaged, kind):
         nodes[damaged].replace_disks(*nodes[damaged].platters)
         nodes[damaged].start()
         await settled(site)
-        with trio.fail_after(PATIENCE):  # the leader knows its new ISR before the brokers' metadata has it
+        with trio.fail_after(TIMEOUT):  # the leader knows its new ISR before the brokers' metadata has it
             while "is not in sync" in str(found := await compared(site)):
                 pass
         assert set(found.values()) == {None}

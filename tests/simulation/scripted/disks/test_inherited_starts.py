@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.simulation.mirror.sites import PATIENCE, Site
+from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.mirror.test_copies import PLACE, trim, values, write
 from tests.simulation.mirror.test_short_logs import complaint, upload
 from tests.simulation.mirror.test_tiered_sites import SETTINGS
@@ -19,7 +19,7 @@ def run(script, *, brokers=2, **configs):
     async def main(cluster):
         site = Site(cluster)
         cluster.start()
-        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
         await site.create("t", **configs)
         await write(site, *[b"v"] * 40, key=b"a")
         await settled(site)
@@ -35,14 +35,14 @@ def run(script, *, brokers=2, **configs):
 async def kill(site, node, start=None, *, is_clean=False):
     await (node.stop() if is_clean else node.kill())
     node.release = Release()
-    await until(lambda: node.id not in site.topic("t").partitions[0].isr, PATIENCE, "a dead broker is in sync")
+    await until(lambda: node.id not in site.topic("t").partitions[0].isr, TIMEOUT, "a dead broker is in sync")
     if start is not None:
         disk_of(node).write_file("log-start-offset-checkpoint", b"0\n1\nt 0 %d\n" % start)
 
 
 async def lead(site, node):
     node.start()
-    await until(lambda: site.leader(*PLACE), PATIENCE, "nobody leads")
+    await until(lambda: site.leader(*PLACE), TIMEOUT, "nobody leads")
 
 
 async def starts(site):
@@ -83,7 +83,7 @@ def test_either_upgrade_ends_a_dispute_and_no_rollback_renews_it(upgraded):
         for node in nodes:
             node.release = release("0.4")
             await lead(site, node)
-        await until(lambda: any(it.log.start_dispute for it in site.replicas(*PLACE)), PATIENCE, "0.4 agrees")
+        await until(lambda: any(it.log.start_dispute for it in site.replicas(*PLACE)), TIMEOUT, "0.4 agrees")
         await install(site, Release(), [nodes[upgraded]])
         assert await starts(site) == {11}
         for name in "this", "0.4", "0.3", "this":

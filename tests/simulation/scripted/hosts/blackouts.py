@@ -13,7 +13,7 @@ from barnabas.client.errors import ClientError
 from barnabas.client.producer import Producer
 from barnabas.operations.repairs import acknowledge_losses, list_losses, retry_repairs
 from barnabas.protocol.records.batch import iter_batches
-from tests.simulation.mirror.sites import PATIENCE, Site
+from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.scripted.script import play, until
 from tests.simulation.world.cluster import DIRECTORY, Violation
 from tests.simulation.world.disk import Loss
@@ -71,7 +71,7 @@ class Hosts(Site):
         """Each is up before the next one starts."""
         for node in nodes:
             node.start()
-            await until(lambda node=node: node.handle and node.handle.ready(), PATIENCE, f"{node} does not start")
+            await until(lambda node=node: node.handle and node.handle.ready(), TIMEOUT, f"{node} does not start")
 
     async def heal(self, seconds=10):
         places = self.places(self.image.topics.ids)
@@ -118,7 +118,7 @@ def story(script):
         async def begin(cluster):
             hosts = Hosts(cluster)
             cluster.start()
-            await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+            await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
             for topic in TOPICS:
                 await hosts.create(topic, retention_ms=-1)
             await script(hosts, **more)
@@ -191,7 +191,7 @@ async def one_returns_too_late(hosts, its_end=20, needs_consent=False, lead_move
     if lead_moves:  # the next leader knows only from the batches where the winner's epoch began
         await hosts.nodes[1].stop()
         await hosts.boot(hosts.nodes[1])
-        await until(lambda: hosts.topic(TOPIC).partitions[0].leader == 1, PATIENCE, "the lead does not move")
+        await until(lambda: hosts.topic(TOPIC).partitions[0].leader == 1, TIMEOUT, "the lead does not move")
 
     def quarantined():
         found = (each.data for name, each in files.folder(late, TOPIC).items() if name.endswith(".quarantined"))
@@ -211,7 +211,7 @@ async def only_one_returns(hosts, is_last_leader=False):
     """One log of three proves nothing, unless it is the last leader's."""
     await hosts.write(20)
     await hosts.go_down()
-    await until(lambda: hosts.topic(TOPIC).partitions[0].last_known_elr, PATIENCE, "the brokers are not fenced")
+    await until(lambda: hosts.topic(TOPIC).partitions[0].last_known_elr, TIMEOUT, "the brokers are not fenced")
     await hosts.boot(next(node for node in hosts.nodes if (node is hosts.last_leader()) == is_last_leader))
     await trio.sleep(2 * WAIT)
     expect("whether the only log leads", hosts.leader(TOPIC, 0) is not None, is_last_leader)
@@ -287,7 +287,7 @@ async def an_open_transaction_loses_records(hosts, keep=1, is_corrupt=False, **p
         else:
             await hosts.go_down([1 + keep] * len(hosts.nodes))
         await hosts.boot(*hosts.nodes)
-        with trio.move_on_after(PATIENCE):
+        with trio.move_on_after(TIMEOUT):
             while not await hosts.losses():  # noqa: ASYNC110 - nodes have no event for this
                 await trio.sleep(1)
         await trio.sleep(1)
@@ -373,7 +373,7 @@ async def an_operator_elects_a_replica_without_the_marker(hosts):
     places = {(OTHER, 0): [1, 2]}
     await hosts.admin(lambda admin: admin.alter_configs(config_kinds.TOPIC, {OTHER: {"min.insync.replicas": "1"}}))
     await hosts.admin(lambda admin: admin.alter_partition_reassignments(places))
-    await until(lambda: hosts.topic(OTHER).partitions[0].replicas == (1, 2), PATIENCE, "the third replica stays")
+    await until(lambda: hosts.topic(OTHER).partitions[0].replicas == (1, 2), TIMEOUT, "the third replica stays")
     async with hosts.producer() as producer:
         await producer.begin_transaction()
         await _send(producer, OTHER)

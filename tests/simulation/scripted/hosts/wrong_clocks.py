@@ -22,7 +22,7 @@ SETTINGS = {
 """With these, everything that expires is looked at within `SECONDS`, except for producers."""
 SECONDS = 5.0
 YEAR_MS = 365 * 86_400_000
-_PATIENCE = 60.0
+_TIMEOUT = 60.0
 
 
 async def clocks_a_year_ahead(cluster: Cluster, nodes: Sequence[Node], *, boots: int = 1) -> None:
@@ -33,7 +33,7 @@ async def clocks_a_year_ahead(cluster: Cluster, nodes: Sequence[Node], *, boots:
                 await node.kill()
                 node.start()
             node.set_clock(YEAR_MS)
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready with a wrong clock")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready with a wrong clock")
         await trio.sleep(SECONDS)
     for node in nodes:
         node.set_clock(0)
@@ -71,7 +71,7 @@ async def expired(cluster: Cluster) -> set[str]:
 def on_one_node(seed: int, story) -> None:
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         await _fill(cluster)
         await story(cluster)
 

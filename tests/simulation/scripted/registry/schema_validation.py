@@ -35,7 +35,7 @@ _SETTINGS: Final[dict[str, object]] = {
     "broker.heartbeat.interval.ms": 500,
 }
 _TOPIC: Final = "orders"
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 _ROUNDS: Final = 8
 _PRODUCERS: Final = 3
 _PAUSE: Final = 1.0
@@ -49,7 +49,7 @@ def run_seed(seed: int) -> None:
         registry = MemoryRegistry()
         other = await registry.register("other-value", '"int"')
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         async with cluster.client("client-0") as client:
             configs = {"confluent.value.schema.validation": "true"}
             await Admin(client).create_topics([NewTopic(_TOPIC, 1, 3, configs=configs)])
@@ -63,7 +63,7 @@ def run_seed(seed: int) -> None:
             for node in cluster.nodes:
                 if node.ended.is_set():
                     node.start()
-            await until(cluster.is_ready, _PATIENCE, "the cluster is not ready again")
+            await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready again")
             await _check(client)
 
     play(seed, script, controllers=3, brokers=3, settings=_SETTINGS)

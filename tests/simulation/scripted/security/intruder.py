@@ -27,7 +27,7 @@ from tests.simulation.world.cluster import Cluster, Violation
 
 _HIDDEN: Final = "payroll"
 _TOPICS: Final = 25
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 _ALTERING: Final = (ApiKey.ALTER_CONFIGS, ApiKey.INCREMENTAL_ALTER_CONFIGS)
 _FAVOURITES: Final = (ApiKey.DELETE_TOPICS, ApiKey.METADATA, *_ALTERING)
 """Half of all requests are of these APIs."""
@@ -39,7 +39,7 @@ def run_seed(seed: int) -> None:
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         async with logged_in(cluster, "ops") as client, trio.open_nursery() as nursery:
             ops, names = Admin(client), []
             await _create(cluster, ops, _HIDDEN)
@@ -73,7 +73,7 @@ async def _create(cluster: Cluster, ops: Admin, name: str) -> None:
             raise outcome
 
     await insist(once)
-    await until(lambda: name in cluster.newest_image.topics.ids, _PATIENCE, f"{name} was created, and is gone")
+    await until(lambda: name in cluster.newest_image.topics.ids, _TIMEOUT, f"{name} was created, and is gone")
 
 
 async def _intrude(cluster: Cluster, user: str, name: str, rng: random.Random) -> None:

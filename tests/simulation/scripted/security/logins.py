@@ -46,7 +46,7 @@ _OPS: Final[SecuritySettings] = {
     "sasl_username": "ops",
     "sasl_password": "o",
 }
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 _ROUNDS: Final = 3
 
 
@@ -68,7 +68,7 @@ def run_seed(seed: int) -> None:
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         async with trio.open_nursery() as nursery:
             nursery.start_soon(_send, cluster)
             nursery.start_soon(kill_nodes, cluster, rng)
@@ -105,7 +105,7 @@ async def kill_nodes(cluster: Cluster, rng: random.Random) -> None:
         await node.kill()
         await trio.sleep(rng.uniform(0.1, 1.0))
         node.start()
-        await until(cluster.is_ready, _PATIENCE, f"the cluster is not ready after {node} has died")
+        await until(cluster.is_ready, _TIMEOUT, f"the cluster is not ready after {node} has died")
 
 
 async def _use_a_token(cluster: Cluster, number: int) -> None:
@@ -128,7 +128,7 @@ async def _use_a_token(cluster: Cluster, number: int) -> None:
 
 async def _answered(call: Any, *, may_be_done: bool = False) -> Any:
     """Ask until a controller has decided. `may_be_done`: an earlier try may have ended the token."""
-    limit, tries = trio.current_time() + _PATIENCE, 0
+    limit, tries = trio.current_time() + _TIMEOUT, 0
     while True:
         tries += 1
         try:
@@ -171,7 +171,7 @@ async def _stay_connected(cluster: Cluster, token: DelegationToken, task_status:
 async def _until_login(cluster: Cluster, token: DelegationToken, *, works: bool) -> None:
     """All brokers hear of a token, and of its end, in a moment."""
     security = _security_of(token)
-    limit = trio.current_time() + _PATIENCE
+    limit = trio.current_time() + _TIMEOUT
     while trio.current_time() < limit:
         try:
             async with _client(cluster, security) as client:

@@ -27,7 +27,7 @@ from tests.simulation.world.anatomy import image_of
 from tests.simulation.world.cluster import Cluster, Violation
 
 _TOPIC: Final = "guarded"
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 _SOON: Final = 5.0
 _ROUNDS: Final = 3
 _TRIES: Final = 5
@@ -41,12 +41,12 @@ def run_seed(seed: int) -> None:
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         async with logged_in(cluster, "ops") as ops, trio.open_nursery() as nursery:
             await insist(lambda: Admin(ops).create_topics([NewTopic(_TOPIC, 1, 3)]))
             async with logged_in(cluster, "alice") as alice, Producer(alice) as producer:
                 for number in range(_ROUNDS):
-                    await _give_and_take(cluster, Admin(ops), alice, producer, _PATIENCE if number else _SOON)
+                    await _give_and_take(cluster, Admin(ops), alice, producer, _TIMEOUT if number else _SOON)
                     if number == 0:  # until then every connection stays, and only permissions change
                         nursery.start_soon(kill_nodes, cluster, rng)
             nursery.cancel_scope.cancel()
@@ -91,7 +91,7 @@ async def _give_and_take(
         await _until_allowed(lambda: anext(records))
         await trio.sleep(_IDLE)
         await insist(lambda: ops.delete_acls(AclFilter(name=_TOPIC)))
-        await until(lambda: _is_closed(cluster), _PATIENCE, "a broker does not hear of the end of a permission")
+        await until(lambda: _is_closed(cluster), _TIMEOUT, "a broker does not hear of the end of a permission")
         with trio.move_on_after(patience):
             await _until_refused(lambda: anext(records))
             for _ in range(_TRIES):
@@ -107,7 +107,7 @@ def _is_closed(cluster: Cluster) -> bool:
 
 async def insist(call: Callable[[], Awaitable[Any]]) -> None:
     """Ask until a controller has decided."""
-    limit = trio.current_time() + _PATIENCE
+    limit = trio.current_time() + _TIMEOUT
     while True:
         try:
             await call()
@@ -122,7 +122,7 @@ async def insist(call: Callable[[], Awaitable[Any]]) -> None:
 
 
 async def _until_allowed(call: Callable[[], Awaitable[Any]]) -> None:
-    limit = trio.current_time() + _PATIENCE
+    limit = trio.current_time() + _TIMEOUT
     while True:
         try:
             await call()

@@ -11,7 +11,7 @@ from barnabas.server.listeners.node_connections import connect_node
 from tests.simulation.mirror import sites
 from tests.simulation.scripted.script import play, until
 from tests.simulation.scripted.security import policies
-from tests.simulation.scripted.security.policies import PATIENCE, URL, FakeOpa
+from tests.simulation.scripted.security.policies import TIMEOUT, URL, FakeOpa
 from tests.simulation.world.cluster import CONTROLLER_PORT
 from tests.simulation.world.doctor import alarms
 
@@ -35,7 +35,7 @@ def test_no_other_route_avoids_the_policy():
     async def script(cluster):
         await opa.start(cluster)
         cluster.start()
-        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
         async with cluster.client("client-0") as client:
             await Admin(client).create_topics([NewTopic("t", 1, 1, {"retention.bytes": "1"})])
             # Each resource is harmless by itself: t does not inherit the new default until its own value goes.
@@ -81,10 +81,10 @@ def test_a_mirror_link_copies_only_what_the_policy_allows():
         await source.create("small", 1, retention_bytes=1000)
         await source.create("grows", 1, retention_bytes=1000)
         await target.link_to(source)
-        await until(lambda: target.topic("small") and target.topic("grows"), PATIENCE, "nothing is copied")
+        await until(lambda: target.topic("small") and target.topic("grows"), TIMEOUT, "nothing is copied")
         changes = {"grows": {"retention.bytes": "9000"}, "small": {"retention.bytes": "2000"}}
         await source.admin(lambda admin: admin.alter_configs(TOPIC, changes))
-        await until(lambda: size(target, "small") == "2000", PATIENCE, "the allowed change is not copied")
+        await until(lambda: size(target, "small") == "2000", TIMEOUT, "the allowed change is not copied")
         assert (target.topic("big"), size(target, "grows")) == (None, "1000")
 
     def size(site, name):
@@ -107,7 +107,7 @@ def test_the_doctor_finds_a_policy_that_protects_less_than_it_seems_to(of_contro
         cluster.controllers[0].configure(of_controller)
         cluster.brokers[0].configure(of_broker)
         cluster.start()
-        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
         assert [each.check for each in await alarms(cluster) if each.check.startswith("policy")] == expected
 
     play(1, script, controllers=1, brokers=1, settings={})

@@ -67,7 +67,7 @@ _BY_CHANCE: Final = (
     *("client_instance_id", "subscription_id"),
 )
 """Fields of answers that come from random numbers, the clock, or a counter that all clients share."""
-_PATIENCE: Final = 30.0
+_TIMEOUT: Final = 30.0
 _UNCOMMITTED: Final = 0.1
 """Seconds for which a new topic waits for its commit."""
 
@@ -96,8 +96,8 @@ def _answers(seed: int, user: str, draws: int, secrets: _Secrets) -> list[tuple[
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, _PATIENCE, "the cluster is not ready")
-        await until(lambda: len(cluster.newest_image.cluster.controllers) == 3, _PATIENCE, "a controller is missing")
+        await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
+        await until(lambda: len(cluster.newest_image.cluster.controllers) == 3, _TIMEOUT, "a controller is missing")
         async with AsyncExitStack() as stack:
             ops = await stack.enter_async_context(logged_in(cluster, "ops"))
             twin = _Twin(cluster, ops, user, secrets)
@@ -230,7 +230,7 @@ class _Twin:
             route.cut()
         async with trio.open_nursery() as nursery:
             nursery.start_soon(Admin(self._ops).create_topics, [NewTopic(name, 1, 1) for name in names])
-            await until(lambda: names[0] in deciding_image_of(active).topics.ids, _PATIENCE, "no topic is created")
+            await until(lambda: names[0] in deciding_image_of(active).topics.ids, _TIMEOUT, "no topic is created")
             ids = [deciding_image_of(active).topics.ids[name] for name in names]
             self._ids |= {topic_id: f"new {self._created}.{index}" for index, topic_id in enumerate(ids)}
             task_status.started(ids)
@@ -248,7 +248,7 @@ class _Twin:
             active, image = self._cluster.active_controller(), image_of(self._broker)
             return active is not None and image.offset >= deciding_image_of(active).offset
 
-        await until(is_settled, _PATIENCE, "the broker does not catch up")
+        await until(is_settled, _TIMEOUT, "the broker does not catch up")
 
     def _state(self) -> dict[str, Any]:
         """All that the cluster stores, by topic or by subject. The coordinators' logs stand for their contents."""

@@ -44,7 +44,7 @@ _SETTINGS = {
     "replica.lag.time.max.ms": 3000,
 }
 _NEW_CLUSTER_ID = uuid_text(b"the new cluster!")
-PATIENCE = 60.0
+TIMEOUT = 60.0
 _OPEN_SECONDS = 2.0
 """Long enough for a segment to be closed and uploaded."""
 
@@ -69,7 +69,7 @@ class Archive:
 
     async def start(self):
         self.cluster.start()
-        await until(self.cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(self.cluster.is_ready, TIMEOUT, "the cluster is not ready")
 
     @asynccontextmanager
     async def watched(self):
@@ -106,7 +106,7 @@ class Archive:
         if wiped:
             node.replace_disks(*node.platters)
         node.start()
-        await until(lambda: node.handle is not None and node.handle.ready(), PATIENCE, f"{node} is not back")
+        await until(lambda: node.handle is not None and node.handle.ready(), TIMEOUT, f"{node} is not back")
 
     async def write(self, transactions, topic=TOPIC):
         """The offsets and values of the committed records."""
@@ -145,7 +145,7 @@ class Archive:
             return any(batch.end > sent[0][0] for batch in self.invariants.listed(key))
 
         async def go_down():
-            await until(has_first, PATIENCE, "the transaction is not uploaded")
+            await until(has_first, TIMEOUT, "the transaction is not uploaded")
             self.cluster.store.moods[""] = "down"
 
         async with (
@@ -166,15 +166,15 @@ class Archive:
         def has_remote_part():
             return (found := self.leader(topic)) is not None and found[1].log.has_remote_part
 
-        await until(has_remote_part, PATIENCE, f"no segment of {topic} has left the disk")
+        await until(has_remote_part, TIMEOUT, f"no segment of {topic} has left the disk")
 
     async def restart_leader(self):
-        await until(self.leader, PATIENCE, "nobody leads")
+        await until(self.leader, TIMEOUT, "nobody leads")
         node, _ = self.leader()
         await (node.stop() if self.rng.random() < 0.5 else node.kill())
         await trio.sleep(self.rng.uniform(0.0, 1.0))
         node.start()
-        await until(self.cluster.is_ready, PATIENCE, f"{node} is not back")
+        await until(self.cluster.is_ready, TIMEOUT, f"{node} is not back")
 
     def in_bucket(self, committed):
         """Those of the committed records that the head lists, and the head's end."""
@@ -183,7 +183,7 @@ class Archive:
         return [(offset, value) for offset, value in committed if offset < end], end
 
     async def expect(self, wanted):
-        with trio.move_on_after(PATIENCE):
+        with trio.move_on_after(TIMEOUT):
             async with (
                 self.cluster.client("client-1") as client,
                 Consumer(client, isolation_level="read_committed") as consumer,
@@ -196,7 +196,7 @@ class Archive:
                         raise Violation(f"a reader got {got[-1]}, and not {wanted[len(got) - 1]}")
                     if got == wanted:
                         return
-        raise Violation(f"a reader does not get all records in {PATIENCE:g} s")
+        raise Violation(f"a reader does not get all records in {TIMEOUT:g} s")
 
     async def go_on_after(self, kept, end):
         new = await self.write(4)
@@ -223,8 +223,8 @@ async def lose_only_replica(archive):
         node.replace_disks(*node.platters)
         async with archive.troubled():
             node.start()
-            await until(archive.cluster.is_ready, PATIENCE, f"{node} is not back")
-            await until(lambda: not archive.state().lost_replicas, PATIENCE, "the new disk is not reported")
+            await until(archive.cluster.is_ready, TIMEOUT, f"{node} is not back")
+            await until(lambda: not archive.state().lost_replicas, TIMEOUT, "the new disk is not reported")
             async with archive.cluster.client("client-0") as client:
                 await Admin(client).elect_leaders([PLACE], unclean=True)
             await archive.go_on_after(kept, end)
@@ -254,7 +254,7 @@ async def restore_controllers(archive):
     def has_caught_up():
         return (found := archive.leader()) is not None and found[1].log.local_start_offset > committed[-1][0] - 8
 
-    await until(has_caught_up, PATIENCE, "uploads do not go on")
+    await until(has_caught_up, TIMEOUT, "uploads do not go on")
     await archive.expect(committed)
     if objects.objects(folder) != forgotten:
         raise Violation("the objects of a topic that the controllers have forgotten were changed")
@@ -281,13 +281,13 @@ async def restore_into_empty_cluster(old):
     new = Archive(cluster, old.rng)
     await new.start()
     async with new.troubled():
-        with trio.move_on_after(2 * PATIENCE) as waiting:
+        with trio.move_on_after(2 * TIMEOUT) as waiting:
             while not await _restore(new):
                 pass
     if waiting.cancelled_caught:
         raise Violation("the restore does not finish")
     await new.restart_follower(wiped=True)
-    await until(lambda: len(new.state().isr) == 3, PATIENCE, "the new replica does not catch up")
+    await until(lambda: len(new.state().isr) == 3, TIMEOUT, "the new replica does not catch up")
     for node in cluster.brokers:
         if any(any(each.log.producers) for each in replicas_of(node) if each.topic == TOPIC):
             raise Violation(f"{node} knows producers of the old cluster")
@@ -297,7 +297,7 @@ async def restore_into_empty_cluster(old):
     await node.stop()
     node.replace_disks(*node.platters)
     node.start()
-    await until(cluster.is_ready, PATIENCE, f"{node} is not back")
+    await until(cluster.is_ready, TIMEOUT, f"{node} is not back")
     await new.go_on_after(committed, end)
     if {name: data for name, data in store.objects.contents.items() if name.startswith(CLUSTER_ID)} != before:
         raise Violation("the restore has changed the old cluster's objects")
@@ -307,7 +307,7 @@ async def _restore(archive):
     """One run of the command, which may fail or be interrupted. Returns whether the topic is there."""
     bucket = archive.cluster.store.at("client-0")
     await trio.sleep(0.2)
-    with trio.move_on_after(archive.rng.choice([0.1, 0.5, PATIENCE])):
+    with trio.move_on_after(archive.rng.choice([0.1, 0.5, TIMEOUT])):
         try:
             async with archive.cluster.client("client-0") as client:
                 plans = await plan_restore(Admin(client), bucket, [TOPIC], cluster_id=CLUSTER_ID, now_ms=now_ms())

@@ -10,7 +10,7 @@ import trio
 from barnabas.client.admin import Admin
 from barnabas.storage.log.recovery import open_log
 from tests.simulation.scripted.script import until
-from tests.simulation.scripted.tiers.disasters import PATIENCE, TOPIC
+from tests.simulation.scripted.tiers.disasters import TIMEOUT, TOPIC
 from tests.simulation.scripted.tiers.rivals import send, settled
 from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.cluster import Violation
@@ -28,7 +28,7 @@ async def cut_power_at_every_change(archive):
         for wiped in (False, True):
             await send(archive, 1)
             await archive.restart_leader()
-            await until(lambda: len(archive.state().isr) == 2, PATIENCE, "the old leader does not catch up")
+            await until(lambda: len(archive.state().isr) == 2, TIMEOUT, "the old leader does not catch up")
             if wiped:
                 await archive.uploaded()
             await archive.restart_follower(wiped=wiped)
@@ -40,7 +40,7 @@ async def cut_power_at_every_change(archive):
             for records in (2, 1):
                 await send(archive, records)
                 await settled(archive)
-            await until(lambda: len(archive.state().isr) == 2, PATIENCE, "the follower does not catch up")
+            await until(lambda: len(archive.state().isr) == 2, TIMEOUT, "the follower does not catch up")
             cluster.weather.clear_up()
             for node in cluster.brokers:
                 node.before_each_change(None)
@@ -88,5 +88,5 @@ async def delete_topic_in_the_dark(archive):
         cluster.store.moods.clear()
         for node in cluster.brokers:
             node.start()
-        await until(cluster.is_ready, PATIENCE, "the brokers are not back")
+        await until(cluster.is_ready, TIMEOUT, "the brokers are not back")
         await settled(archive)

@@ -7,7 +7,7 @@ import trio
 from barnabas.client.admin import Admin
 from barnabas.client.producer import Producer
 from tests.simulation.scripted.script import until
-from tests.simulation.scripted.tiers.disasters import PATIENCE, PLACE, TOPIC, now_ms
+from tests.simulation.scripted.tiers.disasters import PLACE, TIMEOUT, TOPIC, now_ms
 from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.bucket import LATEST_SECONDS
 from tests.simulation.world.cluster import Violation
@@ -25,10 +25,10 @@ async def send(archive, records):
 
 
 async def settled(archive):
-    limit = trio.current_time() + PATIENCE
+    limit = trio.current_time() + TIMEOUT
     while missing := archive.invariants.unfinished():
         if trio.current_time() > limit:
-            raise Violation(f"the bucket is not in order after {PATIENCE:g} s: {missing}")
+            raise Violation(f"the bucket is not in order after {TIMEOUT:g} s: {missing}")
         await trio.sleep(1.0)
 
 
@@ -46,7 +46,7 @@ async def wake_old_leader(archive):
         routes = cluster.routes([old.host], cluster.hosts)
         for route in routes:
             route.cut()
-        await until(lambda: archive.state().leader not in (-1, old.id), PATIENCE, "nobody else leads")
+        await until(lambda: archive.state().leader not in (-1, old.id), TIMEOUT, "nobody else leads")
         committed += await send(archive, 2)
         cluster.store.moods.clear()
         await trio.sleep(10.0)
@@ -69,17 +69,17 @@ async def elect_uncleanly_and_back(archive):
         await first.stop()
         kept, _ = archive.in_bucket(shared + own)
         other.start()
-        await until(archive.leader, PATIENCE, f"{other} does not lead")
+        await until(archive.leader, TIMEOUT, f"{other} does not lead")
         rival = await send(archive, 6)
         await settled(archive)
         await archive.expect(kept + rival)
         await other.stop()
         kept, _ = archive.in_bucket(kept + rival)
         first.start()
-        await until(archive.leader, PATIENCE, f"{first} does not lead")
+        await until(archive.leader, TIMEOUT, f"{first} does not lead")
         own = await send(archive, 2)
         other.start()
-        await until(lambda: len(archive.state().isr) == 2, PATIENCE, f"{other} does not catch up")
+        await until(lambda: len(archive.state().isr) == 2, TIMEOUT, f"{other} does not catch up")
         await settled(archive)
         await archive.expect(kept + own)
 
@@ -96,7 +96,7 @@ async def clean_up(archive):
         await trio.sleep(LATEST_SECONDS)
         await settled(archive)
         await archive.restart_follower(wiped=True)
-        await until(lambda: len(archive.state().isr) == 2, PATIENCE, "the new replica does not catch up")
+        await until(lambda: len(archive.state().isr) == 2, TIMEOUT, "the new replica does not catch up")
         if not all(each.log.has_remote_part for node in cluster.brokers for each in replicas_of(node)):
             raise Violation("the new replica has copied remote records")
         archive.deletions.wanted[PLACE] = 5
@@ -104,6 +104,6 @@ async def clean_up(archive):
         await archive.expect(sent[5:])
         await trio.sleep(2.0)
         await Admin(client).delete_topics([TOPIC])
-        await until(lambda: cluster.newest_image.topics.by_name(TOPIC) is None, PATIENCE, "the topic stays")
+        await until(lambda: cluster.newest_image.topics.by_name(TOPIC) is None, TIMEOUT, "the topic stays")
         await trio.sleep(1.0)
         await settled(archive)

@@ -7,7 +7,7 @@ import trio
 from barnabas.client.admin import Admin
 from tests.simulation.history.lineages import committed_records
 from tests.simulation.scripted.script import until
-from tests.simulation.scripted.tiers.disasters import PATIENCE, PLACE, TOPIC
+from tests.simulation.scripted.tiers.disasters import PLACE, TIMEOUT, TOPIC
 from tests.simulation.scripted.tiers.rivals import send, settled
 from tests.simulation.world.disk import Loss
 
@@ -59,7 +59,7 @@ async def _run_only(archive, wanted):
         is_leading = found is not None and found[0].id == archive.state().leader and not found[1].awaits_bucket
         return is_leading and set(archive.state().isr) == {node.id for node in wanted}
 
-    await until(are_in_sync, PATIENCE, "the running brokers are not in sync")
+    await until(are_in_sync, TIMEOUT, "the running brokers are not in sync")
 
 
 async def _delete_some(archive):

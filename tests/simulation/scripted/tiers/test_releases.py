@@ -5,7 +5,7 @@ import trio
 
 from barnabas.client.admin import BROKER, TOPIC, Admin
 from barnabas.operations.features import upgrade_features
-from tests.simulation.mirror.sites import PATIENCE, Site
+from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.mirror.test_copies import PLACE, trim, values, write
 from tests.simulation.mirror.test_short_logs import ALL, complaint, segments_in_bucket, upload
 from tests.simulation.mirror.test_tiered_sites import SETTINGS, offload_all, roll
@@ -25,7 +25,7 @@ def run(script, *, first=THIRD_COMMIT, brokers=1):
     async def main(cluster):
         site = Site(cluster)
         cluster.start()
-        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
         if first != THIRD_COMMIT:
             await install(site, earlier_release(THIRD_COMMIT))
         await site.create("t", remote_storage_enable="true", unclean_leader_election_enable="true")
@@ -43,7 +43,7 @@ async def install(site, release, nodes=None):
         await node.stop()
         node.release = release
         node.start()
-        await until(site.cluster.is_ready, PATIENCE, f"{node} is not back")
+        await until(site.cluster.is_ready, TIMEOUT, f"{node} is not back")
 
 
 async def configure(site, settings):
@@ -56,7 +56,7 @@ async def finalise(site):
 
 
 async def settled(site):
-    await until(lambda: site.is_settled(*PLACE), PATIENCE, "the replicas differ")
+    await until(lambda: site.is_settled(*PLACE), TIMEOUT, "the replicas differ")
 
 
 async def upgrade_with_empty_disk(site):
@@ -66,7 +66,7 @@ async def upgrade_with_empty_disk(site):
     node.release = Release()
     node.replace_disks(*node.platters)
     node.start()
-    await until(lambda: cluster.is_ready() and site.leader(*PLACE), 10 * PATIENCE, "nobody leads")
+    await until(lambda: cluster.is_ready() and site.leader(*PLACE), 10 * TIMEOUT, "nobody leads")
 
 
 def test_a_lost_disk_waits_for_the_right_url_though_the_metadata_names_none():
@@ -115,7 +115,7 @@ def test_a_stale_replica_waits_for_the_right_url_though_the_wrong_one_describes_
         stale.store.objects.put(*description)
         for _ in range(2):
             stale.start()
-            await until(lambda: site.topic("t").partitions[0].leader == stale.id, PATIENCE, "nobody leads")
+            await until(lambda: site.topic("t").partitions[0].leader == stale.id, TIMEOUT, "nobody leads")
             assert "has no records of this partition" in await complaint(site)
             await stale.stop()
         stale.store = None
@@ -135,12 +135,12 @@ def test_a_stale_replica_waits_for_the_right_url_though_it_has_led_under_the_wro
         await settled(site)
         await install(site, other.release, [other])
         await settled(site)
-        await until(lambda: any(name.endswith("/head") for name in wrong.objects.contents), PATIENCE, "no head")
+        await until(lambda: any(name.endswith("/head") for name in wrong.objects.contents), TIMEOUT, "no head")
         await stale.stop()
         await upload(site, b"b", b"c")
         await other.kill()
         stale.start()
-        await until(lambda: site.topic("t").partitions[0].leader == stale.id, PATIENCE, "nobody leads")
+        await until(lambda: site.topic("t").partitions[0].leader == stale.id, TIMEOUT, "nobody leads")
         assert "has no records of this partition" in await complaint(site)
         await stale.stop()
         stale.store = None
@@ -159,7 +159,7 @@ def test_a_crash_of_all_brokers_does_not_hold_up_a_topic_without_uploads():
         assert not await complaint(site)
         for node in site.cluster.brokers:
             await node.kill()
-        await until(lambda: site.topic("t").partitions[0].leader < 0, PATIENCE, "a dead broker leads")
+        await until(lambda: site.topic("t").partitions[0].leader < 0, TIMEOUT, "a dead broker leads")
         for node in site.cluster.brokers:
             node.start()
         await settled(site)
@@ -192,12 +192,12 @@ def test_records_that_expired_during_an_outage_stay_deleted():
         roll(site)
         await write(site, b"e")
         await configure(site, {"retention.bytes": "1"})
-        await until(lambda: site.leader(*PLACE).log.log_start_offset == 4, PATIENCE, "nothing expires")
+        await until(lambda: site.leader(*PLACE).log.log_start_offset == 4, TIMEOUT, "nothing expires")
         await install(site, Release())
         site.cluster.store.moods.clear()
         while segments_in_bucket(site):
             assert site.leader(*PLACE).log.log_start_offset == 4
-            assert trio.current_time() < 2 * PATIENCE
+            assert trio.current_time() < 2 * TIMEOUT
             await trio.sleep(0.01)
 
     run(script)
@@ -214,7 +214,7 @@ def test_a_start_that_came_from_a_leader_without_tiers_deletes_nothing(is_follow
         await offload_all(site)
         cluster.store.moods[follower.host] = "down"
         await upload(site, b"b", b"c")
-        await until(lambda: site.leader(*PLACE).log.local_start_offset == 3, PATIENCE, "records stay on the disk")
+        await until(lambda: site.leader(*PLACE).log.local_start_offset == 3, TIMEOUT, "records stay on the disk")
         await follower.stop()
         await leader.stop()
         cluster.store.moods.clear()
@@ -229,7 +229,7 @@ def test_a_start_that_came_from_a_leader_without_tiers_deletes_nothing(is_follow
         await write(site, b"d")
         cluster.store.moods[""] = "down"
         follower.start()
-        await until(lambda: [each.log.log_start_offset for each in site.replicas(*PLACE)] == [3, 3], PATIENCE, "no")
+        await until(lambda: [each.log.log_start_offset for each in site.replicas(*PLACE)] == [3, 3], TIMEOUT, "no")
         await settled(site)
         await install(site, Release(), [follower])
         await settled(site)
@@ -255,7 +255,7 @@ def test_a_leader_without_its_first_files_asks_the_bucket_though_the_metadata_na
             del files[name]
         site.cluster.store.moods[""], node.release = "down", Release()
         node.start()
-        await until(lambda: site.cluster.is_ready() and site.leader(*PLACE), PATIENCE, "nobody leads")
+        await until(lambda: site.cluster.is_ready() and site.leader(*PLACE), TIMEOUT, "nobody leads")
         assert site.leader(*PLACE).awaits_bucket
         site.cluster.store.moods.clear()
         await write(site, b"e")

@@ -11,7 +11,7 @@ import trio
 from trio.testing import MockClock
 
 from barnabas.broker.channels.controller_channel import ControllerChannel, ControllerUnavailable, NodeAddress
-from barnabas.broker.channels.forwarding import Forwarder, Origin, patience_of
+from barnabas.broker.channels.forwarding import Forwarder, Origin, timeout_of
 from barnabas.broker.lifecycle.driver import BrokerIdentity, LifecycleDriver
 from barnabas.broker.lifecycle.heartbeats import BrokerLifecycle, BrokerState
 from barnabas.broker.metadata.cache import MetadataCache
@@ -234,7 +234,7 @@ async def test_a_broker_that_others_have_left_behind_does_not_try(autojump_clock
     ],
 )
 def test_clients_get_an_answer_before_they_give_up(message: Any, seconds: float) -> None:
-    assert patience_of(message) == pytest.approx(seconds)
+    assert timeout_of(message) == pytest.approx(seconds)
 
 
 class Receiver:

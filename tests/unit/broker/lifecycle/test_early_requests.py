@@ -20,7 +20,7 @@ from barnabas.protocol.messages.sasl_handshake import SaslHandshakeRequest, Sasl
 from barnabas.server.requests.dispatch import Request
 from tests.support.nodes.server_harness import RawClient, ServerHarness
 
-PATIENCE = 5.0
+TIMEOUT = 5.0
 MAX_BYTES = 50_000
 TELLING = frozenset({ApiKey.METADATA, ApiKey.DESCRIBE_CLUSTER})
 
@@ -52,7 +52,9 @@ async def starting_broker() -> AsyncIterator[Broker]:
         table.register(ApiKey.SASL_HANDSHAKE, lambda request: request.reply(SaslHandshakeResponse()))
         table.register(ApiKey.METADATA, broker.metadata)
         table.register(ApiKey.DESCRIBE_CLUSTER, broker.describe)
-        broker.early = EarlyRequests(table, broker.harness.timers, TELLING, patience=PATIENCE, max_bytes=MAX_BYTES)
+        broker.early = EarlyRequests(
+            table, broker.harness.timers, TELLING, timeout_seconds=TIMEOUT, max_bytes=MAX_BYTES
+        )
         await broker.harness.start()
         yield broker
         nursery.cancel_scope.cancel()
@@ -95,16 +97,16 @@ async def test_logins_wait_for_the_users_and_not_for_replicas(autojump_clock: Mo
         await trio.sleep(1)
         broker.early.let_in()
         await second.receive_response(ApiKey.SASL_HANDSHAKE, 1)
-        assert round(trio.current_time(), 3) == PATIENCE + 1
+        assert round(trio.current_time(), 3) == TIMEOUT + 1
 
 
 async def test_nobody_waits_for_longer_than_clients_bear(autojump_clock: MockClock) -> None:
     async with starting_broker() as broker:
-        assert round(await answered_after(await broker.harness.connect(), MetadataRequest()), 3) == PATIENCE
+        assert round(await answered_after(await broker.harness.connect(), MetadataRequest()), 3) == TIMEOUT
         group_member = await broker.harness.connect()
         await group_member.send_request(HeartbeatRequest(group_id="g"), 4)
         assert await group_member.receive() is None  # it is to look elsewhere
-        assert (round(trio.current_time(), 3), broker.handled, len(broker.early)) == (2 * PATIENCE, [], 0)
+        assert (round(trio.current_time(), 3), broker.handled, len(broker.early)) == (2 * TIMEOUT, [], 0)
 
 
 async def test_others_are_handled_in_their_order_once_the_replicas_are_there(autojump_clock: MockClock) -> None:

@@ -18,7 +18,7 @@ from tests.support.nodes.metadata_images import ImageSource, topic
 JOBS = topic("jobs", 1, 1)
 KEY, OTHER = (ShareKey("workers", JOBS[0].topic_id, index) for index in range(2))
 STATES = "__share_group_state"
-PATIENCE = 30.0
+TIMEOUT = 30.0
 
 
 class Brokers:
@@ -35,7 +35,7 @@ class Brokers:
             self.create,
             spawn=nursery.start_soon,
             clock=trio.current_time,
-            patience=PATIENCE,
+            timeout_seconds=TIMEOUT,
         )
 
     def acknowledge(self, offset, key=KEY, leader_epoch=0):
@@ -143,7 +143,7 @@ async def test_a_call_is_given_up_in_time_and_names_the_setting_that_keeps_the_t
     async with trio.open_nursery() as nursery:
         brokers = Brokers(nursery, leader=None)
         brokers.acknowledge(1)
-        await trio.sleep(PATIENCE + 1)
+        await trio.sleep(TIMEOUT + 1)
         [error] = brokers.outcomes
     assert error.code is ErrorCode.COORDINATOR_NOT_AVAILABLE
     assert "share.coordinator.state.topic.replication.factor" in error.message

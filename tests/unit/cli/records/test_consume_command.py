@@ -110,7 +110,7 @@ def test_an_error_comes_after_the_records_before_it(run: Run, consumer: FakeCons
 
 async def test_a_topic_that_is_not_there_is_told_soon(autojump_clock: trio.testing.MockClock) -> None:
     consumer = FakeConsumer(cluster=FakeTopics(unknown=frozenset({"gone"})))
-    source = Source("gone", (), "earliest", follow=False, max_records=None, patience=15.0)
+    source = Source("gone", (), "earliest", follow=False, max_records=None, timeout_seconds=15.0)
     with pytest.raises(BrokerError, match="topic gone: UNKNOWN_TOPIC_OR_PARTITION"):
         await print_records(consumer, source, lambda record: b"")  # type: ignore[arg-type]
     assert trio.current_time() < 1
@@ -118,7 +118,7 @@ async def test_a_topic_that_is_not_there_is_told_soon(autojump_clock: trio.testi
 
 async def test_a_silent_cluster_is_not_waited_for_for_ever(autojump_clock: trio.testing.MockClock) -> None:
     consumer = FakeConsumer(last="forever")
-    source = Source("t", (0,), "earliest", follow=False, max_records=None, patience=15.0)
+    source = Source("t", (0,), "earliest", follow=False, max_records=None, timeout_seconds=15.0)
     with pytest.raises(CommandError, match="no record of t arrived for 15 s"):
         await print_records(consumer, source, lambda record: b"")  # type: ignore[arg-type]
     assert trio.current_time() >= 15

@@ -339,7 +339,7 @@ def test_an_error_comes_after_the_records_before_it_and_leaves_the_others_alone(
 
 def test_a_topic_that_stays_away_is_an_error() -> None:
     position = Position("t", 0, 0)
-    fetching = make(position, topic_patience=10.0)
+    fetching = make(position, topic_timeout=10.0)
     now = 0.0
     gone = view(error=ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     while position.error is None:

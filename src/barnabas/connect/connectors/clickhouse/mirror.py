@@ -35,7 +35,7 @@ from barnabas.connect.connectors.clickhouse.statements import Insert, literal, q
 from barnabas.connect.connectors.clickhouse.tables import Layout, MirrorColumns, Table, fields_of, mirror_columns
 from barnabas.connect.connectors.clickhouse.target import CannotFollow, TargetTable
 from barnabas.connect.connectors.clickhouse.values import MISFITS, Target, arguments, encoder, unsized
-from barnabas.connect.connectors.copy_states import Patience, digest
+from barnabas.connect.connectors.copy_states import StallTimer, digest
 from barnabas.connect.connectors.exact import known_schema, with_true_row
 from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.connect.data.errors import MissingKey
@@ -69,7 +69,7 @@ class Mirror:
         self._rules: Final = Rules(state.connector, settings.stale_rows, settings.stale_rows_confirmed)
         self._warn: Final = warn
         self._decoder: Final = EventDecoder(settings.unavailable_value_placeholder, follows_deleted=True)
-        self._patience: Final = Patience()
+        self._stall_timer: Final = StallTimer()
         self._table: Table | None = None
         self._own = MirrorColumns((), "", "", ())
         self.seen = Seen()
@@ -316,7 +316,7 @@ class Mirror:
             copied = copied.having_read(max(0, await self._state.count(self._notes(copied)) - copied.read))
             self._is_counted = True
         self.seen.copied = copied = copied.having_all(whole, self._rules).under(self._rules)
-        is_overdue = copied.is_noting and self._patience.is_over(copied, now)
+        is_overdue = copied.is_noting and self._stall_timer.is_over(copied, now)
         if copied.chore(self._rules, is_overdue=is_overdue) is None:
             return
         others = await self._other_sinks()
@@ -345,7 +345,7 @@ class Mirror:
         elif chore == "look":
             has_stale_rows = await self._server.select(f"SELECT 1 {rows} AND {is_stale} LIMIT 1")
             self.seen.copied = copied.blocked("found") if has_stale_rows else copied.clean()
-        self._patience.renew()
+        self._stall_timer.renew()
         await self.save()
 
 

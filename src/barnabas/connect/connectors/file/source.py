@@ -18,7 +18,7 @@ from barnabas.runtime.logging import get_logger
 
 _log: Final = get_logger("barnabas.connect")
 _HEAD: Final = 1024 * 1024
-_QUOTE_PATIENCE: Final = 60.0
+_QUOTE_TIMEOUT: Final = 60.0
 """The seconds for which a tolerant source waits by default before it takes an open quote for a stray one."""
 _LEAST, _MOST = 16 * 1024, 1024 * 1024
 """The bytes of one read, unless a record is longer."""
@@ -78,7 +78,7 @@ class FileSource(Source[FileSourceSettings]):
         return records
 
     def _read(self, tail: Tail | StandardInput, data: bytes, is_at_end: bool) -> list[SourceRecord]:
-        is_all = is_at_end and (tail.is_finished or tail.quiet_for() >= self._patience())
+        is_all = is_at_end and (tail.is_finished or tail.quiet_for() >= self._timeout_seconds())
         if self._reader is None or tail.position == 0:
             self._reader = self._reader_for(tail.head(_HEAD), is_all)
         if self._reader is None:
@@ -110,7 +110,7 @@ class FileSource(Source[FileSourceSettings]):
         values: list[Any] = []
         used, most = 0, self.settings.batch_size
         if is_all and self.context.tolerant and self.settings.last_line_wait_ms is None:
-            is_all = tail.is_finished or tail.quiet_for() >= _QUOTE_PATIENCE
+            is_all = tail.is_finished or tail.quiet_for() >= _QUOTE_TIMEOUT
         for end, value in format.read(lines, is_all=is_all):
             if type(value) is DataError:
                 if values and not self.context.tolerant:
@@ -140,7 +140,7 @@ class FileSource(Source[FileSourceSettings]):
         _log.info("a table is read", file=settings.file, columns=table.columns, lines_above_rows=table.preamble)
         return text, table
 
-    def _patience(self) -> float:
+    def _timeout_seconds(self) -> float:
         wait = self.settings.last_line_wait_ms
         if wait is None:
             wait = -1 if self.settings.format == "lines" else 3000

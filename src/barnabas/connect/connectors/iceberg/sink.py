@@ -152,7 +152,7 @@ class IcebergSink(Sink[IcebergSettings]):
         for name, fitting in ready.items():
             if fitting:
                 rejected += [(it, _in_table(name, error)) for it, error in self._targets[name].add(place, fitting)]
-                self._commit_at = min(self._commit_at, self.now() + self._patience(fitting))
+                self._commit_at = min(self._commit_at, self.now() + self._timeout_seconds(fitting))
         self._taken[place] = records[-1].offset + 1
         if rejected and not self.context.tolerant:  # the worker may go on with the other tables
             self._drop(place)
@@ -161,7 +161,7 @@ class IcebergSink(Sink[IcebergSettings]):
         if self._is_due():
             self.context.request_commit()
 
-    def _patience(self, records: Sequence[SinkRecord]) -> float:
+    def _timeout_seconds(self, records: Sequence[SinkRecord]) -> float:
         """Stale rows go only when all tasks have committed the same snapshot's rows, so those do not wait for long."""
         seconds, last = self.settings.commit_interval_ms / 1000, COPY.read(records[-1])
         if (

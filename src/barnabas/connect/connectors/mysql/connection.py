@@ -87,8 +87,8 @@ class Connection:
         self._driver._execute_command(command, data)
         self._socket.setblocking(False)
 
-    def packets(self, patience: float = 0.5, silence: float = math.inf) -> Iterator[bytes | None]:
-        """Those up to the next end mark. None comes before each wait, which lasts for at most `patience` seconds."""
+    def packets(self, timeout_seconds: float = 0.5, silence: float = math.inf) -> Iterator[bytes | None]:
+        """Those up to the next end mark. None comes before each wait, which lasts for at most `timeout_seconds`."""
         data, parts = self._data, b""
         while True:
             start = self._at + 4
@@ -99,7 +99,7 @@ class Connection:
                     if waited > silence:
                         raise lost("the server sends no heartbeats")
                     yield None
-                    waited += self._wait(patience)
+                    waited += self._wait(timeout_seconds)
                 continue
             packet, self._at = parts + data[start:end], end
             if end - start == _CONTINUED:

@@ -80,8 +80,8 @@ class Connection:
         self._flush()
         return self._results()
 
-    def receive(self, most: int, patience: float) -> list[bytes]:
-        """The next frames of a COPY, whose end clears `is_copying`. Waits up to `patience` seconds for the first."""
+    def receive(self, most: int, timeout_seconds: float) -> list[bytes]:
+        """The next frames of a COPY, whose end clears `is_copying`. Waits up to `timeout_seconds` for the first."""
         most = min(most, self._settings.max_queue_size)
         room = min(self._settings.max_queue_size_in_bytes or _BATCH_BYTES, _BATCH_BYTES)
         frames: list[bytes] = []
@@ -98,11 +98,11 @@ class Connection:
                 break
             else:
                 if frames:
-                    deadline = deadline or time.monotonic() + min(patience, _LONGEST_BATCH)
+                    deadline = deadline or time.monotonic() + min(timeout_seconds, _LONGEST_BATCH)
                     if 0 < room_at_last_read - room < _TRICKLE and time.monotonic() < deadline:
                         time.sleep(_GATHER)
                 room_at_last_read = room
-                if not self._read(patience if deadline is None else min(deadline - time.monotonic(), _LINGER)):
+                if not self._read(timeout_seconds if deadline is None else min(deadline - time.monotonic(), _LINGER)):
                     break
         return frames
 
@@ -145,9 +145,9 @@ class Connection:
                 return
             yield result
 
-    def _read(self, patience: float) -> bool:
+    def _read(self, timeout_seconds: float) -> bool:
         """Whether data came in time."""
-        if is_readable := self._wait(select.POLLIN, patience):
+        if is_readable := self._wait(select.POLLIN, timeout_seconds):
             self._libpq.consume_input()
         return is_readable
 

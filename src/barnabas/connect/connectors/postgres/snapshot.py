@@ -43,7 +43,7 @@ _REWRITTEN: Final = """
         AND oid IN (SELECT relation FROM pg_locks WHERE pid = pg_backend_pid()) AND relkind = 'r' AND oid >= 16384
 """
 """The view has the file that each table had, and the function gives the file that it has now."""
-_PATIENCE: Final = 0.5
+_TIMEOUT: Final = 0.5
 
 _log: Final = get_logger("barnabas.connect.postgres")
 
@@ -151,7 +151,7 @@ class Snapshot(FirstSnapshot[Progress]):
     def _lines(self, copy: sql.Composable) -> Iterator[list[bytes]]:
         self._connection.run(copy)
         while self._connection.is_copying:
-            yield self._connection.receive(self._settings.snapshot_fetch_size, _PATIENCE)
+            yield self._connection.receive(self._settings.snapshot_fetch_size, _TIMEOUT)
 
     def _copy(self, entry: Listed, table: Table, order: list[str]) -> sql.Composable:
         """Each line has the table's columns, and then its key once more. Columns that nobody wants are not read."""

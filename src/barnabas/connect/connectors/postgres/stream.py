@@ -129,9 +129,9 @@ class Stream:
 
     def _messages(self, *, is_hurried: bool = False) -> Iterator[Message]:
         self._maybe_report()
-        patience = 0 if is_hurried else min(self._settings.poll_interval_ms / 1000, _LONGEST_POLL)
+        timeout_seconds = 0 if is_hurried else min(self._settings.poll_interval_ms / 1000, _LONGEST_POLL)
         try:
-            frames = self._connection.receive(self._settings.max_batch_size, patience)
+            frames = self._connection.receive(self._settings.max_batch_size, timeout_seconds)
         except errors.UndefinedObject:
             raise self._unpublished() from None
         if _SKIPPED_PUBLICATION in self._connection.warnings:

@@ -18,7 +18,7 @@ from sqlalchemy import exc
 
 from barnabas.connect.changes.copies import Chore, Copied, Key, Rules, after_all
 from barnabas.connect.changes.headers import Copy
-from barnabas.connect.connectors.copy_states import UNREGISTERED, CopyStates, Patience, digest
+from barnabas.connect.connectors.copy_states import UNREGISTERED, CopyStates, StallTimer, digest
 from barnabas.connect.connectors.sql.bookkeeping import NAME, TruncationsTable, create
 from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database, passes, reason
@@ -63,7 +63,7 @@ class Copies:
         self._warn_of_registry: Final = FieldWarning(_log, UNREGISTERED, connector=connector)
         self._notes: Final[dict[TableName, NotedKeys]] = {}
         self._untidy: Final[set[TableName]] = set()
-        self._patience: Final = defaultdict[TableName, Patience](Patience)
+        self._stall_timer: Final = defaultdict[TableName, StallTimer](StallTimer)
         self.states: Final = CopyStates(connector)
 
     # Before a write
@@ -225,7 +225,7 @@ class Copies:
                 if self._up_to_date(table, state) != state:
                     is_busy = True
                     self._change(table, partial(self._up_to_date, table))
-                elif chore := state.chore(self.rules, is_overdue=self._patience[table].is_over(state, now)):
+                elif chore := state.chore(self.rules, is_overdue=self._stall_timer[table].is_over(state, now)):
                     is_busy = True
                     self._sweep(table, chore)
             except Overtaken:
@@ -245,12 +245,12 @@ class Copies:
 
         def swept(state: Copied) -> Copied:
             if chore == "count":
-                self._patience[table].renew()
+                self._stall_timer[table].renew()
                 return state.counted(*notes.count())
             if chore == "look":  # an older event may write behind the place that was reached, so this takes one lock
                 while (is_clean := notes.sweep(removes=False)) is None:
                     pass
-                self._patience[table].renew()
+                self._stall_timer[table].renew()
                 return state.clean() if is_clean else state.blocked("found")
             return state.clean() if notes.sweep(removes=True) else state.removing()
 
@@ -261,7 +261,7 @@ class Copies:
             if not isinstance(error, exc.DBAPIError):
                 raise
             self._complain(table, error)
-            self._patience[table].renew()
+            self._stall_timer[table].renew()
             self._change(table, lambda state: state.blocked("refused"))
 
     def _tidy(self, table: TableName) -> None:

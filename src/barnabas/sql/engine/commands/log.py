@@ -32,7 +32,7 @@ class CommandLog:
         topic = CompactedTopic(self.topic, 1, settings.properties["ksql.internal.topic.replicas"], {})
         self._log: Final[Log] = TopicLog(cluster, topic, self.topic) if settings.is_server else MemoryLog()
         self._witness: Final = Witness(cluster, self.topic)
-        self._patience: Final[float] = settings.properties["ksql.server.command.response.timeout.ms"]
+        self._timeout_seconds: Final[float] = settings.properties["ksql.server.command.response.timeout.ms"]
         self.state: Final = State()
         self.changes: Final = Changes()
         self.planning: Final = trio.StrictFIFOLock()
@@ -88,10 +88,10 @@ class CommandLog:
     @contextmanager
     def in_time(self, trouble: str) -> Iterator[None]:
         """Raises Refused if the block takes too long."""
-        with trio.move_on_after(self._patience) as scope:
+        with trio.move_on_after(self._timeout_seconds) as scope:
             yield
         if scope.cancelled_caught:
-            raise unavailable(f"{trouble} within {self._patience:g} s.")
+            raise unavailable(f"{trouble} within {self._timeout_seconds:g} s.")
 
     def _replay(self, key: bytes | None, value: bytes | None, offset: int) -> None:
         was_intact = not self.state.damage

@@ -23,7 +23,7 @@ from barnabas.streams.task.checkpoint import Checkpoint
 
 _PAUSE: Final = 1.0
 _FOLLOWS_FOR: Final = 30.0
-_PATIENCE: Final = 10.0
+_TIMEOUT: Final = 10.0
 _UNKNOWN: Final = "A query's offsets cannot be read for now, so a TRUNCATE of a captured table would go unnoticed."
 
 
@@ -82,7 +82,7 @@ class Truncations:
 
     async def _look(self, application: str) -> None:
         warning = _UNKNOWN
-        with trio.move_on_after(_PATIENCE), suppress(ClientError):
+        with trio.move_on_after(_TIMEOUT), suppress(ClientError):
             offsets = await self._own.admin.group_offsets(application)
             marks = Checkpoint.newest(each.metadata for each in offsets.values()).marks
             warning = TRUNCATED if TRUNCATED_MARK in marks else ""

@@ -45,7 +45,7 @@ from barnabas.sql.planning.upgrades import warnings_about
 from barnabas.streams.topology.description import describe, objections
 from barnabas.streams.topology.topology import Topology
 
-_CLEANUP_PATIENCE: Final = 30.0
+_CLEANUP_TIMEOUT: Final = 30.0
 _KEPT_OVERRIDES: Final = (
     "ksql.streams.",
     "ksql.fail.",
@@ -341,7 +341,7 @@ async def _prepare_topic(request: Request, change: Change, configs: dict[str, st
 async def _finish(request: Request, ended: Sequence[Launch], result: Entity, begun: Launch | None = None) -> None:
     supervisor = request.context.supervisor
     supervisor.reconcile()
-    with trio.move_on_after(_CLEANUP_PATIENCE) as waiting:
+    with trio.move_on_after(_CLEANUP_TIMEOUT) as waiting:
         await supervisor.cleaned_up([launch.application for launch in ended])
         if begun is not None:
             await supervisor.replaced(begun.application)

@@ -202,7 +202,7 @@ class _Push:
             await call.function()
         found = {name: await it.look() for name, it in self._watermarks.items() if it.due_at <= trio.current_time()}
         is_busy = self._last.has_worked or bool(answered or found)
-        records = await self._read(0.0 if is_busy else self._patience())
+        records = await self._read(0.0 if is_busy else self._timeout_seconds())
         lags = self._lags()
         positions = {place: each.position for place, each in self._consumer.statistics().partitions.items()}
         self._last = await self._worker.run(partial(self._turn, News(records, lags, answered, positions, found)))
@@ -214,7 +214,7 @@ class _Push:
         is_done = self._query.stops_at_end and is_quiet and set(lags.values()) == {0} and self._pipeline.is_drained
         return None if is_done else rows
 
-    def _patience(self) -> float:
+    def _timeout_seconds(self) -> float:
         longest = _SHORT_WAIT if self._query.stops_at_end or not self._pipeline.is_drained else _LONG_WAIT
         return min(longest, *(max(it.due_at - trio.current_time(), 0.0) for it in self._watermarks.values()))
 

@@ -30,7 +30,7 @@ from barnabas.streams.state import KeyValueStore, StateError, Store
 T = TypeVar("T")
 
 _RETRY_SECONDS: Final = 0.05
-_OWNERS_PATIENCE: Final = 2.0
+_OWNERS_TIMEOUT: Final = 2.0
 """Seconds, after which a standby is asked instead."""
 _PAGE_ROWS, _PAGE_BYTES = 2000, 4 << 20
 _FEW_KEYS: Final = 16
@@ -143,7 +143,7 @@ class Routing:
         if search.max_lag is None:
             return await self._ask_at(owner, search, partitions)
         why = "its owner has not answered"
-        with trio.move_on_after(_OWNERS_PATIENCE):
+        with trio.move_on_after(_OWNERS_TIMEOUT):
             try:
                 return await self._ask_at(owner, search, partitions)
             except StateUnavailable as error:

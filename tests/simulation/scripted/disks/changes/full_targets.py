@@ -10,7 +10,7 @@ from typing import Final
 
 import trio
 
-from tests.simulation.scripted.disks.changes.stage import PATIENCE, Place, Stage, perform
+from tests.simulation.scripted.disks.changes.stage import TIMEOUT, Place, Stage, perform
 from tests.simulation.scripted.script import until
 from tests.simulation.world.cluster import Node, Violation
 
@@ -56,7 +56,7 @@ def new_replicas(seed: int) -> None:
         await stage.create("copy", [3])
         await _fill(stage, ("copy", 0))
         await stage.admin.alter_partition_reassignments({("copy", 0): [1]})
-        await until(lambda: stage.state(("copy", 0)).replicas == (1,), PATIENCE, "a move that fits does not end")
+        await until(lambda: stage.state(("copy", 0)).replicas == (1,), TIMEOUT, "a move that fits does not end")
         for platter in (first.platters[SMALL], *second.platters.values()):
             platter.size = _KEPT_FREE
         await trio.sleep(_SETTLE_SECONDS)
@@ -75,7 +75,7 @@ def between_brokers(seed: int) -> None:
         await _takes_records(stage)
         for platter in stage.cluster.brokers[1].platters.values():
             platter.size = _LARGE_BYTES
-        await until(lambda: stage.state(ARCHIVE).replicas == (2,), PATIENCE, "the move does not end")
+        await until(lambda: stage.state(ARCHIVE).replicas == (2,), TIMEOUT, "the move does not end")
         await stage.until_whole()
 
     _perform(seed, script)
@@ -88,7 +88,7 @@ def by_the_balancer(seed: int) -> None:
         await trio.sleep(_SETTLE_SECONDS)
         await stage.cordon(3, 1)
         with trio.move_on_after(2 * _SETTLE_SECONDS):
-            await until(lambda: 2 in stage.state(ARCHIVE).replicas, PATIENCE, "")
+            await until(lambda: 2 in stage.state(ARCHIVE).replicas, TIMEOUT, "")
             raise Violation("the balancer moves a partition to a broker that has no room for it")
         if stage.state(("orders", 0)).replicas != (2,):
             raise Violation("the balancer does not move a partition that fits")
@@ -105,9 +105,9 @@ def taken_back(seed: int) -> None:
         _resize(target, _LARGE_BYTES, _LARGE_BYTES)
         await trio.sleep(_SETTLE_SECONDS)
         await stage.cordon(3, 1)
-        await until(lambda: 2 in stage.state(ARCHIVE).adding_replicas, PATIENCE, "the balancer begins no move")
+        await until(lambda: 2 in stage.state(ARCHIVE).adding_replicas, TIMEOUT, "the balancer begins no move")
         _resize(target, _SMALL_BYTES, _SMALL_BYTES)
-        await until(lambda: stage.state(ARCHIVE).replicas == (1,), PATIENCE, "the move is not taken back")
+        await until(lambda: stage.state(ARCHIVE).replicas == (1,), TIMEOUT, "the move is not taken back")
         await _takes_records(stage)
 
     _perform(seed, script, {**_BALANCER, "barnabas.balancer.throttled.rate": 40_000})

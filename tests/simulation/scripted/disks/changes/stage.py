@@ -15,7 +15,7 @@ from tests.simulation.scripted.script import play, until
 from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.cluster import Cluster, Node
 
-PATIENCE: Final = 30.0
+TIMEOUT: Final = 30.0
 
 Place = tuple[str, int]
 
@@ -40,7 +40,7 @@ class Stage:
         (outcome,) = (await self.admin.create_topics([topic])).values()
         assert not isinstance(outcome, Exception), outcome
         self.records.update({(topic.name, index): 0 for index in range(partitions)})
-        await until(lambda: self.cluster.newest_image.topics.by_name(topic.name) is not None, PATIENCE, "no topic")
+        await until(lambda: self.cluster.newest_image.topics.by_name(topic.name) is not None, TIMEOUT, "no topic")
 
     async def cordon(self, *brokers: int) -> None:
         for broker in brokers:
@@ -62,12 +62,12 @@ class Stage:
         return None if node.handle is None else replicas_of(node).logs.get(*place)
 
     async def until_ready(self) -> None:
-        await until(self.cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(self.cluster.is_ready, TIMEOUT, "the cluster is not ready")
 
     async def until_whole(self, *places: Place) -> None:
         """Wait until these partitions, or all, are led, and each replica is in sync and has every record."""
         for place in places or self.records:
-            await until(lambda: self._is_whole(place), PATIENCE, f"{place} is not led and whole")  # noqa: B023
+            await until(lambda: self._is_whole(place), TIMEOUT, f"{place} is not led and whole")  # noqa: B023
 
     def _is_whole(self, place: Place) -> bool:
         state = self.state(place)
@@ -81,7 +81,7 @@ def perform(seed: int, script: Callable[[Stage], Awaitable[None]], **layout: Any
 
     async def main(cluster: Cluster) -> None:
         cluster.start()
-        await until(cluster.is_ready, PATIENCE, "the cluster is not ready")
+        await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
         client = cluster.client("client-0")
         async with client, Producer(client) as producer:
             await script(Stage(cluster, Admin(client), producer))

@@ -8,7 +8,7 @@ from typing import Final
 
 import trio
 
-from tests.simulation.scripted.disks.changes.stage import PATIENCE, Stage, perform
+from tests.simulation.scripted.disks.changes.stage import TIMEOUT, Stage, perform
 from tests.simulation.scripted.script import until
 from tests.simulation.world.cluster import Violation
 
@@ -42,9 +42,9 @@ def run(seed: int) -> None:
         if ending == "an operator":
             await stage.admin.alter_partition_reassignments(dict.fromkeys(_SHARED, (2, 3)))
         if ending in _ENDINGS[3:]:
-            await until(lambda: not stage.cluster.newest_image.topics.hosted.get(_GONE), PATIENCE, "replicas stay")
+            await until(lambda: not stage.cluster.newest_image.topics.hosted.get(_GONE), TIMEOUT, "replicas stay")
             node.start()
-            await until(lambda: _is_clear(stage), PATIENCE, f"{node} keeps the logs that have moved away")
+            await until(lambda: _is_clear(stage), TIMEOUT, f"{node} keeps the logs that have moved away")
         await stage.until_whole()
         await stage.write()
 
@@ -53,7 +53,7 @@ def run(seed: int) -> None:
 
 
 async def _goes_on(stage: Stage) -> None:
-    with trio.move_on_after(PATIENCE / 3):
+    with trio.move_on_after(TIMEOUT / 3):
         await stage.write(*_SHARED)
         return
     raise Violation("a partition takes no records after one of its brokers was unregistered")

@@ -21,7 +21,7 @@ from barnabas.connect.changes.decoder import Pattern, field_at
 from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, Copy
 from barnabas.connect.connectors.arrow_rows import Rejected
 from barnabas.connect.connectors.cautions import once_a_field
-from barnabas.connect.connectors.copy_states import IN_SYNC, Patience, state_of
+from barnabas.connect.connectors.copy_states import IN_SYNC, StallTimer, state_of
 from barnabas.connect.connectors.exact import known_schema, with_true_row
 from barnabas.connect.connectors.iceberg import offsets
 from barnabas.connect.connectors.iceberg.columns import arrow_schema, other_names
@@ -78,7 +78,7 @@ class Mirror(Target):
         super().__init__(table, settings, retype)
         self._named: Final = named or sorted(table.schema().identifier_field_names())
         self._edits: Final = Edits(settings)
-        self._patience: Final = Patience(settings.commit_interval_ms / 1000)
+        self._stall_timer: Final = StallTimer(settings.commit_interval_ms / 1000)
         self._refresh_at = 0.0
         self._whole: Copy | None = None
         self._fields: Key = ()
@@ -179,16 +179,16 @@ class Mirror(Target):
         if now >= self._refresh_at or whole != self._whole:  # other tasks have the other partitions
             self._refresh_at, self._whole = now + _REFRESH_SECONDS, whole
             self._table.refresh()
-        is_overdue = self._patience.is_over(self.copied or state, now)
+        is_overdue = self._stall_timer.is_over(self.copied or state, now)
         for _ in range(_TRIES):
             try:
                 self._store.sweep(self._table, whole, is_overdue=is_overdue)
             except CommitFailedException:
                 self._table.refresh()
-                is_overdue = self._patience.is_over(self.copied or state, now)
+                is_overdue = self._stall_timer.is_over(self.copied or state, now)
             else:
                 if is_overdue:
-                    self._patience.renew()
+                    self._stall_timer.renew()
                 return
 
     def _note_columns(self, record: SinkRecord) -> None:
