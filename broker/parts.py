@@ -22,7 +22,7 @@ from barnabas.broker.produce.refusals import Refusals
 from barnabas.broker.produce.schema_validation import schema_checks
 from barnabas.broker.repair.latecomers import Latecomers
 from barnabas.broker.repair.repairs import Repairs
-from barnabas.broker.replication.new_copies import NewCopies
+from barnabas.broker.replication.replica_resets import ReplicaResets
 from barnabas.broker.replication.wiring import Replication
 from barnabas.broker.share_state.wiring import ShareStateParts
 from barnabas.broker.shares.wiring import ShareDelivery
@@ -63,7 +63,7 @@ class BrokerParts(BrokerContext):
         self.followers: Final = Followers(self)
         self.cleaner: Final = wire_cleanup(self)
         self.log_dirs: Final = LogDirs(self)
-        new_copies = NewCopies(self, self.log_dirs.assignments.report, self.log_dirs.journal.keep)
+        new_copies = ReplicaResets(self, self.log_dirs.assignments.report, self.log_dirs.journal.keep)
         self.replication.fetchers.copy_again = new_copies.begin
         self.repairs: Final = Repairs(self, self.log_dirs, None if self.tiering is None else self.tiering.copy_of)
         self.audit: Final = audit_log(settings, self.environment, "broker", self.image)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 from msgspec.structs import replace
 
-from barnabas.broker.repair.copies import Copies, Copy
+from barnabas.broker.repair.replica_reader import ReadReplica, ReplicaReader
 from barnabas.broker.repair.replica_repair import Gone, ReplicaRepair, Waits
 from barnabas.broker.repair.scrubber import Scrubber
 from barnabas.broker.repair.unclean_recovery import UncleanRecovery
@@ -43,13 +43,13 @@ class Repairs:
     """`bucket_of` returns the bucket's copy of a tiered log."""
 
     def __init__(
-        self, context: BrokerContext, log_dirs: LogDirs, bucket_of: Callable[[PartitionLog], Copy] | None
+        self, context: BrokerContext, log_dirs: LogDirs, bucket_of: Callable[[PartitionLog], ReadReplica] | None
     ) -> None:
         self._context: Final = context
         self._replicas: Final = context.replicas
         self._log_dirs: Final = log_dirs
         self._bucket_of: Final = bucket_of
-        self.copies: Final = Copies(context, log_dirs.ends)
+        self.copies: Final = ReplicaReader(context, log_dirs.ends)
         self.recovery: Final = UncleanRecovery(context, log_dirs.ends, self.copies)
         self._running: Final[dict[tuple[str, int], ReplicaRepair]] = {}
         self._tries: Final[defaultdict[tuple[str, int], list[tuple[str | None, float]]]] = defaultdict(list)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 import trio
 
 from barnabas.broker.log_dirs.lost_ends import CONSENT
-from barnabas.broker.repair.copies import NO_END, Copies, Copy
+from barnabas.broker.repair.replica_reader import NO_END, ReadReplica, ReplicaReader
 from barnabas.broker.repair.rules import Action, Step, others_by_rank, others_in_repair, step_for
 from barnabas.metadata.records import DIRECTORY_LOST, NO_LEADER, SOME_FAILED_DIRECTORY
 from barnabas.protocol.messages.read_replica import ReadReplicaResponse
@@ -55,7 +55,12 @@ class ReplicaRepair:
     """Its methods raise Waits, Gone, StorageError and CorruptRecords."""
 
     def __init__(
-        self, context: BrokerContext, log_dirs: LogDirs, copies: Copies, log: PartitionLog, bucket: Copy | None
+        self,
+        context: BrokerContext,
+        log_dirs: LogDirs,
+        copies: ReplicaReader,
+        log: PartitionLog,
+        bucket: ReadReplica | None,
     ) -> None:
         self.log = log
         self.key: Final = (log.topic_id, log.partition)
@@ -169,7 +174,7 @@ class ReplicaRepair:
         Replicas compact at different times, so a mix of two logs could lose a tombstone or a transaction's marker.
         """
         gap = Gap(gap.start, min(gap.end, gap.start + MAX_RELATIVE_OFFSET // 2))
-        copies: dict[str, Copy] = {
+        copies: dict[str, ReadReplica] = {
             f"broker {each}": partial(self._copies.ask, each, self.key)
             for each in others_by_rank(self.state(), self._me)
         }
@@ -197,7 +202,7 @@ class ReplicaRepair:
                 await self._give_up(Gap(gap.start, step.end))
         return False
 
-    async def _read(self, copy: Copy, gap: Gap) -> ReadReplicaResponse | None:
+    async def _read(self, copy: ReadReplica, gap: Gap) -> ReadReplicaResponse | None:
         """Two logs have the same record where they have the same leader epoch. The response ends with the gap."""
         response = await copy(gap.start)
         if response is None:
@@ -212,7 +217,7 @@ class ReplicaRepair:
         response.next_offset = min(response.next_offset, gap.end)
         return response
 
-    async def _copy(self, gap: Gap, name: str, copy: Copy) -> None:
+    async def _copy(self, gap: Gap, name: str, copy: ReadReplica) -> None:
         """One segment of it."""
         patch, offset = None, gap.start
         while offset < gap.end and (patch is None or patch.segment.size < min(self.log.config.segment_bytes, 1 << 30)):

@@ -22,7 +22,7 @@ from barnabas.runtime.logging import get_logger
 if TYPE_CHECKING:
     from barnabas.broker.context import BrokerContext
     from barnabas.broker.log_dirs.lost_ends import LostEnds
-    from barnabas.broker.repair.copies import Copies
+    from barnabas.broker.repair.replica_reader import ReplicaReader
     from barnabas.metadata.image import MetadataImage
     from barnabas.metadata.topics import PartitionImage
     from barnabas.protocol.messages.read_replica import ReadReplicaResponse
@@ -45,7 +45,7 @@ class _Leaderless:
 
 
 class UncleanRecovery:
-    def __init__(self, context: BrokerContext, ends: LostEnds, copies: Copies) -> None:
+    def __init__(self, context: BrokerContext, ends: LostEnds, copies: ReplicaReader) -> None:
         self.waiting: dict[tuple[str, int], _Leaderless] = {}
         self._timeout: Final = context.settings.seconds("barnabas.unclean.recovery.timeout.ms")
         self._context: Final = context

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from barnabas.broker.tiering.bucket_copy import BucketCopy
+from barnabas.broker.tiering.bucket_replica import BucketReplica
 from barnabas.broker.tiering.deleted_topics import DeletedTopics
 from barnabas.broker.tiering.remote_log import PageCache, RemoteLog, RemoteObjects
 from barnabas.broker.tiering.resources import Resources
@@ -55,11 +55,11 @@ class Tiering:
         replica = self._replica(partition)
         return self._new_remote_log(partition) if replica is None else replica.remote
 
-    def copy_of(self, log: PartitionLog) -> BucketCopy:
+    def copy_of(self, log: PartitionLog) -> BucketReplica:
         """For the repair of a log that no replica uses."""
         state = self._context.image().topics.partition(log.topic_id, log.partition)
         folder = partition_folder(self._context.cluster_id, log.topic_id, log.partition)
-        return BucketCopy(
+        return BucketReplica(
             RemoteObjects(self.bucket, folder, self._pages), Uploaded(*state.uploaded).end if state else 0
         )
 

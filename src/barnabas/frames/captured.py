@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Final, NamedTuple
 
 from barnabas.client.columns import Columns
-from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, ROW, Copy, Epoch
+from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, ROW, Epoch, LatestSnapshot
 from barnabas.connect.data import DataError
 from barnabas.frames.formats.decoder import Headers
 from barnabas.schemas.notes import NO_SECRET, Locked, columns_in, missing_in
@@ -22,7 +22,7 @@ _SNAPSHOT: Final = "`barnabas connector snapshot`"
 class Origin(NamedTuple):
     """The state of the source's table when it made an event."""
 
-    copy: Copy
+    copy: LatestSnapshot
     epoch: Epoch | None
     columns: frozenset[str]
     with_defaults: frozenset[str]

@@ -8,7 +8,7 @@ from pyiceberg.catalog.sql import SqlCatalog
 
 from barnabas.connect import Schema, SinkRecord
 from barnabas.connect.changes.decoder import EventDecoder, Pattern
-from barnabas.connect.changes.headers import COLUMNS, COPY, Copy, Form, SourceColumn
+from barnabas.connect.changes.headers import COLUMNS, COPY, Form, LatestSnapshot, SourceColumn
 from barnabas.connect.connectors.clickhouse import values as clickhouse_values
 from barnabas.connect.connectors.iceberg import rows as iceberg_rows
 from barnabas.connect.connectors.iceberg.sink import IcebergSink
@@ -40,7 +40,7 @@ ENVELOPE = Schema.struct({"before": ROW, "after": ROW, "op": Schema("string")}, 
 TYPES = {"id": "int4", **{name: it[0] for name, it in FIELDS.items()}}
 HEADERS = [
     COLUMNS.header({name: SourceColumn(TYPES[name], Form.of(it)) for name, it in ROW.fields.items()}),
-    COPY.header(Copy("shop.public.t", 1)),
+    COPY.header(LatestSnapshot("shop.public.t", 1)),
 ]
 SIZE = 30
 

@@ -5,7 +5,7 @@ from unittest import mock
 
 import trio
 
-from barnabas.broker.replication.new_copies import NewCopies
+from barnabas.broker.replication.replica_resets import ReplicaResets
 from barnabas.client.config_kinds import BROKER, TOPIC
 from barnabas.client.producer import Producer
 from tests.simulation.journeys.applications import now_ms
@@ -87,7 +87,7 @@ async def _make_leader(year, node):
 
 def counting_copies():
     """A patch that counts the logs that are replaced."""
-    return mock.patch.object(NewCopies, "_replace", autospec=True, side_effect=NewCopies._replace)
+    return mock.patch.object(ReplicaResets, "_replace", autospec=True, side_effect=ReplicaResets._replace)
 
 
 def tombstone_is_lost_without_room(seed):

@@ -6,7 +6,7 @@ import pytest
 import trio
 
 from barnabas.broker.logs.disk_space import DiskSpace
-from barnabas.broker.replication.new_copies import NewCopies
+from barnabas.broker.replication.replica_resets import ReplicaResets
 from tests.simulation.year import absence, files
 from tests.simulation.year.applications import COMPACTED, TIMEOUT
 from tests.simulation.year.stage import KILLED, STOPPED, play
@@ -29,8 +29,8 @@ def test_the_old_log_stays_until_the_host_is_in_sync_if_there_is_room(has_room, 
             kept.append(original(*given))
         return kept[-1]
 
-    kept, original = [], NewCopies._replace
-    monkeypatch.setattr(NewCopies, "_replace", replace)
+    kept, original = [], ReplicaResets._replace
+    monkeypatch.setattr(ReplicaResets, "_replace", replace)
     play(1, 3, script)
 
 

@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from barnabas.connect.changes.copies import TIMEOUT
-from barnabas.connect.changes.headers import Copy
+from barnabas.connect.changes.headers import LatestSnapshot
+from barnabas.connect.changes.target_table_state import TIMEOUT
 from barnabas.connect.data import DataError
 from tests.support.connect.copied_tables import SOURCE, CapturedTable
 from tests.support.connect.drawn_copies import draw_history, draw_reads
@@ -275,7 +275,7 @@ class Cases:
             events = table.snapshot(*rows(*found))
             copy.send(driver, *events[: len(found) // 3])
             assert copy.ids() == [1, 3]
-            driver.task.learn("t", None, [Copy(**table.copy)])
+            driver.task.learn("t", None, [LatestSnapshot(**table.copy)])
             driver.tick()
             assert (copy.ids(), copy.state(driver).state) == (list(found[:1]), "in sync")
 
@@ -284,7 +284,7 @@ class Cases:
         with copy.driver() as driver:
             copy.send(driver, *filled(table, 1, 3))
             table.snapshot(*rows(1, 3))
-            driver.task.learn("t", None, [Copy(**table.copy)])
+            driver.task.learn("t", None, [LatestSnapshot(**table.copy)])
             for _ in range(3):
                 copy.wait(driver)
             assert (copy.ids(), copy.state(driver).state) == ([1, 3], "out of sync")

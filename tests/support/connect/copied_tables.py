@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from barnabas.connect.changes.headers import COPY, ROW, Copy, RowNotes
+from barnabas.connect.changes.headers import COPY, ROW, LatestSnapshot, RowNotes
 from barnabas.connect.data import Schema, SinkRecord
 
 SOURCE = "shop.public.t"
@@ -49,7 +49,7 @@ class CapturedTable:
         source = Schema.struct({"table": Schema("string")})
         fields = {"before": own, "after": own, "source": source, "op": Schema("string")}
         value = {"before": None, "after": row if op in "ru" else None, "source": {"table": "t"}, "op": op}
-        headers = [COPY.header(Copy(**self.copy, is_read=is_read))]
+        headers = [COPY.header(LatestSnapshot(**self.copy, is_read=is_read))]
         headers += [ROW.header(RowNotes(missing))] if missing else []
         self._ends[partition] += 1
         schemas = Schema.struct(fields, name="t.Envelope"), key and _struct(key, False)

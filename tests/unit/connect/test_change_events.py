@@ -4,7 +4,7 @@ import pytest
 
 from barnabas.connect import DataError, SinkRecord
 from barnabas.connect.changes.decoder import EventDecoder
-from barnabas.connect.changes.headers import COLUMNS, COPY, ROW, Copy, Form, RowNotes, SourceColumn
+from barnabas.connect.changes.headers import COLUMNS, COPY, ROW, Form, LatestSnapshot, RowNotes, SourceColumn
 
 KEY, OLD, NEW = {"id": 1}, {"id": 1, "v": "old"}, {"id": 1, "v": "new"}
 
@@ -22,7 +22,7 @@ def event(op, before=None, after=None, *headers, connector="postgresql"):
         (event("d", OLD), "delete", OLD),
         (event("d", OLD, OLD), "delete", OLD),
         (event("t"), "truncate", None),
-        (event("t", None, None, COPY.header(Copy("t", 1, "ended", is_read=True))), "tell", None),
+        (event("t", None, None, COPY.header(LatestSnapshot("t", 1, "ended", is_read=True))), "tell", None),
         (event("c", None, NEW, ROW.header(RowNotes(superseded=True))), "skip", None),
         (event("c", None, "{}", connector="mongodb"), "write", {"id": 1, "document": "{}"}),
         (SinkRecord("t", None, KEY), "delete", None),

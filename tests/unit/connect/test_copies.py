@@ -5,7 +5,7 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from barnabas.connect.changes.copies import Copied, Rules, after_all
+from barnabas.connect.changes.target_table_state import Rules, TargetTableState, after_all
 from barnabas.connect.connectors.copy_states import IN_SYNC, state_of
 from tests.support.connect.copied_tables import SOURCE
 from tests.support.connect.drawn_copies import draw_history, draw_reads, taken_apart
@@ -19,7 +19,7 @@ class Copier:
     """Each method is one transaction. All of this is durable, so it stands for any number of tasks."""
 
     def __init__(self, history):
-        self.history, self.state, self.rows, self.noted = history, Copied(SOURCE), {}, set()
+        self.history, self.state, self.rows, self.noted = history, TargetTableState(SOURCE), {}, set()
 
     def _become(self, state):
         if state.notes_of != self.state.notes_of:
@@ -100,18 +100,18 @@ def _keeps_its_count(after):
 REMOVED, DIFFERS = "a row of the source is removed", "the copy differs"
 BUGS = {
     "one partition's end is enough": ("is_complete", property(lambda self: self.rows is not None), REMOVED),
-    "every event counts": ("counts", Copied.notes, REMOVED),
-    "an older snapshot's count stays": ("after", _keeps_its_count(Copied.after), REMOVED),
-    "only the snapshot's rows are noted": ("notes", Copied.counts, DIFFERS),
+    "every event counts": ("counts", TargetTableState.notes, REMOVED),
+    "an older snapshot's count stays": ("after", _keeps_its_count(TargetTableState.after), REMOVED),
+    "only the snapshot's rows are noted": ("notes", TargetTableState.counts, DIFFERS),
     "older events are noted": ("notes", lambda self, _: self.is_noting, DIFFERS),
     "older events are never skipped": ("skips", lambda *_: False, DIFFERS),
     "an older event overwrites a newer one": ("spares_noted", lambda *_: False, DIFFERS),
-    "a late event leaves the table settled": ("after", _never_unsettled(Copied.after), DIFFERS),
+    "a late event leaves the table settled": ("after", _never_unsettled(TargetTableState.after), DIFFERS),
 }
 
 
 @pytest.mark.parametrize("bug", BUGS)
 def test_the_model_finds_a_deliberate_bug(monkeypatch, bug):
     name, wrong, promise = BUGS[bug]
-    monkeypatch.setattr(Copied, name, wrong)
+    monkeypatch.setattr(TargetTableState, name, wrong)
     assert_found(promise, run, seeds=SEEDS)

@@ -19,13 +19,13 @@ from barnabas.client.positions import OffsetAndMetadata
 from barnabas.connect.api import Offsets
 from barnabas.connect.api.signals import MissedEvents
 from barnabas.connect.changes import progress, transform_effects
-from barnabas.connect.changes.copies import Copied, Rules, after_all
-from barnabas.connect.changes.headers import COPY, ROW, Copy, RowNotes
+from barnabas.connect.changes.headers import COPY, ROW, LatestSnapshot, RowNotes
+from barnabas.connect.changes.target_table_state import Rules, TargetTableState, after_all
 from barnabas.connect.changes.transform_effects import TransformEffects
 from barnabas.connect.connectors.capture.history import ColumnHistory
 from barnabas.connect.connectors.capture.repair.causes import REPLACED, Need
 from barnabas.connect.connectors.capture.repair.ledger import Ledger
-from barnabas.connect.connectors.copy_states import CopyStates
+from barnabas.connect.connectors.copy_states import TargetTableStates
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.connect.data import SinkRecord
 from barnabas.connect.runtime import sync_check
@@ -152,7 +152,7 @@ class Table:
 
     def put(self, records, rules):
         copies = [COPY.read(it) for it in records]
-        state = self.state or Copied.first(copies[0], None, has_rows=bool(self.rows))
+        state = self.state or TargetTableState.first(copies[0], None, has_rows=bool(self.rows))
         self.become(state := after_all(state, [(copy, ()) for copy in copies], rules))
         for copy, record in zip(copies, records, strict=True):
             id = record.key and record.key["id"]
@@ -189,7 +189,7 @@ class Task:
     def __init__(self, world, place):
         self.world, self.topic, self.place, self.assignment = world, world.topic, place, {place}
         self.cluster = SimpleNamespace(view=SimpleNamespace(topics={"t": SimpleNamespace(partitions=range(2))}))
-        self.states, self.effects = CopyStates("copy"), TransformEffects(world.transform)
+        self.states, self.effects = TargetTableStates("copy"), TransformEffects(world.transform)
         self.states.reopen, self.states.ignores_tombstones = lambda *_: None, False
         plan = SimpleNamespace(consumer=SimpleNamespace(auto_offset_reset="earliest"))
         self.check = SyncCheck(SimpleNamespace(plugin=self.states, listener=self, plan=plan, call=self.call), self)
@@ -367,10 +367,15 @@ BUGS = {
     "any snapshot makes up for a gap": (progress.Snapshot, "helps", True, f"{DIFFERS}|a needless alarm"),
     "a reset forgets the copies' rows": (Ledger, "_note_rows", lambda *_: None, DIFFERS),
     "compaction counts as a loss": (progress.Snapshot, "is_whole", lambda s, **_: s.read >= s.copy.rows, "a needless"),
-    "the worker's count is not heard": (Copied, "having_all", lambda self, *_: self, "a needless alarm"),
+    "the worker's count is not heard": (TargetTableState, "having_all", lambda self, *_: self, "a needless alarm"),
     "the worker does not wait for the commits": (sync_check, "_has_passed", lambda it, _: bool(it.ends), DELETES),
-    "the prefix alone names a table": (Copied, "is_from", lambda self, copy: copy.table == self.source, DELETES),
-    "sinks do not register": (Copied, "written_by", lambda self, _: self, DELETES),
+    "the prefix alone names a table": (
+        TargetTableState,
+        "is_from",
+        lambda self, copy: copy.table == self.source,
+        DELETES,
+    ),
+    "sinks do not register": (TargetTableState, "written_by", lambda self, _: self, DELETES),
     "a transform's archive goes unnoticed": (transform_effects._Table, "see", lambda *_, **__: None, DELETES),
 }
 
@@ -383,7 +388,10 @@ def test_the_model_finds_a_deliberate_bug(monkeypatch, bug):
 
 
 def test_a_snapshot_also_makes_up_for_the_events_of_the_previous_release():
-    old, new = Copy("shop.public.t", 5), Copy("shop.public.t", 20, "ended", 20, 1, True, "origin", "shop")
+    old, new = (
+        LatestSnapshot("shop.public.t", 5),
+        LatestSnapshot("shop.public.t", 20, "ended", 20, 1, True, "origin", "shop"),
+    )
     partitions = [progress.Progress.first(3, 10).after([(it, 1)], 4) for it in (old, new)]
     assert progress.TopicProgress(partitions).is_repaired(is_compacted=False)
 
@@ -392,7 +400,7 @@ def test_a_snapshot_also_makes_up_for_the_events_of_the_previous_release():
 @pytest.mark.parametrize("batches", [[[5, 6]], [[5], [6]]])
 def test_a_value_that_compaction_took_is_noticed_although_the_partition_moves_to_another_task(batches, is_new):
     async def story(world):
-        copy = COPY.header(Copy("shop.public.t", 5, "ended", 0, 0, False, "origin", "east"))
+        copy = COPY.header(LatestSnapshot("shop.public.t", 5, "ended", 0, 0, False, "origin", "east"))
         of_offset = {5: [copy], 6: [copy, ROW.header(RowNotes(("text",)))]}
         place, topic = PLACES[0], world.topic
         topic.is_compacted = True

@@ -49,7 +49,7 @@ class Originals(Protocol):
     def close(self) -> None: ...
 
 
-class Copy(Protocol):
+class TargetTable(Protocol):
     """One table of a sink, with the columns that it had when it was opened."""
 
     key: Sequence[str]
@@ -64,14 +64,14 @@ class Copy(Protocol):
     def has_other_columns(self) -> bool: ...
 
 
-class Copies(Protocol):
+class TargetTables(Protocol):
     """The tables of a sink. It is made from the connector's settings and the check of paths, and changes nothing."""
 
     def targets(self, record: SinkRecord) -> Sequence[str]:
         """Raises DataError."""
         ...
 
-    def copy(self, target: str, sample: SinkRecord) -> Copy | None:
+    def copy(self, target: str, sample: SinkRecord) -> TargetTable | None:
         """None if the table does not exist. Raises DataError."""
         ...
 

@@ -11,11 +11,11 @@ from typing import Any, Final, Literal
 
 from msgspec import Struct
 
-from barnabas.connect.changes.copies import is_empty_snapshot
 from barnabas.connect.changes.documents import is_document_event, with_rows
 from barnabas.connect.changes.events import is_change_event
 from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes, SourceColumn
 from barnabas.connect.changes.placeholders import DEFAULT_PLACEHOLDER, forms_of
+from barnabas.connect.changes.target_table_state import is_empty_snapshot
 from barnabas.connect.data import DataError, Schema, SinkRecord
 
 Action = Literal["write", "delete", "truncate", "skip", "tell"]

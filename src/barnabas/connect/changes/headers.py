@@ -108,14 +108,14 @@ class Epoch(Struct, frozen=True, array_like=True):
     truncation: tuple[int, int] = (0, 0)
     """The LSNs of the last truncation's commit and of itself, if this era has had one."""
     origin: str = ""
-    """As in `Copy`."""
+    """As in `LatestSnapshot`."""
 
     @property
     def order(self) -> tuple[int, int, int]:
         return self.era, *self.truncation
 
 
-class Copy(Struct, frozen=True, array_like=True):
+class LatestSnapshot(Struct, frozen=True, array_like=True):
     """The latest complete snapshot of a table that had begun when the event was made.
 
     Such a snapshot sends every row, so it makes up for all events with a lower `number`.
@@ -150,7 +150,7 @@ class CapturedTable(NamedTuple):
     """What a source's stored offsets say of a table."""
 
     topic: str
-    copy: Copy
+    copy: LatestSnapshot
 
 
 def snapshot_command(connector: str, table: str) -> str:
@@ -166,7 +166,7 @@ def _short(content: Any) -> Any:
     """Every event has the columns, so their arrays end at the last item that says something."""
     if isinstance(content, dict):
         return {name: _short(each) for name, each in content.items()}
-    if not isinstance(content, Form | SourceColumn | Copy):
+    if not isinstance(content, Form | SourceColumn | LatestSnapshot):
         return content
     items = [_short(each) for each in msgspec.structs.astuple(content)]
     while len(items) > 1 and not items[-1]:
@@ -207,5 +207,5 @@ class _Kind(Generic[T]):
 
 COLUMNS: Final = _Kind("columns", dict[str, SourceColumn], cached=256)
 ROW: Final = _Kind("row", RowNotes, cached=1)
-COPY: Final = _Kind("copy", Copy, cached=256)
+COPY: Final = _Kind("copy", LatestSnapshot, cached=256)
 EPOCH: Final = _Kind("epoch", Epoch, cached=256)

@@ -24,7 +24,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from barnabas.connect.changes.headers import Copy
+from barnabas.connect.changes.headers import LatestSnapshot
 
 Loss = Literal["", "gap", "short", "skip", "compaction"]
 """The log no longer had the sink's position, a snapshot lacked rows, `errors.tolerance` has skipped an event, or
@@ -38,14 +38,14 @@ _MAX_METADATA: Final = 4000
 class Tally(Struct, frozen=True, array_like=True):
     """What one partition has shown of one source's table."""
 
-    copy: Copy
+    copy: LatestSnapshot
     """The newest header."""
     first: int | None = None
     """The events that the sink has not got had this number at most. None until the partition has shown one."""
     read: int = 0
     """The rows of the snapshot `copy.number`."""
 
-    def after(self, copy: Copy, count: int) -> Tally:
+    def after(self, copy: LatestSnapshot, count: int) -> Tally:
         """An older number comes again after a crash of the source."""
         if copy.number < self.copy.number:
             return self
@@ -79,7 +79,7 @@ class Progress(Struct, frozen=True, omit_defaults=True):
         """For a partition without a committed offset. Times are milliseconds since 1970, like snapshots' numbers."""
         return Progress(0).after_gap(now) if start else Progress(0)
 
-    def after(self, headers: Iterable[tuple[Copy, int]], through: int) -> Progress:
+    def after(self, headers: Iterable[tuple[LatestSnapshot, int]], through: int) -> Progress:
         """Takes each header of a batch, with the number of events that have it."""
         tallies = dict(self.tallies)
         for copy, count in headers:
@@ -113,7 +113,7 @@ class Progress(Struct, frozen=True, omit_defaults=True):
         """Without compaction, a hole is an aborted transaction."""
         return replace(self.after_loss("compaction") if is_compacted else self, has_holes=False, is_doubted=False)
 
-    def expecting(self, copies: Iterable[Copy]) -> Progress:
+    def expecting(self, copies: Iterable[LatestSnapshot]) -> Progress:
         """Takes the headers that the sources would now give their tables, so that the quiet ones count too."""
         return self.after(((copy, 0) for copy in copies), self.through)
 
@@ -146,7 +146,7 @@ class Progress(Struct, frozen=True, omit_defaults=True):
 class Snapshot(Struct, frozen=True):
     """The newest snapshot of one source's table, as all partitions together show it."""
 
-    copy: Copy
+    copy: LatestSnapshot
     read: int
     missed: int | None
     """As in `Progress`."""
@@ -220,5 +220,5 @@ class TopicProgress:
         return self.is_copying and self.has_ended and all(whole)
 
 
-def _name_of(copy: Copy) -> str:
+def _name_of(copy: LatestSnapshot) -> str:
     return f"{zlib.crc32(f'{copy.table} {copy.origin}'.encode()):x}"

@@ -13,7 +13,7 @@ from typing import Any, Final, Literal, TypeVar
 from msgspec.structs import replace
 
 from barnabas.connect.changes.events import is_change_event
-from barnabas.connect.changes.headers import COPY, Copy
+from barnabas.connect.changes.headers import COPY, LatestSnapshot
 from barnabas.connect.data import DataError, Header, Record
 
 R = TypeVar("R", bound=Record)
@@ -96,7 +96,7 @@ def _fate(result: Record | None) -> _Fate:
 
 
 @lru_cache(256)
-def _flagged(copy: Copy, keeps_deleted: bool, is_thinned: bool) -> Header:
+def _flagged(copy: LatestSnapshot, keeps_deleted: bool, is_thinned: bool) -> Header:
     return COPY.header(
         replace(copy, keeps_deleted=copy.keeps_deleted or keeps_deleted, is_thinned=copy.is_thinned or is_thinned)
     )

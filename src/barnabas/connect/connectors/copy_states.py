@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from barnabas.connect.api import setting
 from barnabas.connect.api.tables import STATES, TableState
-from barnabas.connect.changes.copies import TIMEOUT, Copied
-from barnabas.connect.changes.headers import Copy, snapshot_command
+from barnabas.connect.changes.headers import LatestSnapshot, snapshot_command
+from barnabas.connect.changes.target_table_state import TIMEOUT, TargetTableState
 
 IN_SYNC: Final = TableState("in sync")
 UNREGISTERED: Final = "the sink cannot register as a writer, so the repair of another sink's copy may remove its rows"
@@ -42,7 +42,7 @@ def digest(value: object) -> str:
     return sha256(repr(value).encode()).hexdigest()[:16]
 
 
-def state_of(copied: Copied) -> TableState | None:
+def state_of(copied: TargetTableState) -> TableState | None:
     """None while stale rows wait for a snapshot to begin. Only the source knows whether one will."""
     again = snapshot_command(copied.connector, copied.source or "TABLE")
     is_due = copied.removal > copied.settled
@@ -63,7 +63,7 @@ def state_of(copied: Copied) -> TableState | None:
     return None if is_due else IN_SYNC
 
 
-def _state_with_stale_rows(copied: Copied) -> TableState:
+def _state_with_stale_rows(copied: TargetTableState) -> TableState:
     confirmation = quote(f"stale.rows.confirmed.{copied.source}={copied.snapshot}")
     found, otherwise = "it has rows that the source lacks", f"To remove them this once, set {confirmation} instead"
     if len(copied.writers) > 1:
@@ -92,7 +92,7 @@ class StallTimer:
         self._progress: object = None
         self._since = 0.0
 
-    def is_over(self, state: Copied, now: float) -> bool:
+    def is_over(self, state: TargetTableState, now: float) -> bool:
         if state.progress != self._progress:
             self._progress, self._since = state.progress, now
         return now - self._since >= self._seconds
@@ -101,7 +101,7 @@ class StallTimer:
         self._progress = None
 
 
-class CopyStates:
+class TargetTableStates:
     def __init__(self, connector: str) -> None:
         self._connector: Final = connector
         self._tables: Final[dict[str, set[str]]] = {}
@@ -112,7 +112,7 @@ class CopyStates:
         self._held: Final[dict[str, TableState]] = {}
         self._checked: Final[dict[str, TableState]] = {}
         """By topic, what the worker has established, unless that is "in sync"."""
-        self._whole: Final[dict[str, Sequence[Copy]]] = {}
+        self._whole: Final[dict[str, Sequence[LatestSnapshot]]] = {}
         """By topic."""
         self._away: AbstractSet[str] = frozenset()
         self.shown: Mapping[str, TableState] = {}
@@ -130,7 +130,7 @@ class CopyStates:
             self._tables[topic].add(table)
             self._show()
 
-    def set(self, table: str, copied: Copied) -> None:
+    def set(self, table: str, copied: TargetTableState) -> None:
         if state := state_of(copied):
             state = replace(state, command=state.command.replace(" SINK", f" {quote(self._connector)}"))
         if self._states.get(table) != state:
@@ -145,7 +145,7 @@ class CopyStates:
             self._away -= {topic}
         self._show()
 
-    def learn(self, topic: str, state: TableState | None, whole: Sequence[Copy]) -> None:
+    def learn(self, topic: str, state: TableState | None, whole: Sequence[LatestSnapshot]) -> None:
         if whole:
             self._whole[topic] = whole
         if state is None:
@@ -155,8 +155,8 @@ class CopyStates:
             self._away -= {topic}
         self._show()
 
-    def whole(self, table: str, copied: Copied | None) -> Copy | None:
-        """For `Copied.having_all`. Any source's snapshot concerns a table that several share."""
+    def whole(self, table: str, copied: TargetTableState | None) -> LatestSnapshot | None:
+        """For `TargetTableState.having_all`. Any source's snapshot concerns a table that several share."""
         every = (it for topic, own in self._whole.items() if table in self._tables.get(topic, ()) for it in own)
         own = (it for it in every if copied and (copied.source is None or copied.is_from(it)))
         return max(own, key=lambda it: it.removal, default=None)

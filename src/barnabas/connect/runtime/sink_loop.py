@@ -30,8 +30,8 @@ from barnabas.client.positions import OffsetAndMetadata
 from barnabas.client.service_topics import is_open_to_patterns
 from barnabas.connect.api import ConnectError, FatalError, RetriableError, SettingError, Sink, TopicPartition
 from barnabas.connect.api.tables import HoldsTables, TableState
-from barnabas.connect.changes.copies import is_empty_snapshot
 from barnabas.connect.changes.headers import COPY
+from barnabas.connect.changes.target_table_state import is_empty_snapshot
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.connect.data.errors import MissingKey
 from barnabas.connect.runtime.attempt import Attempt

@@ -31,7 +31,7 @@ from barnabas.connect.runtime.delivery import (
     transaction_interval,
 )
 from barnabas.connect.runtime.keys import KeySchemas
-from barnabas.connect.runtime.offsets.copies import Copier
+from barnabas.connect.runtime.offsets.offset_copier import OffsetCopier
 from barnabas.connect.runtime.offsets.table import OffsetStore, WriteOffsets, check_flat, lasting
 from barnabas.connect.runtime.offsets.topic import TopicStore
 from barnabas.connect.runtime.pipeline import Conversion, Encoded, Failure, Stage, runs_of
@@ -78,7 +78,7 @@ async def run_source(attempt: Attempt, settings: SourceSettings, store: OffsetSt
         defines_transactions = once and settings.transaction_boundary == "connector"
         context = SourceTaskContext(attempt.surroundings(), defines_transactions=defines_transactions)
         attempt.adopt(context)
-        copier = None if write_copy is None else Copier(attempt, write_copy)
+        copier = None if write_copy is None else OffsetCopier(attempt, write_copy)
         if copier is not None:
             copier.note(lasting(offsets))  # a crash may have come before their copy
             await copier.copy()

@@ -25,7 +25,7 @@ from barnabas.client.positions import OffsetAndMetadata
 from barnabas.connect.api import ConnectError, RetriableError, TopicPartition
 from barnabas.connect.api.signals import MISSED_EVENTS, MissedEvents
 from barnabas.connect.api.tables import TableState
-from barnabas.connect.changes.headers import COPY, ROW, Copy, snapshot_command
+from barnabas.connect.changes.headers import COPY, ROW, LatestSnapshot, snapshot_command
 from barnabas.connect.changes.progress import Progress, TopicProgress
 from barnabas.connect.data import DataError
 from barnabas.connect.runtime.attempt import Attempt, CaptureSource
@@ -63,7 +63,7 @@ class KeepsCopies(Protocol):
         """True if only a delete event can remove a row."""
         ...
 
-    def learn(self, topic: str, state: TableState | None, whole: Sequence[Copy]) -> None:
+    def learn(self, topic: str, state: TableState | None, whole: Sequence[LatestSnapshot]) -> None:
         """The topic's tables are in no better state than this. The sink has written all of the snapshots `whole`."""
 
     def tables_of(self, topic: str) -> Collection[str]:
@@ -101,7 +101,7 @@ class _Topic:
     def doubted(self) -> list[TopicPartition]:
         return [place for place, it in self.own.items() if it.is_doubted]
 
-    def hear(self, name: str, sources: Mapping[str, CaptureSource], seen: Sequence[Copy]) -> None:
+    def hear(self, name: str, sources: Mapping[str, CaptureSource], seen: Sequence[LatestSnapshot]) -> None:
         """`seen` are the headers that the partitions have shown."""
         self.sources = {each: source.may_signal for each, source in sources.items()}
         self.is_captured, self.may_be_captured = self.is_captured or bool(sources), False
@@ -118,7 +118,7 @@ class _Topic:
             return None
         if progress.is_copying:
             return _COPYING
-        copy = next((it.copy for it in progress.snapshots if not it.helps), Copy(name))
+        copy = next((it.copy for it in progress.snapshots if not it.helps), LatestSnapshot(name))
         command = snapshot_command(copy.connector or min(self.sources or [""]), copy.table)
         reason = _REASONS[progress.loss]
         if progress.is_spent and progress.loss != "skip":
@@ -184,7 +184,7 @@ class SyncCheck:
             return
         first = next(at for at, offset in enumerate(columns.offsets) if offset >= progress.through)
         texts = Counter(value for headers in columns.headers[first:] for name, value in headers if name == key)
-        headers: list[tuple[Copy, int]] = []
+        headers: list[tuple[LatestSnapshot, int]] = []
         for text, count in texts.items():
             with suppress(DataError):  # the sink reports it
                 headers += [] if (copy := COPY.content(text)).is_message else [(copy, count)]
@@ -232,7 +232,7 @@ class SyncCheck:
 
     # The check
 
-    async def show(self, name: str, whole: Sequence[Copy] = ()) -> None:
+    async def show(self, name: str, whole: Sequence[LatestSnapshot] = ()) -> None:
         topic = self._topics[name]
         if (state := topic.state(name)) != topic.shown or whole:
             topic.shown = state
@@ -263,7 +263,7 @@ class SyncCheck:
         )
         return is_news or any(topic.ends and name not in passed for name, topic in due.items())
 
-    def _judge(self, name: str, topic: _Topic, *, is_compacted: bool) -> list[Copy]:
+    def _judge(self, name: str, topic: _Topic, *, is_compacted: bool) -> list[LatestSnapshot]:
         """The group has read the topic to its end. Returns the snapshots that are whole."""
         assert topic.ends is not None
         progress, now = topic.progress, trio.current_time()

@@ -8,8 +8,8 @@ from typing import Any, Final, Literal, NamedTuple
 
 from barnabas.connect.api import SettingError, Settings, Transform, setting
 from barnabas.connect.api.transform import R
-from barnabas.connect.changes.copies import is_empty_snapshot
 from barnabas.connect.changes.events import is_envelope
+from barnabas.connect.changes.target_table_state import is_empty_snapshot
 from barnabas.connect.data import DataError, Header, Schema
 from barnabas.connect.transforms.patterns import TopicPattern
 from barnabas.connect.transforms.reshape import CACHED_SCHEMAS, DefaultsSettings, fields_of, schemas_of, with_fields

@@ -6,7 +6,7 @@ import pytest
 
 from barnabas.client import Producer
 from barnabas.connect import Sink
-from barnabas.connect.changes.headers import COPY, Copy
+from barnabas.connect.changes.headers import COPY, LatestSnapshot
 from barnabas.connect.connectors.sql.sink import SqlSink
 from tests.support.client.suite import new_topic
 from tests.support.connect.sqlite_file import Sqlite
@@ -17,7 +17,7 @@ SECRET = "4111-1111"
 
 
 async def send(bootstrap, topic, id, value, *, is_captured=True):
-    headers = [(COPY.key, COPY.header(Copy(topic, 1)).value.encode())] if is_captured else []
+    headers = [(COPY.key, COPY.header(LatestSnapshot(topic, 1)).value.encode())] if is_captured else []
     row = value if isinstance(value, bytes) else json.dumps({"id": id, "n": value}).encode()
     async with Producer(bootstrap) as producer:
         await producer.send(topic, row, key=json.dumps({"id": id}).encode(), headers=headers)
@@ -65,7 +65,7 @@ async def test_the_other_tables_go_on(bootstrap, copy, value):
 async def test_a_table_without_a_key_is_out_of_sync_until_it_gets_one(bootstrap, copy):
     db, worker, config, bad, _, states = copy
     async with Producer(bootstrap) as producer:
-        await producer.send(bad, b'{"id": 1}', headers=[(COPY.key, COPY.header(Copy(bad, 0)).value.encode())])
+        await producer.send(bad, b'{"id": 1}', headers=[(COPY.key, COPY.header(LatestSnapshot(bad, 0)).value.encode())])
     for has_key in False, True:
         async with running(worker, config):
             await until(lambda: bad in states() and "no key" in states()[bad].reason)
@@ -84,7 +84,7 @@ async def test_other_sinks_get_the_header_but_not_the_news_of_an_empty_snapshot(
 
     async with Producer(bootstrap) as producer:
         for is_read in True, False:
-            header = COPY.header(Copy(topic, 2, "ended", 2, 0, is_read))
+            header = COPY.header(LatestSnapshot(topic, 2, "ended", 2, 0, is_read))
             await producer.send(topic, b'{"op": "t"}', headers=[(header.key, header.value.encode())])
     config = {"name": name, "connector.class": "Keeper", "topics": topic}
     config |= {"value.converter": "JsonConverter", "value.converter.schemas.enable": "false"}

@@ -20,12 +20,22 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from barnabas.connect.changes.copies import Copied, Rules
 from barnabas.connect.changes.decoder import ChangeEvent, EventDecoder, Pattern
 from barnabas.connect.changes.epochs import Epochs
 from barnabas.connect.changes.events import from_plain
-from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, ROW, Copy, Epoch, RowNotes, is_same_origin, schema_of
+from barnabas.connect.changes.headers import (
+    COLUMNS,
+    COPY,
+    EPOCH,
+    ROW,
+    Epoch,
+    LatestSnapshot,
+    RowNotes,
+    is_same_origin,
+    schema_of,
+)
 from barnabas.connect.changes.placeholders import check_complete
+from barnabas.connect.changes.target_table_state import Rules, TargetTableState
 from barnabas.connect.connectors.cautions import Warn
 from barnabas.connect.connectors.clickhouse.older import OlderRows
 from barnabas.connect.connectors.clickhouse.server import Server
@@ -53,7 +63,7 @@ _NO_TRUNCATION: Final = {
 class Seen(Struct):
     version: int = 0
     epochs: Epochs | None = None
-    copied: Copied | None = None
+    copied: TargetTableState | None = None
     former_sinks: dict[str, int] = {}
     """The user has let a repair remove their rows. Each counts again once its entry has another version."""
 
@@ -82,7 +92,7 @@ class Mirror:
         self._is_counted = False
         self._older: Final = OlderRows(server)
         self._batch: Sequence[SinkRecord] = ()
-        self._last: tuple[Pattern, Layout, Copy | None] | None = None
+        self._last: tuple[Pattern, Layout, LatestSnapshot | None] | None = None
         """Of the last event, if others can follow it."""
 
     async def resume(self) -> bool:
@@ -175,13 +185,13 @@ class Mirror:
         self._had_rows, self._writes = int(found["n"]) > 0, int(found["v"])
         self._table, self._own, self._registered = table, own, (self._writes, -inf)
 
-    def _follows_copy(self, copy: Copy | None, key: tuple[str, ...]) -> bool:
+    def _follows_copy(self, copy: LatestSnapshot | None, key: tuple[str, ...]) -> bool:
         seen = self.seen
         if seen.copied is None:
             if copy is None:
                 self._had_rows = True
                 return True
-            seen.copied = Copied.first(copy, None, has_rows=self._had_rows)
+            seen.copied = TargetTableState.first(copy, None, has_rows=self._had_rows)
         seen.copied = seen.copied.after(copy, key, self._rules)
         if copy is not None and seen.copied.spares_noted(copy):
             seen.copied = seen.copied.having_lagged()
@@ -216,7 +226,7 @@ class Mirror:
         return {sink: seen for sink, seen in others.items() if seen.version != self.seen.former_sinks.get(sink)}
 
     async def _write(
-        self, event: ChangeEvent, row: dict[str, Any], schema: Schema | None, copy: Copy | None
+        self, event: ChangeEvent, row: dict[str, Any], schema: Schema | None, copy: LatestSnapshot | None
     ) -> tuple[Insert, bytes] | None:
         assert self._table is not None
         record, copied, own = event.record, self.seen.copied, self._own
@@ -246,14 +256,14 @@ class Mirror:
             self._last = pattern, layout, copy
         return self._queue(layout, cells, copy, is_whole=is_whole)
 
-    def _next_version(self, copy: Copy | None) -> int:
+    def _next_version(self, copy: LatestSnapshot | None) -> int:
         assert self._table is not None
         number = copy.number if copy else self.seen.copied.newest if self.seen.copied else 0
         self._writes += 1
         return (number << 64 if self._table.columns[self._own.version] in _WIDE else 0) | self._writes
 
     def _queue(
-        self, layout: Layout, cells: dict[str, bytes], copy: Copy | None, *, is_whole: bool
+        self, layout: Layout, cells: dict[str, bytes], copy: LatestSnapshot | None, *, is_whole: bool
     ) -> tuple[Insert, bytes]:
         key, copied = tuple([cells[name] for name in self._own.key]), self.seen.copied
         if is_whole and copied is not None and copied.holes:
@@ -291,7 +301,7 @@ class Mirror:
                     cells = layout.cells({name: values.get(name) for name in self._own.key})
                     yield b"".join(cells[name] for name in self._own.key)
 
-    def _notes(self, copied: Copied) -> str:
+    def _notes(self, copied: TargetTableState) -> str:
         assert self._table is not None
         return f"key/{digest((_name_of(self._table), copied.notes_of))}/"
 
@@ -303,7 +313,7 @@ class Mirror:
             self._saved, self._is_counted = msgspec.json.encode(self.seen), False
             self._noted.clear()
 
-    async def tend(self, now: float, whole: Copy | None) -> None:
+    async def tend(self, now: float, whole: LatestSnapshot | None) -> None:
         """Removes stale rows when that is due. The table must have all rows that `apply` has made."""
         self._older.clear()
         self.expect(())

@@ -10,7 +10,7 @@ from typing import Final, Literal
 
 from barnabas.client.tls.properties import NAMES
 from barnabas.connect.api import SettingError, Settings, setting
-from barnabas.connect.changes.copies import Policy
+from barnabas.connect.changes.target_table_state import Policy
 from barnabas.connect.connectors.clickhouse.java_settings import HARMLESS_PROPERTY, LACKS
 from barnabas.connect.connectors.clickhouse.statements import TableName
 from barnabas.connect.connectors.copy_states import confirmed_setting, stale_rows_setting

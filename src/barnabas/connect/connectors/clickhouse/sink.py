@@ -15,9 +15,9 @@ import msgspec
 
 from barnabas.connect.api import RetriableError, SettingError, Sink, TopicPartition
 from barnabas.connect.api.tables import TableState
-from barnabas.connect.changes.copies import is_empty_snapshot
 from barnabas.connect.changes.events import is_change_event
-from barnabas.connect.changes.headers import COPY, PREFIX, Copy
+from barnabas.connect.changes.headers import COPY, PREFIX, LatestSnapshot
+from barnabas.connect.changes.target_table_state import is_empty_snapshot
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.clickhouse.batches import Progress, Row
 from barnabas.connect.connectors.clickhouse.delivery import Delivery
@@ -28,7 +28,7 @@ from barnabas.connect.connectors.clickhouse.state import ServerStore, StateTable
 from barnabas.connect.connectors.clickhouse.statements import Insert, TableName
 from barnabas.connect.connectors.clickhouse.tables import fields_of, is_nullable
 from barnabas.connect.connectors.clickhouse.target import CannotFollow, TargetTable
-from barnabas.connect.connectors.copy_states import UNREGISTERED, CopyStates
+from barnabas.connect.connectors.copy_states import UNREGISTERED, TargetTableStates
 from barnabas.connect.connectors.exact import known_schema, with_true_row
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.connect.data.errors import MissingKey
@@ -44,7 +44,7 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
 
     ignores_tombstones = False
     _server: Server | None = None
-    _states = CopyStates("")
+    _states = TargetTableStates("")
     """The worker may ask for the states before `start` has replaced it."""
 
     def split(self, max_tasks: int) -> Sequence[Any]:
@@ -77,7 +77,7 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
         self._targets: dict[TableName, TargetTable] = {}
         self._registered: set[TableName] = set()
         self._mirrors: dict[TableName, Mirror] = {}
-        self._states = CopyStates(name)
+        self._states = TargetTableStates(name)
         self._warn = once_a_field(name)
         self._flushed_at = self.now()
         self._taken: tuple[SinkRecord, int] | None = None
@@ -110,7 +110,7 @@ class ClickHouseSink(Sink[ClickHouseSettings]):
             if await self._mirrors[self._target(name).name].resume():
                 self._states.route(topic, str(name), is_written=False)
 
-    def learn(self, topic: str, state: TableState | None, whole: Sequence[Copy]) -> None:
+    def learn(self, topic: str, state: TableState | None, whole: Sequence[LatestSnapshot]) -> None:
         self._states.learn(topic, state, whole)
 
     def hold(self, topic: str, state: TableState | None) -> None:

@@ -19,13 +19,13 @@ from sqlalchemy.exc import IntegrityError
 
 from barnabas.connect.api import ConnectError, Sink, TopicPartition
 from barnabas.connect.api.tables import TableState
-from barnabas.connect.changes.copies import is_empty_snapshot
 from barnabas.connect.changes.decoder import field_at
 from barnabas.connect.changes.events import is_change_event
-from barnabas.connect.changes.headers import COPY, Copy
+from barnabas.connect.changes.headers import COPY, LatestSnapshot
+from barnabas.connect.changes.target_table_state import is_empty_snapshot
 from barnabas.connect.connectors.arrow_rows import Rejected
 from barnabas.connect.connectors.cautions import once_a_field
-from barnabas.connect.connectors.copy_states import CopyStates
+from barnabas.connect.connectors.copy_states import TargetTableStates
 from barnabas.connect.connectors.iceberg.catalogs import asking_the_catalog, open_catalog
 from barnabas.connect.connectors.iceberg.columns import Types, check_names, row_schema
 from barnabas.connect.connectors.iceberg.mirror import defaults
@@ -50,8 +50,8 @@ class IcebergSink(Sink[IcebergSettings]):
     _catalog: Catalog | None = None
 
     @cached_property
-    def _states(self) -> CopyStates:
-        return CopyStates(self.settings.name)
+    def _states(self) -> TargetTableStates:
+        return TargetTableStates(self.settings.name)
 
     @property
     def table_states(self) -> Mapping[str, TableState]:
@@ -82,7 +82,7 @@ class IcebergSink(Sink[IcebergSettings]):
                     self._targets[name] = Mirror(table, self.settings, retype, self.settings.id_columns_of(name))
                 self._states.route(topic, name, is_written=False)
 
-    def learn(self, topic: str, state: TableState | None, whole: Sequence[Copy]) -> None:
+    def learn(self, topic: str, state: TableState | None, whole: Sequence[LatestSnapshot]) -> None:
         self._states.learn(topic, state, whole)
 
     def now(self) -> float:

@@ -1,4 +1,4 @@
-"""A mirror's `Copied`, which is a property of its table."""
+"""A mirror's `TargetTableState`, which is a property of its table."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from typing import Final
 
 import msgspec
 
-from barnabas.connect.changes.copies import Copied
+from barnabas.connect.changes.target_table_state import TargetTableState
 
 STATE: Final = "barnabas.connect.copy"
 
 
-def state_in(properties: Mapping[str, str]) -> Copied | None:
-    state: Copied | None = msgspec.json.decode(properties.get(STATE, "null"), type=Copied | None)
+def state_in(properties: Mapping[str, str]) -> TargetTableState | None:
+    state: TargetTableState | None = msgspec.json.decode(properties.get(STATE, "null"), type=TargetTableState | None)
     return state
 
 

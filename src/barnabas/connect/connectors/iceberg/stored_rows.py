@@ -27,7 +27,7 @@ from barnabas.connect.connectors.iceberg.sink import IcebergSink
 from barnabas.connect.data import DataError, SinkRecord
 
 
-class IcebergCopies(IcebergSink):
+class IcebergTargetTables(IcebergSink):
     """It only routes."""
 
     def __init__(self, settings: IcebergSettings, allowed_path: Callable[[Path], Path]) -> None:
@@ -42,16 +42,16 @@ class IcebergCopies(IcebergSink):
     def targets(self, record: SinkRecord) -> Sequence[str]:
         return self._tables_for(record)
 
-    def copy(self, target: str, sample: SinkRecord) -> IcebergCopy | None:
+    def copy(self, target: str, sample: SinkRecord) -> IcebergTargetTable | None:
         assert self._catalog is not None
         try:
             with asking_the_catalog():
-                return IcebergCopy(self._catalog.load_table(target), self.settings, target, sample)
+                return IcebergTargetTable(self._catalog.load_table(target), self.settings, target, sample)
         except NoSuchTableError:
             return None
 
 
-class IcebergCopy(Mirror):
+class IcebergTargetTable(Mirror):
     """It makes rows as the sink does, and never prepares, adds or commits any."""
 
     def __init__(self, table: Table, settings: IcebergSettings, name: str, sample: SinkRecord) -> None:

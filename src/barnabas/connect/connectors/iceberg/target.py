@@ -14,8 +14,8 @@ from pyiceberg.table import Table
 from pyiceberg.types import NestedField, StructType
 
 from barnabas.connect.api import ConnectError, FatalError, TopicPartition
-from barnabas.connect.changes.copies import Copied
-from barnabas.connect.changes.headers import COLUMNS, Copy
+from barnabas.connect.changes.headers import COLUMNS, LatestSnapshot
+from barnabas.connect.changes.target_table_state import TargetTableState
 from barnabas.connect.connectors.arrow_rows import ArrowRows, Rejected
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.exact import (
@@ -147,11 +147,11 @@ class Target:
         self._stretches.pop(place, None)
 
     @property
-    def copied(self) -> Copied | None:
+    def copied(self) -> TargetTableState | None:
         """None until a captured record is committed. A table that only appends has nothing to follow."""
-        return Copied("")
+        return TargetTableState("")
 
-    def tend(self, now: float, whole: Copy | None) -> None:
+    def tend(self, now: float, whole: LatestSnapshot | None) -> None:
         """Called about once a second, and before offsets are committed. After any error, it may be called again."""
 
     def close(self) -> None:

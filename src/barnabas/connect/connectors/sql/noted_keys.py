@@ -12,7 +12,7 @@ from typing import Final
 import sqlalchemy as sql
 from sqlalchemy import exc
 
-from barnabas.connect.changes.copies import Copied
+from barnabas.connect.changes.target_table_state import TargetTableState
 from barnabas.connect.connectors.copy_states import digest
 from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database
@@ -41,7 +41,7 @@ def tables_of_keys(database: Database, schema: str | None, target: TableName) ->
 class NotedKeys:
     """For one snapshot of one table. All methods but `prepare` work in the open transaction."""
 
-    def __init__(self, database: Database, schema: str | None, target: TableName, state: Copied) -> None:
+    def __init__(self, database: Database, schema: str | None, target: TableName, state: TargetTableState) -> None:
         self._database: Final = database
         self._target: Final = target
         self._fields: Final = state.key

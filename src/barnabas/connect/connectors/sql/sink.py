@@ -13,18 +13,18 @@ from sqlalchemy import exc
 
 from barnabas.connect.api import ConnectError, RetriableError, Sink, TopicPartition
 from barnabas.connect.api.tables import TableState
-from barnabas.connect.changes.copies import Copied, Key, is_empty_snapshot
 from barnabas.connect.changes.epochs import Epochs
-from barnabas.connect.changes.headers import COPY, EPOCH, Copy, Epoch
+from barnabas.connect.changes.headers import COPY, EPOCH, Epoch, LatestSnapshot
+from barnabas.connect.changes.target_table_state import Key, TargetTableState, is_empty_snapshot
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.sql.bookkeeping import OffsetsTable, TruncationsTable
 from barnabas.connect.connectors.sql.changes import Change, Changes, TableName
-from barnabas.connect.connectors.sql.copies import Copies
 from barnabas.connect.connectors.sql.database import Database, blames_row, reason
 from barnabas.connect.connectors.sql.layout import unique_in_mariadb
 from barnabas.connect.connectors.sql.noted_keys import Overtaken
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Shape, Statements, Warnings
+from barnabas.connect.connectors.sql.table_state_store import TableStateStore
 from barnabas.connect.connectors.sql.tables import MissingTarget, Row, Tables
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.runtime.logging import FieldWarning, get_logger
@@ -49,7 +49,7 @@ _log: Final = get_logger("barnabas.connect.sql")
 class _Event(NamedTuple):
     record: SinkRecord
     change: Change
-    copy: Copy | None
+    copy: LatestSnapshot | None
     followers: Sequence[tuple[SinkRecord, dict[str, Any]]] = ()
     """The next records, with their rows, as long as they differ only in those."""
 
@@ -62,7 +62,7 @@ class _Step(NamedTuple):
     record: SinkRecord
     table: TableName
     row: Row | None
-    copy: Copy | None
+    copy: LatestSnapshot | None
     epoch: Epoch | None = None
     is_truncate: bool = False
 
@@ -71,7 +71,7 @@ class SqlSink(Sink[SinkSettings]):
     """Writes records to tables of PostgreSQL, MariaDB or SQLite."""
 
     _database: Database | None = None
-    _copies: Copies | None = None
+    _copies: TableStateStore | None = None
     ignores_tombstones = False
 
     def validate(self) -> None:
@@ -88,7 +88,7 @@ class SqlSink(Sink[SinkSettings]):
         self._changes = Changes(self.settings, once_a_field(self.context.connector))
         self._tables = Tables(self._database, self.settings)
         self._truncations = TruncationsTable(self._database, self.settings.truncations_table)
-        self._copies = Copies(self._database, self.settings, self.context.connector, self._truncations)
+        self._copies = TableStateStore(self._database, self.settings, self.context.connector, self._truncations)
         self._refresh_at, self._topics = 0.0, set[str]()
         self._last_route = "", ""
         self._keys: dict[TableName, Key] = {}
@@ -119,7 +119,7 @@ class SqlSink(Sink[SinkSettings]):
     def reopen(self, topic: str, tables: Collection[str]) -> None:
         """`copies.table` has the tables of each topic."""
 
-    def learn(self, topic: str, state: TableState | None, whole: Sequence[Copy]) -> None:
+    def learn(self, topic: str, state: TableState | None, whole: Sequence[LatestSnapshot]) -> None:
         assert self._copies is not None
         self._copies.states.learn(topic, state, whole)
 
@@ -202,7 +202,7 @@ class SqlSink(Sink[SinkSettings]):
             return None
         return change and _Event(record, change, copy)
 
-    def _with_copies(self, copies: Copies, events: list[_Event]) -> list[_Event]:
+    def _with_copies(self, copies: TableStateStore, events: list[_Event]) -> list[_Event]:
         """Take in what the events say of snapshots and new keys. Returns those that still count."""
         tables = {it.change.table for it in events if it.copy or it.change.table in copies.known}
         for table in sorted(tables, key=str):
@@ -229,7 +229,7 @@ class SqlSink(Sink[SinkSettings]):
         others = filter(None, (self._event(record) for record, _ in event.followers))
         return list(filter(None, [first, *(self._step(it.record, it.change, it.copy) for it in others)]))
 
-    def _step(self, record: SinkRecord, change: Change, copy: Copy | None) -> _Step | None:
+    def _step(self, record: SinkRecord, change: Change, copy: LatestSnapshot | None) -> _Step | None:
         try:
             is_truncate, truncates = change.action == "truncate", self.settings.truncate_enabled
             if is_truncate and is_empty_snapshot(record):
@@ -278,7 +278,7 @@ class SqlSink(Sink[SinkSettings]):
         for table, state in states.items():
             copies.remember(table, state)
 
-    def _note(self, copies: Copies, table: TableName, steps: list[_Step]) -> Copied:
+    def _note(self, copies: TableStateStore, table: TableName, steps: list[_Step]) -> TargetTableState:
         events = [
             (it.copy, it.row, it.record.offset in self._incomplete)
             for it in steps
@@ -356,7 +356,9 @@ class SqlSink(Sink[SinkSettings]):
             self._write(connection, statements, alike[len(alike) // 2 :])
 
 
-def _sparing_noted(copies: Copies, table: TableName, state: Copied, steps: list[_Step]) -> list[_Step]:
+def _sparing_noted(
+    copies: TableStateStore, table: TableName, state: TargetTableState, steps: list[_Step]
+) -> list[_Step]:
     older = {
         it.record.offset: it.row
         for it in (steps if state.is_noting else ())

@@ -29,7 +29,7 @@ class _Refused(Incomparable):
     """The database's own words may quote the value."""
 
 
-class SqlCopies:
+class SqlTargetTables:
     def __init__(self, settings: SinkSettings, _: object) -> None:
         if settings.insert_mode == "insert":
             raise Incomparable("with insert.mode=insert, the sink keeps a history and no copy")
@@ -41,17 +41,17 @@ class SqlCopies:
     def targets(self, record: SinkRecord) -> Sequence[str]:
         return [str(self._changes.table(record.topic))]
 
-    def copy(self, target: str, sample: SinkRecord) -> SqlCopy | None:
+    def copy(self, target: str, sample: SinkRecord) -> SqlTargetTable | None:
         if (change := self._changes.of(sample)) is None:
             raise Incomparable("the sink skips its rows")
-        copy = SqlCopy(self._database, self._settings, self._changes, change)
+        copy = SqlTargetTable(self._database, self._settings, self._changes, change)
         return copy if copy.columns else None
 
     def stop(self) -> None:
         self._database.close()
 
 
-class SqlCopy(Tables):
+class SqlTargetTable(Tables):
     def __init__(self, database: Database, settings: SinkSettings, changes: Changes, sample: Change) -> None:
         super().__init__(database, settings)
         self._changes: Final = changes

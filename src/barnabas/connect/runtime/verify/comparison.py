@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from barnabas.client.columns import Columns
 from barnabas.connect.api import ConnectError, Offsets
-from barnabas.connect.api.comparison import UNFIT, Cells, Copies, Copy, Incomparable, Originals
+from barnabas.connect.api.comparison import UNFIT, Cells, Incomparable, Originals, TargetTable, TargetTables
 from barnabas.connect.data import DataError, SinkRecord, SourceRecord
 from barnabas.connect.runtime.keys import KeySchemas
 from barnabas.connect.runtime.pipeline import Conversion, Pipeline, runs_of
@@ -89,13 +89,13 @@ class Comparison:
         self._sources: Final[dict[str, _Source]] = {}
         self._verdicts: list[Verdict] = []
         self._samples: Final[dict[str, SinkRecord]] = {}
-        self._open: Final[dict[str, tuple[Verdict, Copy]]] = {}
+        self._open: Final[dict[str, tuple[Verdict, TargetTable]]] = {}
         """The copies with rows that differ so far."""
         self._absent: Final[dict[str, Verdict]] = {}
         self._secret: Final[set[str]] = set()
 
     def open(self, sources: Sequence[tuple[Plan, Offsets]]) -> None:
-        self._copies: Copies = _reader(self._sink, self._sink.paths.real)
+        self._copies: TargetTables = _reader(self._sink, self._sink.paths.real)
         self._stack.callback(self._copies.stop)
         self._pipeline, self._differences = Pipeline(self._sink), Differences()
         self._stack.callback(self._differences.close)
@@ -218,7 +218,9 @@ class Comparison:
         if self._differences.counts(target):
             self._open[target] = verdict, copy
 
-    def _columns_of_events(self, target: str, copy: Copy, source: _Source, chunk: list[SourceRecord]) -> set[str]:
+    def _columns_of_events(
+        self, target: str, copy: TargetTable, source: _Source, chunk: list[SourceRecord]
+    ) -> set[str]:
         """Those that differ between two events of one row, such as a timestamp that a transform adds."""
         pairs = ([self._sent(source, [it]), self._sent(source, [source.tables.twin(it)], is_twin=True)] for it in chunk)
         for pair in pairs:
@@ -271,7 +273,7 @@ class Comparison:
                     self._judge(target, verdict, copy, 0 if target in self._secret else most_keys)
         return self._verdicts
 
-    def _judge(self, target: str, verdict: Verdict, copy: Copy, most_keys: int) -> None:
+    def _judge(self, target: str, verdict: Verdict, copy: TargetTable, most_keys: int) -> None:
         counts = self._differences.counts(target)
         verdict.missing, verdict.extra, verdict.different = (counts[kind] for kind in _KINDS)
         verdict.in_flight = counts["in flight"]
@@ -298,7 +300,7 @@ def _results(conversion: Conversion[Any, Any]) -> list[Any]:
     return conversion.results
 
 
-def _written(copy: Copy, records: Sequence[SinkRecord]) -> list[Cells]:
+def _written(copy: TargetTable, records: Sequence[SinkRecord]) -> list[Cells]:
     """Without those that the sink refuses."""
     try:
         return copy.written(records)

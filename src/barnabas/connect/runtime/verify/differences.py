@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Sequence
 from hashlib import blake2b
 from typing import Final
 
-from barnabas.connect.api.comparison import Cells, Copy
+from barnabas.connect.api.comparison import Cells, TargetTable
 
 _SIZE: Final = 8
 _TABLES: Final = """
@@ -33,7 +33,7 @@ class Differences:
     def close(self) -> None:
         self._database.close()
 
-    def begin(self, target: str, copy: Copy) -> None:
+    def begin(self, target: str, copy: TargetTable) -> None:
         self._run("DELETE FROM stored")
         self._target, self._copy = target, copy
         self._places = {name: at * _SIZE for at, name in enumerate(copy.columns)}
@@ -57,7 +57,7 @@ class Differences:
     def end(self) -> None:
         self._run("INSERT INTO found SELECT ?, key, 'extra', '[]' FROM stored WHERE NOT is_matched", [self._target])
 
-    def excuse(self, target: str, copy: Copy, rows: Iterable[Cells]) -> None:
+    def excuse(self, target: str, copy: TargetTable, rows: Iterable[Cells]) -> None:
         """These rows are on their way to the copy."""
         keys = ((target, _key(copy, row)) for row in rows)
         self._database.executemany("UPDATE found SET kind = 'in flight' WHERE target = ? AND key = ?", keys)
@@ -77,7 +77,7 @@ class Differences:
         return _sum(None) if (at := self._places.get(column)) is None else sums[at : at + _SIZE]
 
 
-def _key(copy: Copy, row: Cells) -> str:
+def _key(copy: TargetTable, row: Cells) -> str:
     return json.dumps([it.hex() if isinstance(it, bytes) else str(it) for it in map(row.get, copy.key)])
 
 

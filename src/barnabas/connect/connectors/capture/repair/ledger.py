@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from barnabas.connect.api import PRIVATE, FatalError, Json, Offsets
 from barnabas.connect.api.context import LASTING
 from barnabas.connect.api.tables import TableState
-from barnabas.connect.changes.headers import CapturedTable, Copy
+from barnabas.connect.changes.headers import CapturedTable, LatestSnapshot
 from barnabas.connect.changes.names import topic_name
 from barnabas.connect.connectors.capture.hidden.suspects import Suspected
 from barnabas.connect.connectors.capture.history import ColumnHistory
@@ -50,7 +50,7 @@ class _Entry(Struct, frozen=True, omit_defaults=True):
     phase: Literal["", "running", "ended"] = ""
     removal: int = 0
     rows: int = 0
-    """These four are as in `Copy`."""
+    """These four are as in `LatestSnapshot`."""
     need: Need = Need.NOTHING
     reason: str = ""
     since: int = 0
@@ -256,15 +256,17 @@ class Ledger:
     def why_held(self, table: str) -> str:
         return self._held[table].reason
 
-    def header(self, table: str) -> Copy:
+    def header(self, table: str) -> LatestSnapshot:
         """For the events from now on, until `version` changes. Ask only when there is one."""
         entry = replace(self._entry(table), has_rows=True)
         is_told = entry.is_covered and entry.phase == "ended" and table in self._blocked
         self._keep(table, self._settled(table, entry) if is_told else entry)
         return self._copy(table, entry)
 
-    def _copy(self, table: str, entry: _Entry) -> Copy:
-        copy = Copy(table, max(entry.number, self._era), entry.phase, entry.removal, entry.rows, self._reading == table)
+    def _copy(self, table: str, entry: _Entry) -> LatestSnapshot:
+        copy = LatestSnapshot(
+            table, max(entry.number, self._era), entry.phase, entry.removal, entry.rows, self._reading == table
+        )
         copy = replace(copy, origin=self.origin, connector=self._connector)
         copy = replace(copy, lacks_tombstones=not self._settings.tombstones_on_delete)
         return replace(copy, keeps_deleted=not self.removes, is_message=not self._keeps_rows)

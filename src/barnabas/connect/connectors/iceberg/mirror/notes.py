@@ -17,7 +17,7 @@ import pyarrow.parquet
 from pyiceberg.table import Table
 from pyiceberg.types import NestedField
 
-from barnabas.connect.changes.copies import Copied
+from barnabas.connect.changes.target_table_state import TargetTableState
 from barnabas.connect.connectors.iceberg.state import STATE
 from barnabas.connect.connectors.iceberg.successors import converted
 
@@ -25,7 +25,7 @@ LAST: Final = "barnabas.connect.noted-keys"
 _BEFORE: Final = b"before"
 
 
-def as_properties(state: Copied, last: str) -> dict[str, str]:
+def as_properties(state: TargetTableState, last: str) -> dict[str, str]:
     return {STATE: msgspec.json.encode(state).decode(), LAST: last if state.is_noting else ""}
 
 

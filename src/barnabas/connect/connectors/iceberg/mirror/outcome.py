@@ -6,10 +6,10 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from barnabas.connect.api import FatalError
-from barnabas.connect.changes.copies import Copied, Key
 from barnabas.connect.changes.decoder import Action
 from barnabas.connect.changes.epochs import Epochs
-from barnabas.connect.changes.headers import Copy, Epoch
+from barnabas.connect.changes.headers import Epoch, LatestSnapshot
+from barnabas.connect.changes.target_table_state import Key, TargetTableState
 
 STORED: Final = -1
 """In place of a waiting row's number: the row that the table has."""
@@ -24,7 +24,7 @@ class Mark(NamedTuple):
 
     action: Action
     epoch: Epoch | None
-    copy: Copy | None = None
+    copy: LatestSnapshot | None = None
     key: Key = ()
     missing: tuple[int, ...] = ()
     """The ids of the columns that keep their values."""
@@ -37,7 +37,7 @@ class Outcome:
         self,
         table: str,
         epochs: Epochs | None,
-        copied: Copied | None,
+        copied: TargetTableState | None,
         is_noted: Callable[[bytes], bool],
         *,
         has_rows: bool,

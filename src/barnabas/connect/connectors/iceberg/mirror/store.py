@@ -17,9 +17,9 @@ from pyiceberg.table.metadata import TableMetadata
 from pyiceberg.table.snapshots import Operation
 
 from barnabas.connect.api import ConnectError, FatalError
-from barnabas.connect.changes.copies import Copied, Rules, after_all
 from barnabas.connect.changes.epochs import Epochs
-from barnabas.connect.changes.headers import Copy
+from barnabas.connect.changes.headers import LatestSnapshot
+from barnabas.connect.changes.target_table_state import Rules, TargetTableState, after_all
 from barnabas.connect.connectors.cautions import Warn
 from barnabas.connect.connectors.copy_states import digest
 from barnabas.connect.connectors.iceberg.columns import aliases_in, other_names
@@ -70,7 +70,7 @@ class Store:
         """A column gets another id with another type."""
         return tuple(present_id(metadata, id) for id in self.key)
 
-    def _indexed(self, files: Files, copied: Copied | None = None) -> Index:
+    def _indexed(self, files: Files, copied: TargetTableState | None = None) -> Index:
         """`copied` is for a commit that changes the table's."""
         copied = copied or state_in(files.metadata.properties)
         key = self._key_of(files.metadata, copied)
@@ -82,7 +82,7 @@ class Store:
         self._index.follow(self._snapshots.live, files)
         return self._index
 
-    def _key_of(self, metadata: TableMetadata, copied: Copied | None) -> Sequence[int]:
+    def _key_of(self, metadata: TableMetadata, copied: TargetTableState | None) -> Sequence[int]:
         if copied is not None and copied.former_key:
             ids = ids_by_name(metadata)
             if lacking := set(copied.key) - ids.keys():
@@ -90,7 +90,7 @@ class Store:
             self.key = tuple(sorted(ids[name] for name in copied.key))
         return self.key_in(metadata)
 
-    def _with_notes(self, table: Table, files: Files, copied: Copied, last: str) -> Copied:
+    def _with_notes(self, table: Table, files: Files, copied: TargetTableState, last: str) -> TargetTableState:
         """Bring the index up to date."""
         if copied.is_noting and self.key:
             if last and set(self._key_of(table.metadata, copied)) != set(
@@ -139,14 +139,16 @@ class Store:
         if not (last and copied and copied.is_noting):
             notes.delete(table, older)
 
-    def after(self, table: Table, marks: Iterable[Mark], copied: Copied | None) -> Copied | None:
+    def after(self, table: Table, marks: Iterable[Mark], copied: TargetTableState | None) -> TargetTableState | None:
         """The state that has taken these marks in. None as long as no record was a captured one."""
         events = dict.fromkeys((it.copy, it.key) for it in marks)
         if copied is None and (first := next((it for it, _ in events if it), None)):
-            copied = Copied.first(first, _epochs_in(table), has_rows=table.current_snapshot() is not None)
+            copied = TargetTableState.first(first, _epochs_in(table), has_rows=table.current_snapshot() is not None)
         return copied and after_all(copied, events, self._rules)
 
-    def _outcome(self, table: Table, key: pyarrow.Table, marks: Sequence[Mark], copied: Copied | None) -> Outcome:
+    def _outcome(
+        self, table: Table, key: pyarrow.Table, marks: Sequence[Mark], copied: TargetTableState | None
+    ) -> Outcome:
         def is_noted(key: bytes) -> bool:
             return self._index is not None and self._index.is_noted(key)
 
@@ -161,7 +163,7 @@ class Store:
             outcome.apply(number, each, mark)
         return outcome
 
-    def sweep(self, table: Table, whole: Copy | None, *, is_overdue: bool) -> None:
+    def sweep(self, table: Table, whole: LatestSnapshot | None, *, is_overdue: bool) -> None:
         """Do the chore of the table's state, if it has one. A removal takes several commits."""
         reached = -1
         if (copied := state_in(table.properties)) is None:
@@ -314,8 +316,8 @@ def _epochs_in(table: Table) -> Epochs | None:
 
 
 def _with_holes(
-    copied: Copied, outcome: Outcome, replaced: Mapping[str, Mapping[int, bytes]], marks: Sequence[Mark]
-) -> Copied:
+    copied: TargetTableState, outcome: Outcome, replaced: Mapping[str, Mapping[int, bytes]], marks: Sequence[Mark]
+) -> TargetTableState:
     if not (copied.holes or outcome.borrowed):
         return copied
     stored = {key for found in replaced.values() for key in found.values()}

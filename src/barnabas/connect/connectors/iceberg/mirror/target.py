@@ -16,9 +16,9 @@ from pyiceberg.table import Table
 from pyiceberg.types import NestedField, StructType
 
 from barnabas.connect.api import ConnectError, FatalError, TopicPartition
-from barnabas.connect.changes.copies import Copied, Key, Rules
 from barnabas.connect.changes.decoder import Pattern, field_at
-from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, Copy
+from barnabas.connect.changes.headers import COLUMNS, COPY, EPOCH, LatestSnapshot
+from barnabas.connect.changes.target_table_state import Key, Rules, TargetTableState
 from barnabas.connect.connectors.arrow_rows import Rejected
 from barnabas.connect.connectors.cautions import once_a_field
 from barnabas.connect.connectors.copy_states import IN_SYNC, StallTimer, state_of
@@ -72,7 +72,7 @@ class Mirror(Target):
         """`named` are the id columns that the settings give."""
         self._rules: Final = Rules(settings.name, settings.stale_rows, settings.stale_rows_confirmed)
         self._store: Final = Store(once_a_field(settings.name, table=".".join(table.name())), self._rules)
-        self._prepared: Final[dict[int, tuple[Edit, Copy | None, Key]]] = {}
+        self._prepared: Final[dict[int, tuple[Edit, LatestSnapshot | None, Key]]] = {}
         self._followers: Final[dict[int, dict[str, Any]]] = {}
         """By offset, the rows that are like the one before them, and share what was prepared for that."""
         super().__init__(table, settings, retype)
@@ -80,7 +80,7 @@ class Mirror(Target):
         self._edits: Final = Edits(settings)
         self._stall_timer: Final = StallTimer(settings.commit_interval_ms / 1000)
         self._refresh_at = 0.0
-        self._whole: Copy | None = None
+        self._whole: LatestSnapshot | None = None
         self._fields: Key = ()
         """Those of the present record's key, if it is a captured one and no setting names the id columns."""
         self._last_said: object = None
@@ -99,7 +99,7 @@ class Mirror(Target):
         self._ahead = self._store.after(self._table, prepared, state_in(self._table.properties))
         """With the records that were prepared since."""
         self._last_event: object = None
-        self._pattern: tuple[Pattern, tuple[Edit, Copy | None, Key]] | None = None
+        self._pattern: tuple[Pattern, tuple[Edit, LatestSnapshot | None, Key]] | None = None
         self._ids_of = lru_cache(100)(self._find_ids)
         self._part_maker = lru_cache(100)(self._new_part_maker)
 
@@ -145,14 +145,14 @@ class Mirror(Target):
             pattern = self._edits.pattern(record)
             self._pattern = (pattern, self._prepared[record.offset]) if pattern else None
 
-    def _looking_ahead(self, copy: Copy) -> Copied:
+    def _looking_ahead(self, copy: LatestSnapshot) -> TargetTableState:
         if (event := (copy, self._fields)) != self._last_event:
             self._last_event = event
             self._ahead = self._store.after(self._table, [Mark("write", None, *event)], self._ahead)
         assert self._ahead is not None
         return self._ahead
 
-    def _still_counts(self, edit: Edit, copy: Copy) -> bool:
+    def _still_counts(self, edit: Edit, copy: LatestSnapshot) -> bool:
         """No row can have a new key while the table lacks its columns."""
         ahead = self._looking_ahead(copy)
         is_needless = edit.action == "delete" and ahead.former_key and self._fields and not self._ids_of(self._fields)
@@ -167,11 +167,11 @@ class Mirror(Target):
         return tuple(sorted(self._ids[name] for name in fields)) if self._ids.keys() >= set(fields) else ()
 
     @property
-    def copied(self) -> Copied | None:
+    def copied(self) -> TargetTableState | None:
         state = state_in(self._table.properties)
         return state and state.under(self._rules)
 
-    def tend(self, now: float, whole: Copy | None) -> None:
+    def tend(self, now: float, whole: LatestSnapshot | None) -> None:
         if (state := self.copied) is None or state_of(state.having_all(whole, self._rules)) == state_of(
             state
         ) == IN_SYNC:
@@ -206,7 +206,7 @@ class Mirror(Target):
         self._owes_defaults = True
         return defaults.as_properties(record, ((it.field_id, it) for it in new), self._rounded, self._warn)
 
-    def _check_key(self, edit: Edit, copy: Copy | None) -> None:
+    def _check_key(self, edit: Edit, copy: LatestSnapshot | None) -> None:
         """The old row of an event may have made-up values outside its key, so no other columns can identify it."""
         store, key = self._store, edit.row.key
         if not store.key:

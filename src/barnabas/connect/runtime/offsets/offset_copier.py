@@ -15,7 +15,7 @@ from barnabas.connect.runtime.attempt import Attempt
 from barnabas.connect.runtime.offsets.table import WriteOffsets, lasting
 
 
-class Copier:
+class OffsetCopier:
     def __init__(self, attempt: Attempt, write: WriteOffsets) -> None:
         self._attempt: Final = attempt
         self._write: Final = write

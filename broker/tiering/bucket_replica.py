@@ -1,4 +1,6 @@
-"""Reads a log's records from the bucket for a repair, and answers like a replica (`broker/repair/copies.py`)."""
+"""Reads a log's records from the bucket for a repair, and answers like a replica
+(`broker/repair/replica_reader.py`).
+"""
 
 from __future__ import annotations
 
@@ -20,7 +22,7 @@ logger = get_logger("barnabas.broker.tiering")
 _PORTION: Final = 8 << 20
 
 
-class BucketCopy:
+class BucketReplica:
     """`uploaded` is how far the uploads had got. A bucket that ends earlier is outdated, and says nothing."""
 
     def __init__(self, objects: RemoteObjects, uploaded: int) -> None:

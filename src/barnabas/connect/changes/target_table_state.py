@@ -25,7 +25,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from barnabas.connect.changes.epochs import Epochs
-from barnabas.connect.changes.headers import COPY, Copy, is_same_origin
+from barnabas.connect.changes.headers import COPY, LatestSnapshot, is_same_origin
 from barnabas.connect.data import Record
 
 Policy = Literal["auto", "remove", "keep"]
@@ -52,7 +52,7 @@ class Rules(Struct, frozen=True):
     """By a source's table, the snapshot after which the user lets the stale rows go."""
 
 
-class Copied(Struct, frozen=True, omit_defaults=True):
+class TargetTableState(Struct, frozen=True, omit_defaults=True):
     """What a target table has seen. It is stored together with the rows."""
 
     source: str | None
@@ -88,7 +88,7 @@ class Copied(Struct, frozen=True, omit_defaults=True):
     """A snapshot above this number fills them."""
     origin: str = ""
     connector: str = ""
-    """These two are as in `Copy`."""
+    """These two are as in `LatestSnapshot`."""
     writers: tuple[str, ...] = ()
     """The sinks that have written to the table, with headers or without."""
     is_archive: bool = False
@@ -99,26 +99,26 @@ class Copied(Struct, frozen=True, omit_defaults=True):
     """The snapshot for which the user has given that word."""
 
     @staticmethod
-    def first(copy: Copy, epochs: Epochs | None, *, has_rows: bool) -> Copied:
+    def first(copy: LatestSnapshot, epochs: Epochs | None, *, has_rows: bool) -> TargetTableState:
         """`epochs` may show that an earlier release wrote the rows, from the same source."""
         if not has_rows:
-            return Copied(copy.table)
+            return TargetTableState(copy.table)
         is_mixed = epochs is None or epochs.source != copy.table or epochs.is_mixed
         if copy.phase == "ended" and not copy.rows and not copy.is_read:  # no count can show that it was missed
-            return Copied(copy.table, is_mixed, snapshot=copy.number)
-        return Copied(copy.table, is_mixed)
+            return TargetTableState(copy.table, is_mixed, snapshot=copy.number)
+        return TargetTableState(copy.table, is_mixed)
 
-    def under(self, rules: Rules) -> Copied:
+    def under(self, rules: Rules) -> TargetTableState:
         if rules.policy == "keep" and self.removal:
             return replace(self, removal=0, is_noting=False, obstacle="")
         if self.is_noting and rules.confirmed.get(self.source or "") == str(self.snapshot):
             return replace(self, confirmed=self.snapshot)
         return self
 
-    def written_by(self, sink: str) -> Copied:
+    def written_by(self, sink: str) -> TargetTableState:
         return self if sink in self.writers else replace(self, writers=(*self.writers, sink))
 
-    def after(self, copy: Copy | None, key: Key, rules: Rules) -> Copied:
+    def after(self, copy: LatestSnapshot | None, key: Key, rules: Rules) -> TargetTableState:
         """Call it for all events of a write, before any question about them. `copy` is None without the header."""
         if copy is None:
             return replace(self, is_mixed=True)
@@ -145,41 +145,41 @@ class Copied(Struct, frozen=True, omit_defaults=True):
             new = replace(new, settled=self.floor)
         return new._filled(copy)
 
-    def is_from(self, copy: Copy) -> bool:
+    def is_from(self, copy: LatestSnapshot) -> bool:
         return copy.table == self.source and is_same_origin(copy.origin, self.origin)
 
-    def shared(self, removal: int) -> Copied:
+    def shared(self, removal: int) -> TargetTableState:
         """The numbers of two sources say nothing about each other, so none is kept."""
-        return Copied(None, removal=removal, holes=self.holes and (_MORE_HOLES,), holed=self.holed)
+        return TargetTableState(None, removal=removal, holes=self.holes and (_MORE_HOLES,), holed=self.holed)
 
-    def _filled(self, copy: Copy) -> Copied:
+    def _filled(self, copy: LatestSnapshot) -> TargetTableState:
         return replace(self, holes=()) if self.holes and copy.phase == "ended" and copy.number > self.holed else self
 
     # The events of a write
 
-    def skips(self, copy: Copy, key: Key) -> bool:
+    def skips(self, copy: LatestSnapshot, key: Key) -> bool:
         has_old_key = bool(key) and key != self.key and copy.number < min(self.keyed, self.removal)
         return copy.number < self.floor or has_old_key
 
-    def notes(self, copy: Copy) -> bool:
+    def notes(self, copy: LatestSnapshot) -> bool:
         return self.is_noting and copy.number >= self.snapshot
 
-    def counts(self, copy: Copy) -> bool:
+    def counts(self, copy: LatestSnapshot) -> bool:
         return self.is_noting and copy.number == self.snapshot and copy.is_read
 
-    def spares_noted(self, copy: Copy) -> bool:
+    def spares_noted(self, copy: LatestSnapshot) -> bool:
         """Whether the event is skipped if its key is noted."""
         return self.is_noting and copy.number < self.snapshot
 
-    def having_read(self, more: int) -> Copied:
+    def having_read(self, more: int) -> TargetTableState:
         """`more` is the number of keys that `counts` for the first time."""
         return replace(self, read=self.read + more, obstacle="") if more else self
 
-    def having_lagged(self) -> Copied:
+    def having_lagged(self) -> TargetTableState:
         """A write had events for which `spares_noted` is true. So a partition is still on its way to the snapshot."""
         return replace(self, lags=self.lags + 1, obstacle=self.obstacle if self.is_complete else "")
 
-    def with_hole(self, copy: Copy, digest: str) -> Copied:
+    def with_hole(self, copy: LatestSnapshot, digest: str) -> TargetTableState:
         """An update lacked a large value, and the table lacked the row."""
         number = copy.number - (copy.phase == "running")
         if self.rows is not None and number < self.snapshot:
@@ -187,7 +187,7 @@ class Copied(Struct, frozen=True, omit_defaults=True):
         hole = digest if len(self.holes) < _MAX_HOLES else _MORE_HOLES
         return replace(self, holes=tuple(sorted({*self.holes, hole})), holed=max(self.holed, number))
 
-    def without_hole(self, digest: str) -> Copied:
+    def without_hole(self, digest: str) -> TargetTableState:
         """The row is deleted or written whole. So an update that is read again after a crash raises no alarm."""
         return replace(self, holes=tuple(it for it in self.holes if it != digest)) if digest in self.holes else self
 
@@ -197,7 +197,7 @@ class Copied(Struct, frozen=True, omit_defaults=True):
     def is_complete(self) -> bool:
         return self.rows is not None and self.read >= self.rows
 
-    def having_all(self, copy: Copy | None, rules: Rules) -> Copied:
+    def having_all(self, copy: LatestSnapshot | None, rules: Rules) -> TargetTableState:
         """The worker has established that the sink has written all that its transforms left of this snapshot.
 
         A table that has no event since its beginning may be one to which the sink no longer writes. It only reports.
@@ -237,16 +237,16 @@ class Copied(Struct, frozen=True, omit_defaults=True):
         """The notes begin anew when this changes."""
         return (self.snapshot, self.key) if self.is_noting else None
 
-    def counted(self, stale: int, total: int) -> Copied:
+    def counted(self, stale: int, total: int) -> TargetTableState:
         if stale > max(_FEW_ROWS, total // 2):
             return replace(self, obstacle="found", excess=(stale, total))
         return self.removing() if stale else self.clean()
 
-    def removing(self) -> Copied:
+    def removing(self) -> TargetTableState:
         """It must be stored no later than the first removal."""
         return replace(self, floor=self.snapshot, obstacle="", excess=None)
 
-    def clean(self) -> Copied:
+    def clean(self) -> TargetTableState:
         """Every row's key is noted."""
         floor = self.snapshot if self.is_complete else self.floor
         new = replace(
@@ -254,15 +254,17 @@ class Copied(Struct, frozen=True, omit_defaults=True):
         )
         return replace(new, writers=(), is_archive=False) if self.confirmed == self.snapshot else new
 
-    def blocked(self, obstacle: Literal["found", "refused"]) -> Copied:
+    def blocked(self, obstacle: Literal["found", "refused"]) -> TargetTableState:
         return replace(self, obstacle=obstacle, excess=None)
 
-    def without_notes(self) -> Copied:
+    def without_notes(self) -> TargetTableState:
         """They are lost, or cannot be kept."""
         return replace(self, is_noting=False)
 
 
-def after_all(state: Copied, events: Iterable[tuple[Copy | None, Key]], rules: Rules) -> Copied:
+def after_all(
+    state: TargetTableState, events: Iterable[tuple[LatestSnapshot | None, Key]], rules: Rules
+) -> TargetTableState:
     """Most events of a write have the same header, so this looks at each kind once."""
     state = state.under(rules)
     for copy, key in dict.fromkeys(events):

@@ -1,4 +1,4 @@
-"""Keeps each table's `Copied` in the database, and does what it asks for.
+"""Keeps each table's `TargetTableState` in the database, and does what it asks for.
 
 A write locks its table's row of state, and goes ahead only if that is the state for which it was prepared. Tasks share
 that lock unless keys are being noted, so they do not take turns while the source only streams.
@@ -16,9 +16,9 @@ import msgspec
 import sqlalchemy as sql
 from sqlalchemy import exc
 
-from barnabas.connect.changes.copies import Chore, Copied, Key, Rules, after_all
-from barnabas.connect.changes.headers import Copy
-from barnabas.connect.connectors.copy_states import UNREGISTERED, CopyStates, StallTimer, digest
+from barnabas.connect.changes.headers import LatestSnapshot
+from barnabas.connect.changes.target_table_state import Chore, Key, Rules, TargetTableState, after_all
+from barnabas.connect.connectors.copy_states import UNREGISTERED, StallTimer, TargetTableStates, digest
 from barnabas.connect.connectors.sql.bookkeeping import NAME, TruncationsTable, create
 from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database, passes, reason
@@ -35,7 +35,7 @@ _REGISTER_SECONDS: Final = 10.0
 _log: Final = get_logger("barnabas.connect.sql")
 
 
-class Copies:
+class TableStateStore:
     def __init__(
         self, database: Database, settings: SinkSettings, connector: str, truncations: TruncationsTable
     ) -> None:
@@ -57,18 +57,20 @@ class Copies:
             connector, settings.stale_rows if self._is_durable else "keep", settings.stale_rows_confirmed
         )
         self._may_exist = self._is_durable
-        self.known: Final[dict[TableName, Copied]] = {}
+        self.known: Final[dict[TableName, TargetTableState]] = {}
         self._claimed: Final[set[TableName]] = set()
         self._register_at: Final[dict[TableName, float]] = {}
         self._warn_of_registry: Final = FieldWarning(_log, UNREGISTERED, connector=connector)
         self._notes: Final[dict[TableName, NotedKeys]] = {}
         self._untidy: Final[set[TableName]] = set()
         self._stall_timer: Final = defaultdict[TableName, StallTimer](StallTimer)
-        self.states: Final = CopyStates(connector)
+        self.states: Final = TargetTableStates(connector)
 
     # Before a write
 
-    def advance(self, table: TableName, topic: str, events: Sequence[tuple[Copy | None, Key]]) -> Copied:
+    def advance(
+        self, table: TableName, topic: str, events: Sequence[tuple[LatestSnapshot | None, Key]]
+    ) -> TargetTableState:
         """Take in what the headers say. One of the events has a header, unless the table is `known`."""
         if self._is_durable and table not in self._claimed:
             self._claim(table, topic)
@@ -124,13 +126,13 @@ class Copies:
         self._claimed.add(table)
         self._may_exist = self._is_durable
 
-    def _first(self, table: TableName, copy: Copy | None) -> Copied:
+    def _first(self, table: TableName, copy: LatestSnapshot | None) -> TargetTableState:
         if copy is None:  # the row was deleted, and the events have no headers
-            return Copied(None)
+            return TargetTableState(None)
         if self.rules.policy == "keep" or not self._is_durable:
-            return Copied.first(copy, None, has_rows=True)
+            return TargetTableState.first(copy, None, has_rows=True)
         has_rows = self._truncations.has_rows(table)
-        return Copied.first(copy, self._truncations.stored(table) if has_rows else None, has_rows=has_rows)
+        return TargetTableState.first(copy, self._truncations.stored(table) if has_rows else None, has_rows=has_rows)
 
     def prepare_notes(self, table: TableName, rows: Iterable[Row]) -> None:
         """Once the table has its columns. Raises Overtaken."""
@@ -154,7 +156,7 @@ class Copies:
 
     # In the write's transaction
 
-    def lock(self, table: TableName) -> Copied:
+    def lock(self, table: TableName) -> TargetTableState:
         """Raises Overtaken."""
         known = self.known[table]
         state = self._read(table, shares=not (known.is_noting or known.holes))
@@ -173,7 +175,7 @@ class Copies:
             found |= {(key, repr(it)): has for it, has in zip(keys, self._notes[table].among(key, keys), strict=True)}
         return [found[it.shape.columns[: it.shape.keys], repr(it.values[: it.shape.keys])] for it in rows]
 
-    def note(self, table: TableName, events: Sequence[tuple[Copy, Row, bool]]) -> Copied:
+    def note(self, table: TableName, events: Sequence[tuple[LatestSnapshot, Row, bool]]) -> TargetTableState:
         """Each event says whether it is a patch that found no row. Returns the state after the commit."""
         state = old = self.known[table]
         for are_read in (True, False) if state.is_noting else ():
@@ -235,7 +237,7 @@ class Copies:
             self._untidy.discard(table)
         return is_busy
 
-    def _up_to_date(self, table: TableName, state: Copied) -> Copied:
+    def _up_to_date(self, table: TableName, state: TargetTableState) -> TargetTableState:
         whole = self.states.whole(str(table), state) if self._is_durable else None
         return state.having_all(whole, self.rules).under(self.rules)
 
@@ -243,7 +245,7 @@ class Copies:
         self.prepare_notes(table, ())
         notes = self._notes[table]
 
-        def swept(state: Copied) -> Copied:
+        def swept(state: TargetTableState) -> TargetTableState:
             if chore == "count":
                 self._stall_timer[table].renew()
                 return state.counted(*notes.count())
@@ -294,7 +296,7 @@ class Copies:
 
     # The rows of state
 
-    def _change(self, table: TableName, change: Callable[[Copied], Copied]) -> None:
+    def _change(self, table: TableName, change: Callable[[TargetTableState], TargetTableState]) -> None:
         known = self.known[table]
         with self._database.connection.begin():
             if (state := self._read(table)) == known:
@@ -304,7 +306,7 @@ class Copies:
         else:
             self.remember(table, state)
 
-    def _read(self, table: TableName, *, shares: bool = False) -> Copied | None:
+    def _read(self, table: TableName, *, shares: bool = False) -> TargetTableState | None:
         if not self._is_durable:
             return self.known.get(table)
         select = sql.select(self._table.c.state).where(self._row(table)).with_for_update(read=shares)
@@ -313,12 +315,12 @@ class Copies:
         stored = _decoded(text or "null")
         return stored and stored[1]
 
-    def store(self, table: TableName, state: Copied) -> None:
+    def store(self, table: TableName, state: TargetTableState) -> None:
         if self._is_durable:
             text = msgspec.json.encode((table, state)).decode()
             self._database.connection.execute(self._table.update().where(self._row(table)).values(state=text))
 
-    def remember(self, table: TableName, state: Copied) -> None:
+    def remember(self, table: TableName, state: TargetTableState) -> None:
         """Only what is committed."""
         old, self.known[table] = self.known.get(table), state
         if old is None or old.notes_of != state.notes_of:
@@ -331,13 +333,15 @@ class Copies:
         return self._table.c.target == str(table)
 
 
-def _stage(state: Copied) -> Copied:
+def _stage(state: TargetTableState) -> TargetTableState:
     """Without what every write may change."""
     return msgspec.structs.replace(state, read=0, lags=0, obstacle="", holes=(), holed=0, excess=None, writers=())
 
 
-def _decoded(text: str) -> tuple[TableName, Copied] | None:
-    stored: tuple[TableName, Copied] | None = msgspec.json.decode(text, type=tuple[TableName, Copied] | None)
+def _decoded(text: str) -> tuple[TableName, TargetTableState] | None:
+    stored: tuple[TableName, TargetTableState] | None = msgspec.json.decode(
+        text, type=tuple[TableName, TargetTableState] | None
+    )
     return stored
 
 

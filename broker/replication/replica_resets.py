@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 logger = get_logger("barnabas.broker.new_copies")
 
 
-class NewCopies:
+class ReplicaResets:
     """`report_lost` returns when the controller knows. `keep` notes a folder that goes once its replica is in sync."""
 
     def __init__(

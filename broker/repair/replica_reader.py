@@ -24,11 +24,11 @@ if TYPE_CHECKING:
 NO_END: Final = (1 << 63) - 1
 _PORTION: Final = 1 << 20
 
-Copy: TypeAlias = Callable[[int], Awaitable[ReadReplicaResponse | None]]
+ReadReplica: TypeAlias = Callable[[int], Awaitable[ReadReplicaResponse | None]]
 """Reads another replica or the bucket from an offset on. None if it does not answer."""
 
 
-class Copies:
+class ReplicaReader:
     """Without an offset, a request only asks where the log ends."""
 
     def __init__(self, context: BrokerContext, ends: LostEnds) -> None:
