@@ -34,7 +34,7 @@ from barnabas.protocol.types import ANY_REPLICA, TopicIdPartition
 from barnabas.raft.log_view import EpochOffset
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.logging import get_logger
-from barnabas.server.quorum.commit_checkpoint import CommittedNote
+from barnabas.server.quorum.commit_checkpoint import CommitCheckpoint
 from barnabas.server.quorum.driver import OLDER_COPY
 
 if TYPE_CHECKING:
@@ -229,7 +229,7 @@ class RestoredMetadata:
     def write_note(self) -> None:
         """Called in a thread."""
         if self._in_doubt is not None:
-            self._metadata_log.write_note(CommittedNote(self._known, self._in_doubt, self._knew_more))
+            self._metadata_log.write_note(CommitCheckpoint(self._known, self._in_doubt, self._knew_more))
 
     # Settle the replicas in doubt
 

@@ -6,7 +6,7 @@ import uuid
 import pytest
 
 from barnabas.connect.changes.headers import COLUMNS, Form, SourceColumn
-from barnabas.connect.connectors.sql import noted_keys
+from barnabas.connect.connectors.sql import written_keys
 from barnabas.connect.connectors.sql.sink import SqlSink
 from barnabas.connect.driver import SinkDriver
 from tests.support.connect import mariadb_server
@@ -59,7 +59,7 @@ def mariadb():
 
 @pytest.fixture(params=one_in_turn(["postgresql", "mariadb", "sqlite"]))
 def copy(request, tmp_path, monkeypatch):
-    monkeypatch.setattr(noted_keys, "ROWS_AT_ONCE", 2)
+    monkeypatch.setattr(written_keys, "ROWS_AT_ONCE", 2)
     if request.param == "sqlite":
         return SqlTarget(Sqlite(tmp_path / "shop.db"), "sqlite")
     if request.param == "mariadb":
@@ -168,7 +168,7 @@ def test_a_sink_without_deletes_keeps_no_table_of_its_own(copy):
 
 @pytest.mark.parametrize("copy", ["sqlite"], indirect=True)
 def test_memory_does_not_grow_with_the_table(copy, monkeypatch):
-    monkeypatch.setattr(noted_keys, "ROWS_AT_ONCE", 500)
+    monkeypatch.setattr(written_keys, "ROWS_AT_ONCE", 500)
     table = CapturedTable(partitions=1)
 
     def peak(driver, count):

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from datetime import UTC, datetime
 
 from barnabas.connect import Schema, SinkRecord
-from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowNotes, SourceColumn
+from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowHeader, SourceColumn
 from tests.support.logs import capture_logs
 
 BITS = Schema("bytes", name="io.debezium.data.Bits", parameters={"length": "4"}, optional=True)
@@ -20,7 +20,7 @@ def captured(offset, *, plain=False, notes=None, topic="orders", **fields):
     """Each field is a schema and a value. A `plain` record has its types only in the header."""
     schemas = {name: schema for name, (schema, _) in fields.items()}
     headers = [COLUMNS.header({name: SourceColumn("", Form.of(schema)) for name, schema in schemas.items()})]
-    headers += [ROW.header(RowNotes(**notes))] if notes else []
+    headers += [ROW.header(RowHeader(**notes))] if notes else []
     row, schema = {name: value for name, (_, value) in fields.items()}, None if plain else Schema.struct(schemas)
     return SinkRecord(topic, row, offset, schema, headers=headers, partition=0, offset=offset)
 

@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from barnabas.connect.changes.headers import COPY, ROW, LatestSnapshot, RowNotes
+from barnabas.connect.changes.headers import COPY, ROW, LatestSnapshot, RowHeader
 from barnabas.connect.data import Schema, SinkRecord
 
 SOURCE = "shop.public.t"
@@ -50,7 +50,7 @@ class CapturedTable:
         fields = {"before": own, "after": own, "source": source, "op": Schema("string")}
         value = {"before": None, "after": row if op in "ru" else None, "source": {"table": "t"}, "op": op}
         headers = [COPY.header(LatestSnapshot(**self.copy, is_read=is_read))]
-        headers += [ROW.header(RowNotes(missing))] if missing else []
+        headers += [ROW.header(RowHeader(missing))] if missing else []
         self._ends[partition] += 1
         schemas = Schema.struct(fields, name="t.Envelope"), key and _struct(key, False)
         return SinkRecord(self.topic, value, key, *schemas, headers, partition, offset=self._ends[partition] - 1)

@@ -33,7 +33,7 @@ from barnabas.server.configs.node_configs import dynamic_broker_configs
 from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.log.recovery import open_log
-from barnabas.storage.log.verdict import Noted
+from barnabas.storage.log.verdict import Checkpointed
 from tests.support.nodes.appending import append_as_leader
 from tests.support.nodes.broker_harness import BrokerHarness, produced
 from tests.support.nodes.compaction import clean, keyed_batch, records_of
@@ -83,7 +83,7 @@ def live(path: Path, **configs: str) -> int:
     log.close(broker.now_ms)
     for clean_shutdown in (True, False):
         disk, again = RealDisk(path), broker.now_ms + DAY
-        noted = Noted(recovery_point=log.log_end_offset * clean_shutdown, start=log.log_start_offset)
+        noted = Checkpointed(recovery_point=log.log_end_offset * clean_shutdown, start=log.log_start_offset)
         log = open_log(disk, log.directory, "t", 0, config, clean=clean_shutdown, now_ms=again, noted=noted)
         assert [record for batch in log.read_batches(log.log_start_offset) for record in records_of(batch)] == left
         append_as_leader(log, keyed_batch([(b"a", b"after")]), 0, again)

@@ -4,7 +4,7 @@ import pytest
 
 from barnabas.connect import DataError, SinkRecord
 from barnabas.connect.changes.decoder import EventDecoder
-from barnabas.connect.changes.headers import COLUMNS, COPY, ROW, Form, LatestSnapshot, RowNotes, SourceColumn
+from barnabas.connect.changes.headers import COLUMNS, COPY, ROW, Form, LatestSnapshot, RowHeader, SourceColumn
 
 KEY, OLD, NEW = {"id": 1}, {"id": 1, "v": "old"}, {"id": 1, "v": "new"}
 
@@ -23,7 +23,7 @@ def event(op, before=None, after=None, *headers, connector="postgresql"):
         (event("d", OLD, OLD), "delete", OLD),
         (event("t"), "truncate", None),
         (event("t", None, None, COPY.header(LatestSnapshot("t", 1, "ended", is_read=True))), "tell", None),
-        (event("c", None, NEW, ROW.header(RowNotes(superseded=True))), "skip", None),
+        (event("c", None, NEW, ROW.header(RowHeader(superseded=True))), "skip", None),
         (event("c", None, "{}", connector="mongodb"), "write", {"id": 1, "document": "{}"}),
         (SinkRecord("t", None, KEY), "delete", None),
         (SinkRecord("t", NEW, KEY), "write", NEW),
@@ -51,11 +51,11 @@ def test_a_field_of_a_bare_row_may_name_the_operation():
 
 
 def test_a_sink_that_keeps_deleted_rows_writes_a_superseded_one():
-    record = event("c", None, NEW, ROW.header(RowNotes(superseded=True)))
+    record = event("c", None, NEW, ROW.header(RowHeader(superseded=True)))
     assert EventDecoder(deletes=False).decode(record).action == "write"
 
 
 def test_a_placeholder_counts_only_where_no_header_describes_the_column():
-    headers = COLUMNS.header({"a": SourceColumn("text", Form("string"))}), ROW.header(RowNotes(missing=("c",)))
+    headers = COLUMNS.header({"a": SourceColumn("text", Form("string"))}), ROW.header(RowHeader(missing=("c",)))
     record = event("u", None, {"a": "?", "b": "?", "c": "?"}, *headers)
     assert EventDecoder("?").decode(record).missing == ("c", "b")

@@ -3,7 +3,7 @@
 import pytest
 
 from barnabas.connect.changes.events import is_change_event
-from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes
+from barnabas.connect.changes.headers import COLUMNS, ROW, RowHeader
 from barnabas.connect.changes.transformed import transformed_by
 from barnabas.connect.connectors.capture.codec import ColumnType
 from barnabas.connect.connectors.capture.definitions import Column, Definition
@@ -102,7 +102,7 @@ def test_nor_does_it_pass_a_transform_with_a_null_or_a_tombstone():
 
 def test_the_mark_of_a_missing_value_follows_a_flattened_envelope():
     record = event()
-    record.headers = (COLUMNS.header(COLUMNS.read(record)), ROW.header(RowNotes(("grid",))))
+    record.headers = (COLUMNS.header(COLUMNS.read(record)), ROW.header(RowHeader(("grid",))))
     flat = transformed(record, Flatten, {"delimiter": "_"})
     assert ROW.read(flat).missing == ("after_grid",)
     assert ROW.read(transformed(flat, ReplaceField, {"renames": "after_grid:g"})).missing == ("g",)

@@ -19,7 +19,7 @@ from barnabas.client.positions import OffsetAndMetadata
 from barnabas.connect.api import Offsets
 from barnabas.connect.api.signals import MissedEvents
 from barnabas.connect.changes import progress, transform_effects
-from barnabas.connect.changes.headers import COPY, ROW, LatestSnapshot, RowNotes
+from barnabas.connect.changes.headers import COPY, ROW, LatestSnapshot, RowHeader
 from barnabas.connect.changes.target_table_state import Rules, TargetTableState, after_all
 from barnabas.connect.changes.transform_effects import TransformEffects
 from barnabas.connect.connectors.capture.history import ColumnHistory
@@ -401,7 +401,7 @@ def test_a_snapshot_also_makes_up_for_the_events_of_the_previous_release():
 def test_a_value_that_compaction_took_is_noticed_although_the_partition_moves_to_another_task(batches, is_new):
     async def story(world):
         copy = COPY.header(LatestSnapshot("shop.public.t", 5, "ended", 0, 0, False, "origin", "east"))
-        of_offset = {5: [copy], 6: [copy, ROW.header(RowNotes(("text",)))]}
+        of_offset = {5: [copy], 6: [copy, ROW.header(RowHeader(("text",)))]}
         place, topic = PLACES[0], world.topic
         topic.is_compacted = True
         if not is_new:

@@ -18,7 +18,7 @@ from barnabas.storage.config import LogConfig
 from barnabas.storage.disk.disk import Buffer, DirectoryLocked, Entry, StorageError
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log
-from barnabas.storage.log.verdict import Noted
+from barnabas.storage.log.verdict import Checkpointed
 from tests.support.nodes.appending import append_as_leader
 
 SECTOR = 16
@@ -331,7 +331,7 @@ class Making:
     def log(self, *, clean: bool = False, folder: str = "t-0", now_ms: int = 0, **settings: Any) -> PartitionLog:
         """Open `t-0`; settings beyond the checkpoints' are topic configs."""
         checkpoints = ("recovery_point", "log_start_offset", "cleaned_offset")
-        noted = Noted(*(settings.pop(name, 0) for name in checkpoints))
+        noted = Checkpointed(*(settings.pop(name, 0) for name in checkpoints))
         settings.setdefault("index_interval_bytes", 100)
         return open_log(self.disk, folder, "t", 0, LogConfig(**settings), clean=clean, now_ms=now_ms, noted=noted)
 

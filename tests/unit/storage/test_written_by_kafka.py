@@ -13,7 +13,7 @@ from barnabas.storage.disk.real_disk import RealDisk
 from barnabas.storage.disk.waiting import finish
 from barnabas.storage.log.recovery import open_log
 from barnabas.storage.log.timestamps import search
-from barnabas.storage.log.verdict import Noted
+from barnabas.storage.log.verdict import Checkpointed
 
 FILES = Path(__file__).parent / "written_by_kafka_4_3_1"
 INDEXES = [path.name for path in sorted(FILES.iterdir()) if path.suffix in (".index", ".timeindex")]
@@ -33,7 +33,7 @@ def opened(folder, *, clean, recovery_point=0):
         0,
         LogConfig(index_interval_bytes=200),
         clean=clean,
-        noted=Noted(recovery_point),
+        noted=Checkpointed(recovery_point),
     )
 
 

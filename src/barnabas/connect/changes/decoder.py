@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from barnabas.connect.changes.documents import is_document_event, with_rows
 from barnabas.connect.changes.events import is_change_event
-from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes, SourceColumn
+from barnabas.connect.changes.headers import COLUMNS, ROW, RowHeader, SourceColumn
 from barnabas.connect.changes.placeholders import DEFAULT_PLACEHOLDER, forms_of
 from barnabas.connect.changes.target_table_state import is_empty_snapshot
 from barnabas.connect.data import DataError, Schema, SinkRecord
@@ -21,7 +21,7 @@ from barnabas.connect.data import DataError, Schema, SinkRecord
 Action = Literal["write", "delete", "truncate", "skip", "tell"]
 """A record that tells has only news in its headers."""
 
-_NO_NOTES: Final = RowNotes()
+_NO_NOTES: Final = RowHeader()
 _OPERATIONS: Final[dict[str, Action]] = {
     **dict.fromkeys(("i", "c", "r", "u", "insert", "update", "false"), "write"),
     **dict.fromkeys(("d", "delete", "true"), "delete"),
@@ -33,7 +33,7 @@ class ChangeEvent(Struct, gc=False):
     record: SinkRecord
     columns: Mapping[str, SourceColumn]
     """What the source's header says of the table. Empty without that header."""
-    notes: RowNotes
+    notes: RowHeader
     row: Any = None
     """The new row, or the old one for a delete. A tombstone has none, and the old one may have only its key."""
     schema: Schema | None = None

@@ -66,7 +66,7 @@ class SourceColumn(Struct, frozen=True, array_like=True):
     encoding: str = ""
     """Of bytes in a string: `hex`, `base64` or `base64-url-safe`."""
     earlier: tuple[Any, str | None] | None = None
-    """What the older rows got when the column was added: the value in plain JSON, and its text as in `RowNotes`."""
+    """What the older rows got when the column was added: the value in plain JSON, and its text as in `RowHeader`."""
     is_text: bool = False
     """Whether the bytes are those of the value's text, as for `include.unknown.datatypes`."""
     was_float32: bool = False
@@ -77,11 +77,11 @@ class SourceColumn(Struct, frozen=True, array_like=True):
     """Whether a time may be negative or longer than a day, as in MySQL."""
 
     def is_zero_date(self, text: str | None) -> bool:
-        """Whether a text of `RowNotes` is MySQL's 0000-00-00. It stands for no date, so null loses nothing."""
+        """Whether a text of `RowHeader` is MySQL's 0000-00-00. It stands for no date, so null loses nothing."""
         return self.is_no_day(text) and not (text or "").strip("0-:.+ ")
 
     def is_no_day(self, text: str | None) -> bool:
-        """Whether a text of `RowNotes` is one of MySQL's zero or impossible dates."""
+        """Whether a text of `RowHeader` is one of MySQL's zero or impossible dates."""
         if self.type in ("date", "timestamp", "timestamptz") and (found := _DAY.fullmatch(text or "")):
             try:
                 date.fromisoformat(found[1])
@@ -90,7 +90,7 @@ class SourceColumn(Struct, frozen=True, array_like=True):
         return False
 
 
-class RowNotes(Struct, frozen=True, omit_defaults=True):
+class RowHeader(Struct, frozen=True, omit_defaults=True):
     missing: tuple[str, ...] = ()
     """The fields whose large values did not change, and are not in the event."""
     texts: dict[str, str | None] = {}
@@ -206,6 +206,6 @@ class _Kind(Generic[T]):
 
 
 COLUMNS: Final = _Kind("columns", dict[str, SourceColumn], cached=256)
-ROW: Final = _Kind("row", RowNotes, cached=1)
+ROW: Final = _Kind("row", RowHeader, cached=1)
 COPY: Final = _Kind("copy", LatestSnapshot, cached=256)
 EPOCH: Final = _Kind("epoch", Epoch, cached=256)

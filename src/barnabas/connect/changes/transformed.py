@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 from msgspec.structs import replace
 
 from barnabas.connect.changes.events import is_change_event
-from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes
+from barnabas.connect.changes.headers import COLUMNS, ROW, RowHeader
 from barnabas.connect.data import Record, Schema
 
 R = TypeVar("R", bound=Record)
@@ -106,7 +106,7 @@ def _with_true_headers(old: Record, new: R, lose: Callable[[str], None], row_pre
         for name, now in zip(notes.missing, missing, strict=True):
             if name in before.values and now not in after.values:
                 lose(name)
-        headers.append(ROW.header(RowNotes(missing, texts, notes.superseded)))
+        headers.append(ROW.header(RowHeader(missing, texts, notes.superseded)))
     new = new.copy()
     new.headers = tuple(headers)
     return new

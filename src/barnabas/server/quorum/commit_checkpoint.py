@@ -24,7 +24,7 @@ _KNEW_NO_MORE: Final = (ZERO_UUID, 0)
 """It has the form of a replica, so that 0.3 can read the note."""
 
 
-class CommittedNote(NamedTuple):
+class CommitCheckpoint(NamedTuple):
     """See the module. `in_doubt`: topic ids and indexes."""
 
     end: EpochOffset
@@ -37,12 +37,12 @@ class CommittedNote(NamedTuple):
         return format_checkpoint([f"{self.end.epoch} {self.end.offset}", *doubtful])
 
 
-def parse_note(data: bytes | None) -> CommittedNote | None:
+def parse_note(data: bytes | None) -> CommitCheckpoint | None:
     """The note, or None if it is missing or corrupt."""
     try:
         (epoch, offset), *doubtful = [] if data is None else parse_checkpoint(data)
         in_doubt = frozenset((parse_uuid(topic_id), int(index)) for topic_id, index in doubtful)
-        return CommittedNote(
+        return CommitCheckpoint(
             EpochOffset(int(epoch), int(offset)), in_doubt - {_KNEW_NO_MORE}, _KNEW_NO_MORE not in in_doubt
         )
     except (CorruptCheckpoint, ValueError):

@@ -38,7 +38,7 @@ from barnabas.raft.trimming import SegmentSize
 from barnabas.raft.voters import VoterHistory, VoterSet
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.logging import get_logger
-from barnabas.server.quorum.commit_checkpoint import CommittedNote, parse_note
+from barnabas.server.quorum.commit_checkpoint import CommitCheckpoint, parse_note
 from barnabas.server.quorum.log_check import check_log, check_not_emptied, numbered
 from barnabas.server.quorum.snapshot_files import SnapshotFiles
 from barnabas.storage.config import LogConfig
@@ -54,7 +54,7 @@ from barnabas.storage.disk.waiting import Steps, retrying
 from barnabas.storage.log.blocking_work import Flush
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log
-from barnabas.storage.log.verdict import Noted
+from barnabas.storage.log.verdict import Checkpointed
 
 METADATA_TOPIC: Final = "__cluster_metadata"
 METADATA_FOLDER: Final = "__cluster_metadata-0"
@@ -133,7 +133,7 @@ class MetadataLog:
         voters: VoterHistory,
         election_state: ElectionState,
         bootstrap_records: Sequence[bytes],
-        note: CommittedNote | None,
+        note: CommitCheckpoint | None,
     ) -> None:
         self.voters: Final = voters
         self.election_state: Final = election_state
@@ -295,7 +295,7 @@ class MetadataLog:
             return self._start
         return EpochOffset(self._log.epochs.epoch_for_offset(offset - 1), offset)
 
-    def write_note(self, note: CommittedNote) -> None:
+    def write_note(self, note: CommitCheckpoint) -> None:
         """Replaces the note, durably."""
         self._disk.write_file(_path(COMMITTED), note.encode())
 
@@ -342,7 +342,7 @@ def _open_log(
         0,
         config,
         clean=False,
-        noted=Noted(newest.offset, first_offset if start is None else start.offset),
+        noted=Checkpointed(newest.offset, first_offset if start is None else start.offset),
         now_ms=now_ms,
     )
     if log.findings.flaw is not None:

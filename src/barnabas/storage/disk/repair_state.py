@@ -15,7 +15,7 @@ from barnabas.storage.disk.disk import Disk, StorageError
 REPAIR_STATE: Final = "repair-state"
 
 
-class Note(msgspec.Struct, frozen=True):
+class PartitionEntry(msgspec.Struct, frozen=True):
     topic_id: bytes
     partition: int
 
@@ -24,7 +24,7 @@ class Note(msgspec.Struct, frozen=True):
         return self.topic_id, self.partition
 
 
-class Loss(Note, frozen=True):
+class Loss(PartitionEntry, frozen=True):
     """Offsets whose records are gone for good, until somebody acknowledges that."""
 
     start: int
@@ -34,7 +34,7 @@ class Loss(Note, frozen=True):
     time_ms: int
 
 
-class LostEnd(Note, frozen=True):
+class LostEnd(PartitionEntry, frozen=True):
     """A log ends at `end`, and had `reached` more. Unless that `is_exact`, it may have had even more.
 
     That is a loss only if it goes on to lead.
@@ -49,7 +49,7 @@ class LostEnd(Note, frozen=True):
     """Its log directory is no longer listed, and no new one has taken its place."""
 
 
-class Quarantined(Note, frozen=True):
+class Quarantined(PartitionEntry, frozen=True):
     """A corrupt file or folder, until its records are replaced or their loss is acknowledged."""
 
     path: str

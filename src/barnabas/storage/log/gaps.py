@@ -18,11 +18,11 @@ from barnabas.storage.disk.reserve import if_there_is_room
 from barnabas.storage.log.index_repair import check_indexes
 from barnabas.storage.log.log_folder import LogFolder
 from barnabas.storage.log.producer_snapshots import ProducerSnapshots, load_producers
-from barnabas.storage.log.verdict import Gap, Noted
+from barnabas.storage.log.verdict import Checkpointed, Gap
 from barnabas.storage.segments.checked_batches import CheckedBatches
 
 
-def find_gaps(folder: LogFolder, noted: Noted, until: float) -> tuple[list[Gap] | None, tuple[Gap, ...]]:
+def find_gaps(folder: LogFolder, noted: Checkpointed, until: float) -> tuple[list[Gap] | None, tuple[Gap, ...]]:
     """The accepted gaps, and the losses. A crash explains a gap from `until` on. Raises CorruptRecords."""
     accepted = _read_accepted(folder.markers)
     gaps = list(_gaps_between(folder, noted.start, until, accepted))
@@ -50,7 +50,7 @@ def _gaps_between(folder: LogFolder, start: int, until: float, accepted: list[Ga
             segment.release()
 
 
-def _gap_at_start(folder: LogFolder, noted: Noted) -> list[Gap]:
+def _gap_at_start(folder: LogFolder, noted: Checkpointed) -> list[Gap]:
     if not folder.segments or EMPTYING in folder.markers:
         return []
     gap = Gap(max(noted.start, noted.kept_from or 0, folder.markers.last(LOCAL_START)), folder.segments[0].base_offset)

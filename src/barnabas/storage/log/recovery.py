@@ -43,7 +43,7 @@ from barnabas.storage.log.leader_epochs import LeaderEpochs, ReadEpochs, read_ep
 from barnabas.storage.log.log_folder import LogFolder
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.producer_snapshots import SPREAD, is_worth_a_snapshot, load_producers
-from barnabas.storage.log.verdict import Corruption, Findings, Gap, Noted
+from barnabas.storage.log.verdict import Checkpointed, Corruption, Findings, Gap
 from barnabas.storage.producers.state import FrozenProducers, ProducerStates
 from barnabas.storage.segments.checked_batches import CheckedBatches, CorruptBatch
 from barnabas.storage.segments.index import CorruptIndex
@@ -60,7 +60,7 @@ def open_log(
     config: LogConfig,
     *,
     clean: bool,
-    noted: Noted | None = None,
+    noted: Checkpointed | None = None,
     corruption: Corruption | None = None,
     now_ms: int = 0,
 ) -> PartitionLog:
@@ -69,7 +69,7 @@ def open_log(
     `clean`: the log was closed, and nothing has written to it since. With known `corruption`, it stays closed.
     """
     disk.make_directory(directory)
-    begin = partial(_Recovery, disk, directory, config, now_ms, (topic, partition), noted or Noted())
+    begin = partial(_Recovery, disk, directory, config, now_ms, (topic, partition), noted or Checkpointed())
     if corruption is None:
         try:
             return begin().open(clean)
@@ -91,7 +91,7 @@ class _Replay(NamedTuple):
 
 class _Recovery:
     def __init__(
-        self, disk: Disk, directory: str, config: LogConfig, now_ms: int, key: tuple[str, int], noted: Noted
+        self, disk: Disk, directory: str, config: LogConfig, now_ms: int, key: tuple[str, int], noted: Checkpointed
     ) -> None:
         self.disk, self.directory, self.config, self.now_ms, self.noted = disk, directory, config, now_ms, noted
         self.topic, self.partition = key

@@ -57,7 +57,7 @@ class Corruption(NamedTuple):
         return base_offset_of(self.path.rpartition("/")[2])
 
 
-class Noted(msgspec.Struct, frozen=True):
+class Checkpointed(msgspec.Struct, frozen=True):
     """What is known about a log from outside its folder, mostly from the checkpoints."""
 
     recovery_point: int = 0
@@ -87,7 +87,7 @@ class Findings(msgspec.Struct, frozen=True):
     reached: int = 0
     """The highest end that it is known to have had."""
     last_end: int | None = None
-    """See `Noted`."""
+    """See `Checkpointed`."""
     was_empty: bool = False
     has_lost_end: bool = False
     """Whether durable records are missing at its end. It is reset once the controller knows."""

@@ -23,7 +23,7 @@ from barnabas.storage.disk.folder_names import is_segment
 from barnabas.storage.disk.log_directory import LogDirectory
 from barnabas.storage.log.partition_log import PartitionLog
 from barnabas.storage.log.recovery import open_log
-from barnabas.storage.log.verdict import Corruption, Findings, Noted
+from barnabas.storage.log.verdict import Checkpointed, Corruption, Findings
 
 
 class Unclaimed(msgspec.Struct, frozen=True):
@@ -60,7 +60,7 @@ class LogLoad(msgspec.Struct):
         knows_start = (
             self.before is not None or directory.knows_starts or not (self.config.delete or directory.is_inherited)
         )
-        noted = Noted(
+        noted = Checkpointed(
             recovery_point=directory.recovery_points.get(key, 0),
             start=directory.log_start_offsets.get(key, 0),
             cleaned=directory.cleaner_offsets.get(key, 0),

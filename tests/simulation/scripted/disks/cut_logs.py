@@ -7,7 +7,7 @@ from random import Random
 from barnabas.protocol.records.builder import BatchBuilder
 from barnabas.storage.config import LogConfig
 from barnabas.storage.log.recovery import open_log
-from barnabas.storage.log.verdict import Noted
+from barnabas.storage.log.verdict import Checkpointed
 from tests.simulation.world.disk import Platter, SimulatedDisk
 
 LENGTH = 40
@@ -36,7 +36,9 @@ def run(seed: int) -> None:
 
 def _opened(platter):
     config = LogConfig(index_interval_bytes=100)
-    return open_log(SimulatedDisk(platter, "d"), "t-0", "t", 0, config, clean=False, now_ms=0, noted=Noted(0, 0, 0))
+    return open_log(
+        SimulatedDisk(platter, "d"), "t-0", "t", 0, config, clean=False, now_ms=0, noted=Checkpointed(0, 0, 0)
+    )
 
 
 def _append(log, count, epoch):

@@ -14,7 +14,7 @@ from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.metadata.records import FeatureLevelRecord, NoOpRecord, encode_record
 from barnabas.raft.log_view import EpochOffset
 from barnabas.runtime.failure import NodeFailure
-from barnabas.server.quorum.commit_checkpoint import CommittedNote, parse_note
+from barnabas.server.quorum.commit_checkpoint import CommitCheckpoint, parse_note
 
 TOPIC = bytes(range(16))
 BOTH = frozenset({(TOPIC, 0), (TOPIC, 1)})
@@ -25,9 +25,13 @@ class Start:
     """A broker with two replicas in leader epoch 5 by the metadata. `epochs`: what their logs know."""
 
     def __init__(
-        self, note: CommittedNote | None, epochs: tuple[int, int] = (5, 5), restored_end: int = 0, trimmed_to: int = 0
+        self,
+        note: CommitCheckpoint | None,
+        epochs: tuple[int, int] = (5, 5),
+        restored_end: int = 0,
+        trimmed_to: int = 0,
     ) -> None:
-        self.written: list[CommittedNote] = []
+        self.written: list[CommitCheckpoint] = []
         states = [SimpleNamespace(key=(TOPIC, index), topic_id=TOPIC, index=index, leader_epoch=5) for index in (0, 1)]
         topics = SimpleNamespace(hosted_by=lambda _: states, by_id={TOPIC: SimpleNamespace(name="t")})
         logs = {("t", index): SimpleNamespace(topic_id=TOPIC, latest_epoch=epoch) for index, epoch in enumerate(epochs)}
@@ -57,51 +61,51 @@ class Start:
         )
 
 
-@pytest.mark.parametrize("note", [None, CommittedNote(KNOWN)])
-def test_nothing_is_doubted_while_the_controllers_know_as_much(note: CommittedNote | None) -> None:
+@pytest.mark.parametrize("note", [None, CommitCheckpoint(KNOWN)])
+def test_nothing_is_doubted_while_the_controllers_know_as_much(note: CommitCheckpoint | None) -> None:
     assert Start(note).restored.doubtful() == frozenset()
 
 
 def test_everything_is_doubted_where_the_controllers_have_forgotten_something() -> None:
-    assert Start(CommittedNote(FORGOTTEN)).restored.doubtful() == BOTH
+    assert Start(CommitCheckpoint(FORGOTTEN)).restored.doubtful() == BOTH
 
 
 @pytest.mark.parametrize(("end", "doubted"), [(KNOWN, frozenset()), (FORGOTTEN, BOTH)])
 def test_of_a_log_that_was_trimmed_meanwhile_the_epochs_tell(end: EpochOffset, doubted: frozenset[Any]) -> None:
     """The image may not have the latest ones."""
-    assert Start(CommittedNote(end), trimmed_to=205).restored.doubtful() == doubted
+    assert Start(CommitCheckpoint(end), trimmed_to=205).restored.doubtful() == doubted
 
 
-@pytest.mark.parametrize("note", [None, CommittedNote(KNOWN)])
-def test_a_later_epoch_in_one_log_casts_doubt_on_all(note: CommittedNote | None) -> None:
+@pytest.mark.parametrize("note", [None, CommitCheckpoint(KNOWN)])
+def test_a_later_epoch_in_one_log_casts_doubt_on_all(note: CommitCheckpoint | None) -> None:
     """The broker may have ended before it noted what it knew."""
     assert Start(note, epochs=(5, 6)).restored.doubtful() == BOTH
 
 
 def test_a_broker_that_ended_meanwhile_goes_on_with_what_was_not_settled() -> None:
     """The others have leaders by now. If this one claimed them again, their new records would be lost."""
-    start = Start(CommittedNote(KNOWN, frozenset({(TOPIC, 1), (TOPIC, 9)})))
+    start = Start(CommitCheckpoint(KNOWN, frozenset({(TOPIC, 1), (TOPIC, 9)})))
     assert start.restored.doubtful() == {(TOPIC, 1)}
     start.restored.write_note()
-    assert start.written == [CommittedNote(EpochOffset(9, 120), frozenset({(TOPIC, 1)}))]
+    assert start.written == [CommitCheckpoint(EpochOffset(9, 120), frozenset({(TOPIC, 1)}))]
 
 
 def test_nothing_is_noted_before_the_metadata_were_looked_at() -> None:
-    start = Start(CommittedNote(FORGOTTEN))
+    start = Start(CommitCheckpoint(FORGOTTEN))
     start.restored.write_note()
     assert start.written == []
     start.restored.doubtful()
     start.restored.write_note()
-    assert start.written == [CommittedNote(EpochOffset(9, 120), BOTH)]
+    assert start.written == [CommitCheckpoint(EpochOffset(9, 120), BOTH)]
 
 
 @pytest.mark.parametrize(("restored_end", "doubted"), [(99, frozenset()), (100, BOTH), (110, BOTH)])
 def test_a_restore_casts_doubt_once_even_if_the_broker_knew_nothing_newer(restored_end, doubted):
-    assert Start(CommittedNote(KNOWN), restored_end=restored_end).restored.doubtful() == doubted
+    assert Start(CommitCheckpoint(KNOWN), restored_end=restored_end).restored.doubtful() == doubted
 
 
 def test_a_broker_that_knew_nothing_newer_remembers_that():
-    note = CommittedNote(KNOWN)
+    note = CommitCheckpoint(KNOWN)
     for restored_end in 100, 0:
         start = Start(note, restored_end=restored_end)
         start.restored.doubtful()

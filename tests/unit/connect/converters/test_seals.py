@@ -5,7 +5,7 @@ import pytest
 from barnabas.client.columns import Columns
 from barnabas.connect import SourceRecord
 from barnabas.connect.api import ConnectError, SettingError
-from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes, SourceColumn
+from barnabas.connect.changes.headers import COLUMNS, ROW, RowHeader, SourceColumn
 from barnabas.connect.data import Header
 from barnabas.connect.runtime.allowed_paths import AllowedPaths
 from barnabas.connect.runtime.pipeline import Pipeline
@@ -17,7 +17,7 @@ from barnabas.streams import App
 from tests.support.logs import capture_logs
 from tests.unit.connect.converters.test_batches import BROKER, Quiet
 
-NOTES = RowNotes(texts={"salary": "1234.50"})
+NOTES = RowHeader(texts={"salary": "1234.50"})
 OLD, NEW = "o" * 32, "n" * 32
 
 

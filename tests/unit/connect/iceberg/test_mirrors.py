@@ -8,7 +8,7 @@ from uuid import UUID
 import pytest
 
 from barnabas.connect import ConnectError, DataError, FatalError
-from barnabas.connect.changes.headers import COLUMNS, EPOCH, ROW, Epoch, Form, RowNotes, SourceColumn
+from barnabas.connect.changes.headers import COLUMNS, EPOCH, ROW, Epoch, Form, RowHeader, SourceColumn
 from barnabas.connect.data import Header
 from tests.support.connect.iceberg_mirrors import MIRROR, UNTOUCHED, Topic, commit, rows_of
 from tests.support.logs import capture_logs
@@ -63,7 +63,7 @@ def test_untouched_large_values_stay(lake, topic):
             driver,
             topic.write(2, a=UNTOUCHED, b="new"),
             topic.write(2, a=UNTOUCHED, b=UNTOUCHED),
-            topic.write(0, said, ROW.header(RowNotes(("b",))), a=UNTOUCHED, b=None),
+            topic.write(0, said, ROW.header(RowHeader(("b",))), a=UNTOUCHED, b=None),
             topic.delete(3),
             topic.write(3, a="again", b=UNTOUCHED),
         )

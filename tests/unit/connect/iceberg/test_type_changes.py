@@ -8,7 +8,7 @@ from decimal import Decimal
 import pytest
 
 from barnabas.connect import ConnectError, DataError, RetriableError, Schema
-from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowNotes, SourceColumn
+from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowHeader, SourceColumn
 from tests.support.connect.iceberg_mirrors import MIRROR, Topic, commit, rows_of
 
 TABLE = "shop.orders"
@@ -121,7 +121,7 @@ def test_a_key_follows_in_every_task(lake, source, is_identifier):
 def test_an_untouched_value_and_a_default_follow(lake, source):
     with lake.driver(MIRROR) as one, lake.driver(MIRROR) as late:
         commit(one, source.row(0, INT, 1, earlier=(9, None)))
-        late.put([source.row(0, INT, None, ROW.header(RowNotes(("n",))), partition=1)])
+        late.put([source.row(0, INT, None, ROW.header(RowHeader(("n",))), partition=1)])
         late.put([source.write(1, COLUMNS.header({"id": SourceColumn("", Form("int32"))}), partition=1)])
         commit(one, source.row(2, TEXT, "x"))
         late.flush()

@@ -10,7 +10,7 @@ from barnabas.connect.connectors.capture.codec import ColumnType
 from barnabas.connect.connectors.capture.definitions import Column, Definition
 from barnabas.connect.connectors.postgres.events.changes import Changes
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
-from barnabas.connect.connectors.postgres.pgoutput import Begin, Change, Commit, Keepalive, Note, Truncate
+from barnabas.connect.connectors.postgres.pgoutput import Begin, Change, Commit, Keepalive, LogicalMessage, Truncate
 from barnabas.connect.connectors.postgres.position import LastChange, Position, Progress
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 
@@ -25,7 +25,7 @@ STEPS = {
     "copy": lambda lsn, n: [Change(lsn, "INSERT", 1, None, [n + digit]) for digit in "012"],
     "left out": lambda lsn, n: [Change(lsn, "INSERT", 2, None, [n])],
     "truncate": lambda lsn, n: [Truncate(lsn, (1, 2))],
-    "note": lambda lsn, n: [Note(lsn, True, "p", n.encode()), Change(lsn, "INSERT", 1, None, [n])],
+    "note": lambda lsn, n: [LogicalMessage(lsn, True, "p", n.encode()), Change(lsn, "INSERT", 1, None, [n])],
 }
 
 

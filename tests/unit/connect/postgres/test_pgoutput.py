@@ -34,7 +34,7 @@ FRAMES = [
     (frame(b"U" + OID + b"O" + row("1") + b"N" + row("22")), pg.Change(500, "UPDATE", 2**32 - 2, ["1"], ["22"])),
     (frame(b"D" + OID + b"K" + row("1", b"n")), pg.Change(500, "DELETE", 2**32 - 2, ["1", None], None)),
     (frame(struct.pack(">cIBII", b"T", 2, 3, 11, 12)), pg.Truncate(500, (11, 12))),
-    (frame(struct.pack(">cBQ2sI2s", b"M", 1, 500, b"p\0", 2, b"\0\xff")), pg.Note(500, True, "p", b"\0\xff")),
+    (frame(struct.pack(">cBQ2sI2s", b"M", 1, 500, b"p\0", 2, b"\0\xff")), pg.LogicalMessage(500, True, "p", b"\0\xff")),
 ]
 
 

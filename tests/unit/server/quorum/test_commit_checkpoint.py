@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from barnabas.raft.log_view import EpochOffset
-from barnabas.server.quorum.commit_checkpoint import CommittedNote, parse_note
+from barnabas.server.quorum.commit_checkpoint import CommitCheckpoint, parse_note
 
 TOPIC = bytes(range(16))
 
 
 @pytest.mark.parametrize("in_doubt", [frozenset(), frozenset({(TOPIC, 0), (TOPIC, 7), (bytes(15) + b"\x09", 1)})])
 def test_a_note_is_read_as_it_was_written(in_doubt: frozenset[tuple[bytes, int]]) -> None:
-    note = CommittedNote(EpochOffset(61_234_567, 1204), in_doubt)
+    note = CommitCheckpoint(EpochOffset(61_234_567, 1204), in_doubt)
     assert parse_note(note.encode()) == note
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from barnabas.client.schemas import Schema
 from barnabas.client.schemas.framing import prefix
-from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowNotes, SourceColumn
+from barnabas.connect.changes.headers import COLUMNS, ROW, Form, RowHeader, SourceColumn
 from barnabas.protocol.types import encode_varint
 from barnabas.schemas.notes import NO_SECRET, SEAL, SECRETS, Seals, Values
 from barnabas.sql.engine.cautions import about_formats, about_units
@@ -44,7 +44,7 @@ class Query:
 
     def change(self, row, columns, missing=(), texts=None, seals=NO_SECRET):
         data = json.dumps({"after": row}).encode()
-        headers = [COLUMNS.header(columns), *([ROW.header(RowNotes(missing))] if missing or texts else [])]
+        headers = [COLUMNS.header(columns), *([ROW.header(RowHeader(missing))] if missing or texts else [])]
         seal = SEAL, seals.make(None, data, Values(texts or {}))
         return self.send(data, [(it[0], it[1].encode()) for it in (*headers, seal)])
 

@@ -8,7 +8,7 @@ from typing import Any, Final, Generic, TypeVar
 from msgspec.structs import replace
 
 from barnabas.connect.api import Offsets
-from barnabas.connect.changes.headers import COPY, EPOCH, ROW, Epoch, RowNotes
+from barnabas.connect.changes.headers import COPY, EPOCH, ROW, Epoch, RowHeader
 from barnabas.connect.changes.names import topic_name
 from barnabas.connect.connectors.capture import schemas
 from barnabas.connect.connectors.capture.definitions import Definition
@@ -167,7 +167,7 @@ class Envelopes(Events[S_co]):
         before: Values | None,
         after: Values | None,
         source: Values,
-        notes: RowNotes | None = None,
+        notes: RowHeader | None = None,
         header: Header | None = None,
     ) -> SourceRecord:
         value = self._blank.copy()

@@ -8,7 +8,7 @@ from typing import Any, Final, TypeAlias
 from msgspec.structs import replace
 
 from barnabas.connect.api import FatalError
-from barnabas.connect.changes.headers import COLUMNS, RowNotes, SourceColumn
+from barnabas.connect.changes.headers import COLUMNS, RowHeader, SourceColumn
 from barnabas.connect.changes.names import field_name, schema_name, topic_name
 from barnabas.connect.connectors.capture.definitions import Column, Definition, Toast
 from barnabas.connect.connectors.capture.dialect import Dialect
@@ -60,7 +60,7 @@ class Table:
         """Whether the column in this place is part of the key or the value."""
         return index in self._formless.values() or any(field.index == index for field in (*self._key, *self._value))
 
-    def notes(self, row: Texts, key: Values | None, value: Values | None) -> RowNotes | None:
+    def notes(self, row: Texts, key: Values | None, value: Values | None) -> RowHeader | None:
         """What the key and the value do not tell of this row."""
         texts: dict[str, str | None] = {}
         missing: tuple[str, ...] = ()
@@ -74,7 +74,7 @@ class Table:
         if value is not None and _UNCHANGED in row:
             places = {field.name: field.index for field in self._value if not field.is_constant} | self._formless
             missing = tuple(name for name, at in places.items() if row[at] is _UNCHANGED)
-        return RowNotes(missing, texts) if texts or missing else None
+        return RowHeader(missing, texts) if texts or missing else None
 
     def key(self, row: Texts) -> Values | None:
         return self._read(self._key, row) or None

@@ -30,7 +30,7 @@ from barnabas.connect.changes.headers import (
     ROW,
     Epoch,
     LatestSnapshot,
-    RowNotes,
+    RowHeader,
     is_same_origin,
     schema_of,
 )
@@ -386,7 +386,7 @@ def _default(record: SinkRecord, zone: str, name: str, type: str) -> str:
     plain, text = column.earlier
     schema = schema_of(column.form) if column.form else None
     older = SinkRecord("", {name: schema and from_plain(name, schema, plain)})
-    older.headers = COLUMNS.header({name: column}), ROW.header(RowNotes(texts={} if text is None else {name: text}))
+    older.headers = COLUMNS.header({name: column}), ROW.header(RowHeader(texts={} if text is None else {name: text}))
     value = with_true_row(older, (), lambda *_: None, takes_text=True).value[name]
     if value is None:
         return ""

@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from bson import Timestamp
 
-from barnabas.connect.changes.headers import ROW, RowNotes
+from barnabas.connect.changes.headers import ROW, RowHeader
 from barnabas.connect.changes.names import schema_name, topic_name
 from barnabas.connect.connectors.capture.codec import named
 from barnabas.connect.connectors.capture.envelopes import Events
@@ -58,7 +58,7 @@ _ENVELOPE: Final = {
     "transaction": PLACE_IN_TRANSACTION,
 }
 _CODES: Final = {"insert": "c", "update": "u", "replace": "u", "delete": "d"}
-_SUPERSEDED: Final = ROW.header(RowNotes(superseded=True))
+_SUPERSEDED: Final = ROW.header(RowHeader(superseded=True))
 
 
 class Collection(NamedTuple):

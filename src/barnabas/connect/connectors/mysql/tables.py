@@ -37,7 +37,7 @@ _SHADOW: Final = re.compile(r"_(.+)_(?:gho|del|new|old)")
 _log: Final = get_logger("barnabas.connect.mysql")
 
 
-class _Notes(Struct, frozen=True):
+class _ColumnHistory(Struct, frozen=True):
     types: dict[str, str] = {}
     """Of the columns that MariaDB's binlog calls binary."""
     added: dict[str, str | None] = {}
@@ -73,7 +73,7 @@ class Tables:
 
     def _map(self, parsed: TableMap) -> Mapped:
         layout = self._completed(parsed.layout)
-        self._envelopes.shapes.check_backlog(self._definition(layout, _Notes()))
+        self._envelopes.shapes.check_backlog(self._definition(layout, _ColumnHistory()))
         table, has_signals = self.define(layout), str(layout) == self._settings.signal_table
         cells = [
             parsed.cell(at, each.type, is_used=has_signals or table.uses(at)) for at, each in enumerate(layout.columns)
@@ -86,7 +86,7 @@ class Tables:
             if each.table is not None and (each.layout.database, each.layout.name) == name:
                 return each.table
         layout = self.catalog.layout(name) or Layout(*name, (), ())
-        return Table(self._definition(layout, _Notes()), self._settings, self._envelopes.dialect)
+        return Table(self._definition(layout, _ColumnHistory()), self._settings, self._envelopes.dialect)
 
     def define(self, layout: Layout) -> Table:
         name = layout.database, layout.name
@@ -112,10 +112,10 @@ class Tables:
                 del self._mapped[description]
         if effect.verb == "CREATE" or effect.former:
             self._envelopes.shapes.replace(".".join(name))
-        notes = _Notes() if effect.verb == "DROP" else self._notes(effect.former or name)
+        notes = _ColumnHistory() if effect.verb == "DROP" else self._notes(effect.former or name)
         births = notes.births | dict.fromkeys(effect.added, place)
         filled = place if any(effect.added.values()) else notes.filled
-        self._keep(name, _Notes(notes.types, notes.added | effect.added, births, filled))
+        self._keep(name, _ColumnHistory(notes.types, notes.added | effect.added, births, filled))
         records, table, former = self._envelopes.hidden, ".".join(name), ".".join(effect.former or name)
         if effect.former and self._settings.column_include_list and not _SHADOW.fullmatch(effect.former[1]):
             for column in records.of(former).unlisted:
@@ -124,7 +124,7 @@ class Tables:
             records.change(table, origins=tuple(sorted({*records.of(former).origins, former})) if effect.former else ())
         self._envelopes.shapes.rename(former, table, effect.renamed)
 
-    def _definition(self, layout: Layout, notes: _Notes) -> Definition:
+    def _definition(self, layout: Layout, notes: _ColumnHistory) -> Definition:
         def column(stored: Stored) -> Column:
             name, default = stored.name.lower(), stored.default
             if default and default[0] == "'":
@@ -178,10 +178,10 @@ class Tables:
     def _partition(self, table: Name) -> Json:
         return {"server": self._settings.topic_prefix, PRIVATE: f"notes on {'.'.join(table)}"}
 
-    def _notes(self, table: Name) -> _Notes:
+    def _notes(self, table: Name) -> _ColumnHistory:
         stored = self._envelopes.history.stored.get(self._partition(table))
-        return _Notes() if stored is None else msgspec.json.decode(stored["notes"], type=_Notes)
+        return _ColumnHistory() if stored is None else msgspec.json.decode(stored["notes"], type=_ColumnHistory)
 
-    def _keep(self, table: Name, notes: _Notes) -> None:
+    def _keep(self, table: Name, notes: _ColumnHistory) -> None:
         if notes != self._notes(table):
             self._envelopes.history.note(self._partition(table), {"notes": msgspec.json.encode(notes).decode()})

@@ -103,7 +103,7 @@ class Truncate(Struct, frozen=True):
     tables: tuple[int, ...]
 
 
-class Note(Struct, frozen=True):
+class LogicalMessage(Struct, frozen=True):
     """What an application wrote with `pg_logical_emit_message`."""
 
     lsn: int
@@ -112,7 +112,7 @@ class Note(Struct, frozen=True):
     content: bytes
 
 
-Message: TypeAlias = Keepalive | Begin | Commit | Origin | Relation | Change | Truncate | Note
+Message: TypeAlias = Keepalive | Begin | Commit | Origin | Relation | Change | Truncate | LogicalMessage
 
 
 def decode(frame: bytes) -> Message | None:
@@ -188,7 +188,7 @@ def _rarer(read: _Reader, lsn: int, tag: bytes) -> Message | None:
             return Truncate(lsn, read.numbers(f">{count}I"))
         case b"M":
             (flags,), prefix = read.numbers(">B8x"), read.name()
-            return Note(lsn, bool(flags & 1), prefix, read.block())
+            return LogicalMessage(lsn, bool(flags & 1), prefix, read.block())
         case b"Y":
             return None
     raise ProtocolError(f"a message of the unknown kind {tag!r}")

@@ -23,8 +23,8 @@ from barnabas.connect.connectors.postgres.pgoutput import (
     Begin,
     Change,
     Keepalive,
+    LogicalMessage,
     Message,
-    Note,
     Relation,
     Truncate,
     decode,
@@ -209,7 +209,7 @@ def _is_after(message: Message, lsn: int) -> bool:
     match message:
         case Begin():
             return message.commit_lsn >= lsn
-        case Keepalive() | Note(is_transactional=False):
+        case Keepalive() | LogicalMessage(is_transactional=False):
             return message.lsn > lsn
     return False
 

@@ -8,7 +8,7 @@ from typing import Any, Final, Literal, NamedTuple
 from barnabas.connect.changes.decoder import ChangeEvent, EventDecoder, Pattern
 from barnabas.connect.changes.documents import is_from_mongodb
 from barnabas.connect.changes.events import typed_fields
-from barnabas.connect.changes.headers import RowNotes, SourceColumn
+from barnabas.connect.changes.headers import RowHeader, SourceColumn
 from barnabas.connect.changes.placeholders import check_complete
 from barnabas.connect.connectors.cautions import Warn
 from barnabas.connect.connectors.sql.sink_settings import COORDINATES, SinkSettings
@@ -114,13 +114,13 @@ class Changes:
         return Change(table, action, tuple(key), {**key, **known, **key}, generated)
 
     def _key(
-        self, record: SinkRecord, row: Mapping[str, Field], columns: _Columns, notes: RowNotes
+        self, record: SinkRecord, row: Mapping[str, Field], columns: _Columns, notes: RowHeader
     ) -> dict[str, Field]:
         key = self._exact_key(record, row, columns, notes)
         return {name: coarse(each) if name in self._settings.round_fields else each for name, each in key.items()}
 
     def _exact_key(
-        self, record: SinkRecord, row: Mapping[str, Field], columns: _Columns, notes: RowNotes
+        self, record: SinkRecord, row: Mapping[str, Field], columns: _Columns, notes: RowHeader
     ) -> dict[str, Field]:
         mode, names = self._settings.pk_mode, self._settings.pk_fields
         if mode == "none":
@@ -162,7 +162,7 @@ class Changes:
         return key._replace(source=own.source, text=own.text)
 
 
-def _fields(schema: Schema | None, row: Mapping[Any, Any], columns: _Columns, notes: RowNotes) -> dict[str, Field]:
+def _fields(schema: Schema | None, row: Mapping[Any, Any], columns: _Columns, notes: RowHeader) -> dict[str, Field]:
     fields = {
         name: Field(of, value, columns.get(name), None, schema is None, _is_bare(schema, name, of))
         for name, (of, value) in typed_fields(schema, row, columns).items()

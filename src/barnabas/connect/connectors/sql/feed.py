@@ -13,7 +13,7 @@ import sqlalchemy as sql
 from sqlalchemy.dialects import mysql
 
 from barnabas.connect.api import PRIVATE, FatalError, Json, Offsets
-from barnabas.connect.changes.headers import ROW, RowNotes
+from barnabas.connect.changes.headers import ROW, RowHeader
 from barnabas.connect.connectors.sql import cautions, transactions, zones
 from barnabas.connect.connectors.sql.census import Census
 from barnabas.connect.connectors.sql.changes import TableName
@@ -153,7 +153,7 @@ class Feed:
                         reader = self._reader()
                         schema = reader.schema
                     record = SourceRecord(self._topic, value, value_schema=schema, source_partition=self.partition)
-                    record.headers = (reader.header, ROW.header(RowNotes(texts=texts))) if texts else (reader.header,)
+                    record.headers = (reader.header, ROW.header(RowHeader(texts=texts))) if texts else (reader.header,)
                     for name in reader.in_seconds:
                         self._warn_once(cautions.IN_SECONDS, name)
                     for name in texts:

@@ -21,11 +21,11 @@ from barnabas.connect.connectors.sql.bookkeeping import OffsetsTable, Truncation
 from barnabas.connect.connectors.sql.changes import Change, Changes, TableName
 from barnabas.connect.connectors.sql.database import Database, blames_row, reason
 from barnabas.connect.connectors.sql.layout import unique_in_mariadb
-from barnabas.connect.connectors.sql.noted_keys import Overtaken
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Shape, Statements, Warnings
 from barnabas.connect.connectors.sql.table_state_store import TableStateStore
 from barnabas.connect.connectors.sql.tables import MissingTarget, Row, Tables
+from barnabas.connect.connectors.sql.written_keys import Overtaken
 from barnabas.connect.data import DataError, SinkRecord
 from barnabas.runtime.logging import FieldWarning, get_logger
 

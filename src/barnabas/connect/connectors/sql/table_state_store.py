@@ -24,10 +24,10 @@ from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database, passes, reason
 from barnabas.connect.connectors.sql.layout import Column, quoted
 from barnabas.connect.connectors.sql.new_keys import make_primary
-from barnabas.connect.connectors.sql.noted_keys import NotedKeys, Overtaken, tables_of_keys
 from barnabas.connect.connectors.sql.sink_settings import SinkSettings
 from barnabas.connect.connectors.sql.statements import Values
 from barnabas.connect.connectors.sql.tables import Row
+from barnabas.connect.connectors.sql.written_keys import Overtaken, WrittenKeys, tables_of_keys
 from barnabas.runtime.logging import FieldWarning, get_logger
 
 _REGISTER_SECONDS: Final = 10.0
@@ -61,7 +61,7 @@ class TableStateStore:
         self._claimed: Final[set[TableName]] = set()
         self._register_at: Final[dict[TableName, float]] = {}
         self._warn_of_registry: Final = FieldWarning(_log, UNREGISTERED, connector=connector)
-        self._notes: Final[dict[TableName, NotedKeys]] = {}
+        self._notes: Final[dict[TableName, WrittenKeys]] = {}
         self._untidy: Final[set[TableName]] = set()
         self._stall_timer: Final = defaultdict[TableName, StallTimer](StallTimer)
         self.states: Final = TargetTableStates(connector)
@@ -142,7 +142,7 @@ class TableStateStore:
         notes = self._notes.get(table)
         if notes is not None and notes.has_key and all(notes.fits(it.shape) for it in rows):
             return
-        notes = notes or NotedKeys(self._database, self._table.schema, table, state)
+        notes = notes or WrittenKeys(self._database, self._table.schema, table, state)
         try:
             if notes.prepare() or not state.read:
                 self._notes[table] = notes
@@ -273,7 +273,7 @@ class TableStateStore:
             names = tables_of_keys(database, self._table.schema, table)
             with connection.begin():
                 state = self._read(table, shares=True)
-            needed = state and state.is_noting and NotedKeys(database, self._table.schema, table, state).name
+            needed = state and state.is_noting and WrittenKeys(database, self._table.schema, table, state).name
             for name in (it for it in names if it != needed):
                 with connection.begin():
                     connection.exec_driver_sql(f"DROP TABLE IF EXISTS {quoted(database, *name)}", ())

@@ -15,7 +15,7 @@ from pyiceberg.table.metadata import TableMetadata
 from pyiceberg.types import NestedField, StructType
 
 from barnabas.connect.changes.events import from_plain
-from barnabas.connect.changes.headers import COLUMNS, ROW, RowNotes, schema_of
+from barnabas.connect.changes.headers import COLUMNS, ROW, RowHeader, schema_of
 from barnabas.connect.connectors.cautions import Warn
 from barnabas.connect.connectors.exact import known_schema, with_true_row
 from barnabas.connect.connectors.iceberg.columns import arrow_schema
@@ -46,7 +46,10 @@ def as_properties(
             continue
         plain, text = source.earlier
         older = with_value(record, None, {name: source.form and from_plain(name, schema_of(source.form), plain)})
-        older.headers = COLUMNS.header({name: source}), ROW.header(RowNotes(texts={} if text is None else {name: text}))
+        older.headers = (
+            COLUMNS.header({name: source}),
+            ROW.header(RowHeader(texts={} if text is None else {name: text})),
+        )
         maker = RowMaker(StructType(field), {}, _NoOlderRows(), rounded, warn, known_schema(older), texts_of(older))
         try:
             row = maker.make(with_true_row(older, rounded, warn, takes_text=True).value)

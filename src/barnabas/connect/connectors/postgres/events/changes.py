@@ -27,7 +27,7 @@ from barnabas.connect.connectors.postgres.pgoutput import (
     Change,
     Commit,
     Keepalive,
-    Note,
+    LogicalMessage,
     Origin,
     ProtocolError,
     Row,
@@ -91,7 +91,7 @@ class Changes:
         """Of the transaction that is being read."""
         return self._open().begin.xid
 
-    def handle(self, message: Keepalive | Begin | Commit | Origin | Truncate | Note) -> list[SourceRecord]:
+    def handle(self, message: Keepalive | Begin | Commit | Origin | Truncate | LogicalMessage) -> list[SourceRecord]:
         match message:
             case Keepalive() if self._transaction is None:
                 self._reach(message.lsn)
@@ -104,7 +104,7 @@ class Changes:
                 return self._commit(message)
             case Truncate():
                 return self._within(self._open(), message.lsn, "TRUNCATE", self._truncates(message))
-            case Note():
+            case LogicalMessage():
                 return self._note(message)
         return []
 
@@ -198,7 +198,7 @@ class Changes:
             for table in tables
         ]
 
-    def _note(self, note: Note) -> list[SourceRecord]:
+    def _note(self, note: LogicalMessage) -> list[SourceRecord]:
         if note.is_transactional:
             source = self._open().source
         else:

@@ -9,7 +9,7 @@ from barnabas.connect.connectors.capture.envelopes import Envelopes as SharedEnv
 from barnabas.connect.connectors.capture.tables import Table, Values
 from barnabas.connect.connectors.postgres.events import schemas
 from barnabas.connect.connectors.postgres.events.dialect import PostgresDialect
-from barnabas.connect.connectors.postgres.pgoutput import Note, Origin
+from barnabas.connect.connectors.postgres.pgoutput import LogicalMessage, Origin
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.connect.data import SourceRecord
 
@@ -32,7 +32,7 @@ class Envelopes(SharedEnvelopes[PostgresSettings]):
             "origin_lsn": origin and origin.lsn,
         }
 
-    def note(self, note: Note, source: Values) -> SourceRecord:
+    def note(self, note: LogicalMessage, source: Values) -> SourceRecord:
         content: Any = note.content
         message = {"prefix": note.prefix, "content": self._content.parse(content)}
         value = {"op": "m", "ts_ms": self._millis, "source": source, "transaction": None, "message": message}

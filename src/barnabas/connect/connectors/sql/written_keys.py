@@ -38,7 +38,7 @@ def tables_of_keys(database: Database, schema: str | None, target: TableName) ->
     return [TableName(schema, name) for name in names if name.startswith(_prefix(target))]
 
 
-class NotedKeys:
+class WrittenKeys:
     """For one snapshot of one table. All methods but `prepare` work in the open transaction."""
 
     def __init__(self, database: Database, schema: str | None, target: TableName, state: TargetTableState) -> None:
