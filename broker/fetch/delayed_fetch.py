@@ -1,7 +1,8 @@
 """One Fetch request, from its first check of the partitions to its response.
 
-A fetch checks the changed partitions of its session, and finds the records of each (`_Look`). It does not read from
-the disk yet. It is answered at once if it may not wait, if there is enough to send, or if the client must know
+A fetch checks the changed partitions of its session, and finds the records of each (`_PartitionCheck`). It does not
+read from the disk yet. It is answered at once if it may not wait, if there is enough to send, or if the client must
+know
 something: an error, a diverging epoch, or a better replica to read from. Otherwise it waits. When one of its partitions
 changes, the fetch checks that partition again.
 
@@ -65,7 +66,7 @@ _log: Final = get_logger("barnabas.broker.fetch")
 
 
 @compiled
-class _Look(msgspec.Struct, eq=False, gc=False):
+class _PartitionCheck(msgspec.Struct, eq=False, gc=False):
     """The result of checking one partition."""
 
     asked: SessionPartition
@@ -180,7 +181,7 @@ class PendingFetch:
         self._loads = []  # a thread may be using the list
         self._answer(self._look())
 
-    def _answer_or_await_downloads(self, looks: list[_Look]) -> None:
+    def _answer_or_await_downloads(self, looks: list[_PartitionCheck]) -> None:
         """A response without any records waits for the bucket until `remote.fetch.max.wait.ms` have passed in all."""
         if self._downloads and not (self._bytes or self._urgent or self._overtime):
             left = remote_logs_or_error(self._host.remote).fetch_wait - max(self._params.max_wait, 0.0)
@@ -192,7 +193,7 @@ class PendingFetch:
                 return
         self._answer(looks)
 
-    def _has_whole_segment(self, look: _Look) -> bool:
+    def _has_whole_segment(self, look: _PartitionCheck) -> bool:
         """A response has the records of only one segment, so waiting adds none to those of a complete one."""
         partition = look.partition
         if partition is None or look.records is None or partition.error:
@@ -201,7 +202,7 @@ class PendingFetch:
         return look.asked.fetch_offset < partition.log.active.base_offset <= limit
 
     @compiled
-    def _watch_all(self, looks: list[_Look]) -> None:
+    def _watch_all(self, looks: list[_PartitionCheck]) -> None:
         """Watch also the partitions with too few records, because more may come."""
         for look in looks:
             if not look.quiet and (partition := look.asked.partition) is not None:
@@ -210,7 +211,7 @@ class PendingFetch:
     # Checking
 
     @compiled
-    def _look(self) -> list[_Look]:
+    def _look(self) -> list[_PartitionCheck]:
         """Check the changed partitions, within the size limits."""
         params, looks = self._params, []
         allowed = None if params.quota is None else params.quota()
@@ -223,7 +224,7 @@ class PendingFetch:
         self._downloads = False  # whether a partition waits for the bucket
         for asked in self._context.session.to_look_at():
             asked.has_changed = False
-            looks.append(look := _Look(asked))
+            looks.append(look := _PartitionCheck(asked))
             try:
                 if params.may_read is not None and not params.may_read(asked.topic):
                     raise WireError(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
@@ -256,7 +257,7 @@ class PendingFetch:
             self._urgent = True  # the quota may never allow `min_bytes`, and whole batches seldom fill it exactly
         return looks
 
-    def _refuse(self, look: _Look, error: ErrorCode) -> None:
+    def _refuse(self, look: _PartitionCheck, error: ErrorCode) -> None:
         """A topic that does not exist (yet) and known corruption are reported only when the fetch is answered anyway,
         because some clients ask again at once. Other errors end the wait.
         """
@@ -275,7 +276,9 @@ class PendingFetch:
         return error
 
     @compiled
-    def _look_at(self, partition: Partition, asked: SessionPartition, look: _Look, max_bytes: int, first: bool) -> None:
+    def _look_at(
+        self, partition: Partition, asked: SessionPartition, look: _PartitionCheck, max_bytes: int, first: bool
+    ) -> None:
         params, log, offset = self._params, partition.log, asked.fetch_offset
         partition.check(asked.current_leader_epoch, leader_only=params.leader_only)
         role = partition.leader
@@ -315,7 +318,7 @@ class PendingFetch:
             partition.readers.watch(asked, params.from_follower)
 
     @compiled
-    def _look_for_follower(self, partition: Partition, look: _Look, max_bytes: int, first: bool) -> int:
+    def _look_for_follower(self, partition: Partition, look: _PartitionCheck, max_bytes: int, first: bool) -> int:
         """Note the follower's position, and apply its throttle. Returns the end of the log that `look` has seen."""
         params, asked, log = self._params, look.asked, partition.log
         limit = log.log_end_offset
@@ -341,7 +344,9 @@ class PendingFetch:
             self._slow_down(asked, look, max_bytes, throttle)
         return limit
 
-    def _look_in_bucket(self, partition: Partition, look: _Look, max_bytes: int, limit: int, first: bool) -> None:
+    def _look_in_bucket(
+        self, partition: Partition, look: _PartitionCheck, max_bytes: int, limit: int, first: bool
+    ) -> None:
         if self._params.from_follower:
             raise WireError(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
         asked, remote = look.asked, remote_logs_or_error(self._host.remote)
@@ -366,7 +371,7 @@ class PendingFetch:
             return None
         return self._host.throttles.for_sending(partition, replica_id)
 
-    def _slow_down(self, asked: SessionPartition, look: _Look, max_bytes: int, throttle: Throttle) -> None:
+    def _slow_down(self, asked: SessionPartition, look: _PartitionCheck, max_bytes: int, throttle: Throttle) -> None:
         """Send no more than the throttle allows. If it allows nothing now, check again later."""
         partition, records = asked.partition, look.records
         if partition is None or records is None or not records.size:
@@ -385,7 +390,7 @@ class PendingFetch:
     # Answering
 
     @compiled
-    def _answer(self, looks: list[_Look]) -> None:
+    def _answer(self, looks: list[_PartitionCheck]) -> None:
         self.done = True
         context, session = self._context, self._context.session
         if session.waiter is self:
@@ -427,7 +432,7 @@ class PendingFetch:
             self._finish(response)
 
     @compiled
-    def _describe(self, partition: Partition, look: _Look) -> PartitionData:
+    def _describe(self, partition: Partition, look: _PartitionCheck) -> PartitionData:
         """The partition's response, without its records."""
         log, high_watermark = partition.log, (partition.leader or partition.follower).high_watermark
         data = PartitionData(
@@ -495,7 +500,7 @@ def _may_be_cut(records: LogSlice, room: int) -> bool:
     return records.size >= room or isinstance(records, RemoteRecords)
 
 
-def _refusal(look: _Look) -> PartitionData:
+def _refusal(look: _PartitionCheck) -> PartitionData:
     return PartitionData(
         partition_index=look.asked.index,
         error_code=look.error,

@@ -13,7 +13,7 @@ from barnabas.client.callers.frames import Loop
 from barnabas.client.cluster import Cluster as TrioCluster
 from barnabas.client.consumer.consumer import Consumer as TrioConsumer
 from barnabas.client.consumer.current_batch import YIELD_AFTER
-from barnabas.client.consumer.hands import Hand
+from barnabas.client.consumer.in_flight_records import Hand
 from barnabas.client.groups.membership import GroupMembership as TrioMembership
 from barnabas.client.groups.membership_types import GroupAssignment
 from barnabas.client.guest.waiting import Latch, in_trio

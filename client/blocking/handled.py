@@ -11,7 +11,7 @@ from barnabas.client.blocking.client_thread import ClientThread
 from barnabas.client.blocking.loops import next_record
 from barnabas.client.consumer.consumer import Consumer
 from barnabas.client.consumer.handling import Handling
-from barnabas.client.consumer.hands import Hand
+from barnabas.client.consumer.in_flight_records import Hand
 from barnabas.client.dead_letters.policy import DeadLetters, as_policy
 from barnabas.client.deserializer import UndecodableRecord
 from barnabas.client.errors import ClientClosed

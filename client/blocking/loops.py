@@ -11,7 +11,7 @@ from barnabas.client.blocking.client_thread import BlockingClient, ClientThread
 from barnabas.client.callers.caller import this_thread
 from barnabas.client.callers.frames import CallSite, End, Loop, Watched
 from barnabas.client.consumer.consumer import Consumer
-from barnabas.client.consumer.hands import Hand
+from barnabas.client.consumer.in_flight_records import Hand
 from barnabas.client.deserializer import UndecodableRecord
 from barnabas.client.errors import ClientError
 from barnabas.client.positions import ConsumerRecord

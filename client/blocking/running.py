@@ -19,7 +19,7 @@ from barnabas.client.arguments import rules
 from barnabas.client.blocking.client_thread import ClientThread
 from barnabas.client.consumer.consumer import Consumer
 from barnabas.client.consumer.handling import Failures
-from barnabas.client.consumer.hands import NOWHERE, Hand, current_job
+from barnabas.client.consumer.in_flight_records import NOWHERE, Hand, current_job
 from barnabas.client.consumer.running import Failed, Record, Running
 from barnabas.client.consumer.schedule import Job
 from barnabas.client.deserializer import UndecodableRecord

@@ -33,8 +33,8 @@ from barnabas.client.columns import Columns
 from barnabas.client.consumer.current_batch import YIELD_AFTER, BatchInHand, OthersUnfinished, warn_of_doubt
 from barnabas.client.consumer.fetch_task import FetchConfig, FetchTask
 from barnabas.client.consumer.fetcher import Fetching, FetchingConfig, OffsetReset
-from barnabas.client.consumer.hands import Hand, current_job
 from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth, HealthCheck
+from barnabas.client.consumer.in_flight_records import Hand, current_job
 from barnabas.client.consumer.loops import Batches, RecordLoop
 from barnabas.client.deserializer import AnyDeserializer, Deserializer, UndecodableRecord
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError, RecordsDropped, TimedOut

@@ -28,7 +28,7 @@ from barnabas.client.callers.frames import CallSite, End, Loop
 from barnabas.client.columns import Columns
 from barnabas.client.consumer.column_reader import ColumnReader, columns_of
 from barnabas.client.consumer.fetcher import Fetching
-from barnabas.client.consumer.hands import Hand, Hands
+from barnabas.client.consumer.in_flight_records import Hand, InFlightRecords
 from barnabas.client.deserializer import Deserializer, Interruptible, UndecodableRecord
 from barnabas.client.errors import ClientClosed, ClientError, ConfigurationError
 from barnabas.client.groups.uncommitted_partitions import HandedOut
@@ -82,7 +82,7 @@ class BatchInHand(Generic[K, V]):
         """`came_back` is called when the user asks for more, and `fetch_more` when there is room for more."""
         self.batch: Iterator[ConsumerRecord[K, V]] = _NO_BATCH
         """The current batch, while single records may be taken from it without any check."""
-        self.hands: Final = Hands()
+        self.hands: Final = InFlightRecords()
         self.handed_out: Final = HandedOut()
         self.is_open = False
         self.is_draining = False

@@ -16,7 +16,7 @@ import trio
 from barnabas.client.callers.frames import End, Loop
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.current_batch import BatchInHand, OthersUnfinished
-from barnabas.client.consumer.hands import Hand
+from barnabas.client.consumer.in_flight_records import Hand
 from barnabas.client.dead_letters.headers import Stage, failure_headers, name_of
 from barnabas.client.dead_letters.policy import Attempts, DeadLetters, as_policy, retry_of
 from barnabas.client.dead_letters.retry import Retry, is_fatal, is_hasty

@@ -8,7 +8,7 @@ from typing import Final, Generic, Protocol, TypeVar
 
 from barnabas.client.callers.frames import Loop, Watched
 from barnabas.client.consumer.current_batch import BatchInHand
-from barnabas.client.consumer.hands import Hand
+from barnabas.client.consumer.in_flight_records import Hand
 from barnabas.client.positions import ConsumerRecord, K, V
 
 T = TypeVar("T")

@@ -14,7 +14,7 @@ from barnabas.client.callbacks import result_of
 from barnabas.client.callers.caller import Caller
 from barnabas.client.consumer.current_batch import YIELD_AFTER, BatchInHand
 from barnabas.client.consumer.handling import Failures, as_written, only_handler
-from barnabas.client.consumer.hands import NOWHERE, Hand, current_job
+from barnabas.client.consumer.in_flight_records import NOWHERE, Hand, current_job
 from barnabas.client.consumer.schedule import Job, Schedule
 from barnabas.client.dead_letters.policy import Attempts
 from barnabas.client.deserializer import UndecodableRecord

@@ -31,7 +31,7 @@ log = get_logger("barnabas.broker.handlers.describe_log_dirs")
 
 Futures: TypeAlias = list[tuple[Partition, LogDirectory, int, int]]
 """Replicas that are moving into a directory, with the bytes copied and the offsets still to copy."""
-Look: TypeAlias = tuple[tuple[int, int], list[StrayLog]]
+DiskUsage: TypeAlias = tuple[tuple[int, int], list[StrayLog]]
 """A directory's free space and the logs that are set aside in it, as a thread found them."""
 
 
@@ -77,7 +77,7 @@ class DescribeLogDirsHandler:
         self._tiers = tiers
 
     async def handle(self, request: Request[DescribeLogDirsRequest]) -> None:
-        looks: dict[str, Look] = {}
+        looks: dict[str, DiskUsage] = {}
         for directory in self._replicas.logs.directories:
             if directory.offline is None:
                 try:
@@ -86,7 +86,7 @@ class DescribeLogDirsHandler:
                     log.warning("cannot look at a log directory", directory=directory.path, reason=str(error))
         request.reply(self.answer(request.body, looks))
 
-    def answer(self, body: DescribeLogDirsRequest, looks: dict[str, Look]) -> DescribeLogDirsResponse:
+    def answer(self, body: DescribeLogDirsRequest, looks: dict[str, DiskUsage]) -> DescribeLogDirsResponse:
         """Build the response. A directory that the thread could not read has an error."""
         wanted = _wanted(body)
         return DescribeLogDirsResponse(
@@ -185,7 +185,7 @@ class DescribeLogDirsHandler:
         return (each for each in hosted.values() if not each.error and logs.directory_of(each.log) is directory)
 
 
-def _look(directory: LogDirectory) -> Look:
+def _look(directory: LogDirectory) -> DiskUsage:
     in_repair = {each.path for each in list(directory.repairs.aside)}
     return directory.disk.space(), [each for each in stray_logs_in(directory) if each.folder not in in_repair]
 

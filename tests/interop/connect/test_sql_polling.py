@@ -8,7 +8,7 @@ import pytest
 
 from barnabas.connect.api import ConnectError, FatalError, Offsets, SettingError
 from barnabas.connect.changes.headers import ROW
-from barnabas.connect.connectors.sql import census, transactions
+from barnabas.connect.connectors.sql import missed_rows_check, transactions
 from barnabas.connect.connectors.sql.source import SqlSource
 from barnabas.connect.data import DataError
 from barnabas.connect.driver import SourceDriver
@@ -40,8 +40,8 @@ def mariadb():
 
 @pytest.fixture(autouse=True)
 def counting_at_each_pass(monkeypatch):
-    monkeypatch.setattr(census, "_COUNT_EVERY_SECONDS", 0)
-    monkeypatch.setattr(census, "_REST_AFTER_COUNT", 0)
+    monkeypatch.setattr(missed_rows_check, "_COUNT_EVERY_SECONDS", 0)
+    monkeypatch.setattr(missed_rows_check, "_REST_AFTER_COUNT", 0)
 
 
 def database(request, kind, zone):
@@ -186,7 +186,7 @@ def test_a_purge_does_not_hide_a_recent_late_row(db):
 
 @pytest.mark.parametrize("config", [{}, BY_NUMBER])
 def test_ordinary_changes_of_a_large_table_are_not_late(db, config, monkeypatch):
-    monkeypatch.setattr(census, "MAX_ROWS", 2)
+    monkeypatch.setattr(missed_rows_check, "MAX_ROWS", 2)
     with source(db, config) as driver:
         for n in range(1, 9):
             db.sql(f"INSERT INTO t VALUES ({n}, '2025-01-0{n} 00:00:0{n}')")

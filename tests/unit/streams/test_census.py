@@ -7,7 +7,7 @@ import pytest
 from barnabas.client.columns import Columns
 from barnabas.client.partitioner import BY_NAME
 from barnabas.streams import App, MisplacedKeys
-from barnabas.streams.task.census import Census
+from barnabas.streams.task.copartition_check import CopartitionCheck
 
 JAVA, RDKAFKA, SARAMA = BY_NAME["murmur2"], BY_NAME["consistent"], BY_NAME["fnv1a"]
 
@@ -19,7 +19,7 @@ def own(_, key, count):
 def census_of(build):
     app = App("shop")
     build(app.stream("a"), app.table("b"))
-    return Census(app.topology(), {"a": 4, "b": 4}, "the cure")
+    return CopartitionCheck(app.topology(), {"a": 4, "b": 4}, "the cure")
 
 
 def joining(a, b):

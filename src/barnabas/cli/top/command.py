@@ -60,7 +60,7 @@ def top(
         pass
 
 
-class _Looks:
+class _SnapshotPoller:
     """Takes snapshots with their moves. If those are unknown once, it stops asking, so that frames do not wait."""
 
     def __init__(self) -> None:
@@ -80,7 +80,7 @@ async def _one(admin: Admin, interval: float) -> Frame:
     if interval:
         earlier = await take(admin)
         await trio.sleep(interval)
-    return make_frame(await _Looks().take(admin), earlier)
+    return make_frame(await _SnapshotPoller().take(admin), earlier)
 
 
 async def _watch_until_q(admin: Admin, doctor: Doctor, interval: float) -> None:
@@ -97,7 +97,7 @@ async def _watch(admin: Admin, doctor: Doctor, interval: float) -> None:
 
     from barnabas.cli.top.view import draw  # noqa: PLC0415 - rich takes 40 ms
 
-    looks = _Looks()
+    looks = _SnapshotPoller()
     now: Snapshot = await looks.take(admin)
     earlier: Snapshot | None = None
     failure = ""

@@ -45,7 +45,7 @@ _OUTSIDE_ACLS: Final = Finding(
 )
 """Few ACLs are right for most people, so they are no reason for a warning."""
 
-_Look = Callable[[], Awaitable[Sequence[Finding]]]
+_Diagnose = Callable[[], Awaitable[Sequence[Finding]]]
 
 
 class Checked(NamedTuple):
@@ -73,7 +73,7 @@ class _Part:
     async def _hurry(self, _: Plan) -> None:
         self._due = min(self._due, trio.current_time())
 
-    async def keep_fresh(self, look: _Look, state: object, history: History) -> None:
+    async def keep_fresh(self, look: _Diagnose, state: object, history: History) -> None:
         """Begin an examination if one is due. Waits for it only if there is nothing current to show."""
         is_current = self.is_current(state, history)
         is_fading = self._found is not None and self._found[1].seconds >= self._link.trust / 2
@@ -93,7 +93,7 @@ class _Part:
             self._found = None
         return self._found[0] if self._found else None
 
-    async def _examine(self, look: _Look, state: object, history: History, done: trio.Event) -> None:
+    async def _examine(self, look: _Diagnose, state: object, history: History, done: trio.Event) -> None:
         began, age = trio.current_time(), Age()
         try:
             found = await look()

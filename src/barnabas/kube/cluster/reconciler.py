@@ -62,11 +62,11 @@ class KafkaReconciler(Reconciler[KafkaSpec, KafkaStatus]):
         store = store or await RecordStore.open(context, resource, pools)
         claims = await context.api.list(types.VOLUME_CLAIM, resource.namespace, names.labels(resource.name))
         objects = ClusterObjects(context, store.layout, claims)
-        look = _Look(context, resource, store, objects, await objects.prepare())
+        look = _Reconciliation(context, resource, store, objects, await objects.prepare())
         return look.outcome(await look.advance(), pools)
 
 
-class _Look:
+class _Reconciliation:
     def __init__(
         self, context: Context, kafka: Kafka, store: RecordStore, objects: ClusterObjects, state: State
     ) -> None:

@@ -43,7 +43,7 @@ P = TypeVar("P", bound=Plan)
 
 
 @dataclass(slots=True)
-class _Look(Generic[W, P]):
+class _Reconciliation(Generic[W, P]):
     key: Key
     wanted: W
     answer: tuple[P, Result] | None = None
@@ -52,8 +52,8 @@ class _Look(Generic[W, P]):
 @dataclass(slots=True)
 class _Cluster(Generic[W, P]):
     lock: trio.Lock = field(default_factory=trio.Lock)
-    waiting: list[_Look[W, P]] = field(default_factory=list)
-    settled: dict[str, _Look[W, P]] = field(default_factory=dict)
+    waiting: list[_Reconciliation[W, P]] = field(default_factory=list)
+    settled: dict[str, _Reconciliation[W, P]] = field(default_factory=dict)
     surveyed: float = -math.inf
     failed: float = -math.inf
     failure: str = ""
@@ -73,7 +73,7 @@ class Batches(Generic[W, P]):
     async def keep(self, cluster: Key, key: Key, wanted: Sequence[W]) -> list[tuple[P, Result]]:
         """Make these entities of the resource `key` as wanted. Raises `NotReady` if the cluster does not answer."""
         state = self._clusters.setdefault(cluster, _Cluster())
-        looks: list[_Look[W, P]] = [_Look(key, each) for each in wanted]
+        looks: list[_Reconciliation[W, P]] = [_Reconciliation(key, each) for each in wanted]
         state.waiting += looks
         try:
             async with state.lock:
@@ -114,7 +114,7 @@ class Batches(Generic[W, P]):
         state.surveyed = trio.current_time()
 
     async def _change(self, cluster: Key, state: _Cluster[W, P]) -> None:
-        batch: dict[str, _Look[W, P]] = {}
+        batch: dict[str, _Reconciliation[W, P]] = {}
         for look in (each for each in state.waiting if each.answer is None):
             known = state.settled.get(look.wanted.name)
             if known and (known.key, known.wanted) == (look.key, look.wanted):

@@ -22,7 +22,7 @@ from barnabas.streams.runtime.old_results import OldResults
 from barnabas.streams.runtime.roster import Roster
 from barnabas.streams.runtime.topics import users_topic
 from barnabas.streams.runtime.waiting import LONG_WAIT, Waiter, log
-from barnabas.streams.runtime.watermarks import Lookout, Watermarks
+from barnabas.streams.runtime.watermarks import WatermarkPoller, Watermarks
 from barnabas.streams.runtime.writer import CommitLost, Writer, open_writer
 from barnabas.streams.task.ready import Call
 from barnabas.streams.task.task import Task
@@ -55,7 +55,7 @@ class Processor(Waiter):
         self.old_results: Final = OldResults(
             Admin(context.cluster), program.topology.repartitions, is_transactional=is_exact
         )
-        lookout = Lookout(context.cluster, program.topology, context.topics.counts, program.find_writers)
+        lookout = WatermarkPoller(context.cluster, program.topology, context.topics.counts, program.find_writers)
         self.watermarks: Final = {
             part.name: Watermarks(
                 lookout,

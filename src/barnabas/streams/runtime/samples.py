@@ -16,13 +16,13 @@ from barnabas.streams.runtime.checks.continuity import offsets_of
 from barnabas.streams.runtime.context import Context
 from barnabas.streams.runtime.environment import Worker
 from barnabas.streams.runtime.waiting import log
-from barnabas.streams.task.census import Census
+from barnabas.streams.task.copartition_check import CopartitionCheck
 
 OFFSETS: Final = 500
 _FIRST_PAUSE, _LONGEST_PAUSE = 2.0, 30.0
 
 
-async def take_samples(context: Context, census: Census) -> None:
+async def take_samples(context: Context, census: CopartitionCheck) -> None:
     """Once, and then only while keys are not where murmur2 puts them. Raises MisplacedKeys."""
     program, pause, told = context.program, _FIRST_PAUSE, ""
     unseen: dict[TopicPartition, int] | None = None
@@ -49,7 +49,9 @@ async def take_samples(context: Context, census: Census) -> None:
             log.warning("the keys of other instances were not checked this time: %s", error)
 
 
-async def show(cluster: Cluster, worker: Worker, census: Census, place: TopicPartition, start: int, end: int) -> None:
+async def show(
+    cluster: Cluster, worker: Worker, census: CopartitionCheck, place: TopicPartition, start: int, end: int
+) -> None:
     """Raises MisplacedKeys and ClientError."""
     async with Consumer[bytes | None, bytes | None](
         cluster, auto_offset_reset="earliest", isolation_level="read_committed", tracing=False

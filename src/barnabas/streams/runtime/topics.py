@@ -30,7 +30,7 @@ from barnabas.streams.runtime.waiting import StartOver, is_passing, log
 from barnabas.streams.runtime.watermarks import FindWriters
 from barnabas.streams.state import changelog_settings
 from barnabas.streams.status import TOPOLOGY_KEY, Deployment, Status, read_status, status_topic
-from barnabas.streams.task.census import Census
+from barnabas.streams.task.copartition_check import CopartitionCheck
 from barnabas.streams.topology.description import describe, objections
 from barnabas.streams.topology.filters import filters_by_result, keys_by_store, steps_before
 from barnabas.streams.topology.timing import Timing
@@ -80,7 +80,7 @@ class Topics(msgspec.Struct, frozen=True):
     layout: Layout
     shapes: Shapes
     first_counts: dict[str, int]
-    census: Census | None
+    census: CopartitionCheck | None
     is_fenced: bool
     edited: frozenset[str]
     """See `Task`."""
@@ -134,9 +134,9 @@ async def prepare_topics(cluster: Cluster, program: Program, producer: Producer)
     return Topics(outputs_counts | counts, ids, layout, shapes, first, census, status.is_fenced, steps), status
 
 
-def _census(program: Program, counts: Mapping[str, int], status: Status) -> Census | None:
+def _census(program: Program, counts: Mapping[str, int], status: Status) -> CopartitionCheck | None:
     """A new census would not know the keys that have stopped the last one, so that verdict stands."""
-    census = Census(program.topology, counts, program.cure.format(program.topology.application))
+    census = CopartitionCheck(program.topology, counts, program.cure.format(program.topology.application))
     if program.settings.input_keys == "trust" or not census.topics:
         return None
     if (found := status.misplaced) and any(it.topics == found.topics for it in program.topology.meetings()):

@@ -36,7 +36,7 @@ _LONGEST_SLACK, _MARGIN = 0.1, 0.005
 _STATUS_LASTS: Final = 30.0
 
 
-class Lookout:
+class WatermarkPoller:
     """What the cluster says. Without `find_writers`, it follows each source's `written_by`."""
 
     def __init__(
@@ -107,7 +107,7 @@ class Watermarks(Waiter):
 
     def __init__(
         self,
-        lookout: Lookout,
+        lookout: WatermarkPoller,
         part: SubTopology,
         quiet_after: float,
         max_idle: float,

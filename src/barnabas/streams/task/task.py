@@ -29,9 +29,9 @@ from barnabas.streams.state.timed import latest_time, present_time
 from barnabas.streams.steps.batch import Batch, RawColumns
 from barnabas.streams.steps.joins.lookup import Delay
 from barnabas.streams.steps.step import Forward, Step
-from barnabas.streams.task.census import Census
 from barnabas.streams.task.checkpoint import Checkpoint
 from barnabas.streams.task.context import Shared, StepContext
+from barnabas.streams.task.copartition_check import CopartitionCheck
 from barnabas.streams.task.inputs import Input, Inputs, SortedInput
 from barnabas.streams.task.memory import Memory
 from barnabas.streams.task.outputs import Route, Write
@@ -70,7 +70,7 @@ class Task:
         policies: Policies,
         max_idle: float | None = 0.0,
         max_ahead: float | None = None,
-        census: Census | None = None,
+        census: CopartitionCheck | None = None,
         timing: Timing | None = None,
         edited: frozenset[str] = frozenset(),
         scratch: Callable[[str, int], Backend] = lambda *_: MemoryBackend(),

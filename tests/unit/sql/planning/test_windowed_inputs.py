@@ -8,7 +8,7 @@ from barnabas.client.partitioner import partition_for_key
 from barnabas.sql.execution import build, build_push, codecs_of
 from barnabas.streams import App, Windowed
 from barnabas.streams.errors import MisplacedKeys
-from barnabas.streams.task.census import Census
+from barnabas.streams.task.copartition_check import CopartitionCheck
 from tests.support.sql.session import Session
 
 COUNT = 4
@@ -23,7 +23,9 @@ def census_of(window):
     (sink,) = (it.sink for it in writer.topology().nodes if it.sink and it.sink.topic == "W")
     serde = codecs_of(session.catalog.sources["W"])[0]
     keys = [serde.encode(Windowed((f"k{n}",), at, at + 1000)) for n in range(20) for at in range(0, 9000, 1000)]
-    return Census(reader.topology(), {"W": COUNT}, ""), {key: sink.partition(key, None, COUNT) for key in keys}
+    return CopartitionCheck(reader.topology(), {"W": COUNT}, ""), {
+        key: sink.partition(key, None, COUNT) for key in keys
+    }
 
 
 def show(census, places):

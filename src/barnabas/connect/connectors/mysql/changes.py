@@ -21,7 +21,7 @@ from barnabas.connect.connectors.mysql.binlog.rows import images
 from barnabas.connect.connectors.mysql.columns import Layout, Row
 from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
 from barnabas.connect.connectors.mysql.errors import Unreadable
-from barnabas.connect.connectors.mysql.lookout import Lookout
+from barnabas.connect.connectors.mysql.schema_watcher import SchemaWatcher
 from barnabas.connect.connectors.mysql.server import Server
 from barnabas.connect.connectors.mysql.settings import SYSTEM_DATABASES
 from barnabas.connect.connectors.mysql.statements import Name, effects, in_default_mode
@@ -42,7 +42,7 @@ class Changes:
         self,
         server: Server,
         envelopes: MysqlEnvelopes,
-        lookout: Lookout,
+        lookout: SchemaWatcher,
         will_read: WillRead | None,
         before_change: Callable[[str | None], None],
         on_signal: Callable[[Row], None],

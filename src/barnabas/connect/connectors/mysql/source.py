@@ -22,8 +22,8 @@ from barnabas.connect.connectors.mysql.coverage import note_joined_tables
 from barnabas.connect.connectors.mysql.dialect import MariadbDialect, MysqlDialect
 from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
 from barnabas.connect.connectors.mysql.errors import DISCONNECTED, Gap, Unreadable
-from barnabas.connect.connectors.mysql.lookout import Lookout
 from barnabas.connect.connectors.mysql.position import Position, Progress
+from barnabas.connect.connectors.mysql.schema_watcher import SchemaWatcher
 from barnabas.connect.connectors.mysql.server import Server
 from barnabas.connect.connectors.mysql.settings import MysqlSettings
 from barnabas.connect.connectors.mysql.snapshot import TABLE_CHANGED, Snapshot
@@ -145,7 +145,7 @@ class MysqlSource(CaptureSource[MysqlSettings]):
     def _follow(
         self, server: Server, start: Position, until: Position | None = None, will_read: WillRead | None = None
     ) -> Batches:
-        lookout = Lookout(server, self._envelopes)
+        lookout = SchemaWatcher(server, self._envelopes)
         stream = Stream(server, self._envelopes, self._snapshots, lookout, start, will_read)
         self._snapshots.connect(Chunks(server, self._envelopes, stream))
         with contextlib.closing(stream.batches(until)) as batches:

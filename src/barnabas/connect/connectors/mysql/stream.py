@@ -19,8 +19,8 @@ from barnabas.connect.connectors.mysql.changes import Changes, WillRead
 from barnabas.connect.connectors.mysql.connection import lost
 from barnabas.connect.connectors.mysql.envelopes import MysqlEnvelopes
 from barnabas.connect.connectors.mysql.errors import Unreadable
-from barnabas.connect.connectors.mysql.lookout import Lookout
 from barnabas.connect.connectors.mysql.position import Position, file_number
+from barnabas.connect.connectors.mysql.schema_watcher import SchemaWatcher
 from barnabas.connect.connectors.mysql.server import BY_GTIDS, Server, follow, read_from
 from barnabas.connect.data import SourceRecord
 from barnabas.runtime.logging import get_logger
@@ -44,7 +44,7 @@ class Stream:
         server: Server,
         envelopes: MysqlEnvelopes,
         snapshots: Snapshots,
-        lookout: Lookout,
+        lookout: SchemaWatcher,
         start: Position,
         will_read: WillRead | None = None,
     ) -> None:

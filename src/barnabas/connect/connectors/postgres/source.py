@@ -20,10 +20,10 @@ from barnabas.connect.connectors.postgres.chunks import Chunks
 from barnabas.connect.connectors.postgres.connection import Connection, is_passing
 from barnabas.connect.connectors.postgres.coverage import Coverage
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
-from barnabas.connect.connectors.postgres.lookout import Lookout
 from barnabas.connect.connectors.postgres.position import UNFINISHED, Position, Progress
 from barnabas.connect.connectors.postgres.publication import has_publication, publish
 from barnabas.connect.connectors.postgres.renames import Renames
+from barnabas.connect.connectors.postgres.schema_watcher import SchemaWatcher
 from barnabas.connect.connectors.postgres.settings import PostgresSettings
 from barnabas.connect.connectors.postgres.slot import (
     create_slot,
@@ -228,9 +228,9 @@ class PostgresSource(CaptureSource[PostgresSettings]):
         _log.info("the snapshot is complete", connector=self.context.connector)
 
     @contextlib.contextmanager
-    def _streaming(self, position: Position) -> Iterator[tuple[Stream, Connection, Lookout]]:
+    def _streaming(self, position: Position) -> Iterator[tuple[Stream, Connection, SchemaWatcher]]:
         with self._connect() as connection, self._connect(for_replication=True) as replication:
-            lookout = Lookout(connection, self._envelopes, self._coverage)
+            lookout = SchemaWatcher(connection, self._envelopes, self._coverage)
             stream = Stream(replication, connection, self._envelopes, position, self._snapshots, lookout.meet)
             self._snapshots.connect(Chunks(connection, self._envelopes, stream.adopt, lookout.before_copy))
             # Now that the slot is ours, nobody can move it. A long snapshot has given others the time.

@@ -8,8 +8,8 @@ from typing import Final
 from sqlalchemy.dialects import mysql
 
 from barnabas.connect.connectors.sql import transactions, zones
-from barnabas.connect.connectors.sql.census import MAX_ROWS
 from barnabas.connect.connectors.sql.database import Database
+from barnabas.connect.connectors.sql.missed_rows_check import MAX_ROWS
 from barnabas.connect.connectors.sql.rows import (
     Column,
 )

@@ -15,10 +15,10 @@ from sqlalchemy.dialects import mysql
 from barnabas.connect.api import PRIVATE, FatalError, Json, Offsets
 from barnabas.connect.changes.headers import ROW, RowHeader
 from barnabas.connect.connectors.sql import cautions, transactions, zones
-from barnabas.connect.connectors.sql.census import Census
 from barnabas.connect.connectors.sql.changes import TableName
 from barnabas.connect.connectors.sql.database import Database
 from barnabas.connect.connectors.sql.layout import hides_rows
+from barnabas.connect.connectors.sql.missed_rows_check import MissedRowsCheck
 from barnabas.connect.connectors.sql.order import Order, Position
 from barnabas.connect.connectors.sql.records import RowReader
 from barnabas.connect.connectors.sql.rows import (
@@ -88,7 +88,7 @@ class Feed:
         self.position = Position.of(next(filter(None, map(stored.get, names)), {}))
         self._order: Final = Order(database, settings, table)
         counts = settings.mode != "bulk" and settings.behavior_on_late_rows != "ignore"
-        self._census: Final = Census(database, settings, self._from, self._order, stored) if counts else None
+        self._census: Final = MissedRowsCheck(database, settings, self._from, self._order, stored) if counts else None
         self._has_begun = False
 
     def begin_at_initial_time(self) -> bool:

@@ -20,7 +20,7 @@ from barnabas.streams.losses import losses_of
 from barnabas.streams.policies import Policies
 from barnabas.streams.state import Backend, Store
 from barnabas.streams.steps.batch import RawColumns
-from barnabas.streams.task.census import Census
+from barnabas.streams.task.copartition_check import CopartitionCheck
 from barnabas.streams.task.ready import Call, Output
 from barnabas.streams.task.task import Task
 from barnabas.streams.task.watermark import Need, Watermark
@@ -66,7 +66,7 @@ class Pipeline:
         max_idle: float | None,
         max_ahead: float,
         timing_of: Callable[[SubTopology, Mapping[str, int]], Timing],
-        census: Census | None,
+        census: CopartitionCheck | None,
         now: float,
     ) -> None:
         self.topology: Final = topology

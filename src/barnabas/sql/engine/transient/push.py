@@ -39,10 +39,10 @@ from barnabas.streams.policies import Policy, Reported
 from barnabas.streams.runtime.environment import Worker
 from barnabas.streams.runtime.samples import OFFSETS, show
 from barnabas.streams.runtime.stores import Folder
-from barnabas.streams.runtime.watermarks import Lookout, Watermarks
+from barnabas.streams.runtime.watermarks import WatermarkPoller, Watermarks
 from barnabas.streams.state import Backend, CacheBudget, Store
 from barnabas.streams.steps.batch import RawColumns
-from barnabas.streams.task.census import Census
+from barnabas.streams.task.copartition_check import CopartitionCheck
 from barnabas.streams.topology.nodes import StoreSpec
 from barnabas.streams.topology.timing import Timing
 from barnabas.streams.topology.topology import SubTopology, Topology
@@ -80,7 +80,7 @@ async def open_push(request: Request, query: PushQuery, id: str) -> AsyncIterato
         worker.close()
 
 
-class _Lookout(Lookout):
+class _QueryWatermarkPoller(WatermarkPoller):
     """The query's own tasks and repartition topics are in its pipeline. The server asks about earlier queries."""
 
     def __init__(self, context: Context, pipeline: Pipeline) -> None:
@@ -144,7 +144,7 @@ class _Push:
             notes += cautions(request.context.commands.state, query.plan)
         self.rows.caution = " ".join(notes)
         self.rows.forecast = " ".join(about_guesses(query.plan, of_nulls=True))
-        lookout = _Lookout(request.context, self._pipeline)
+        lookout = _QueryWatermarkPoller(request.context, self._pipeline)
         idle = max(request.properties["ksql.streams.max.task.idle.ms"], 0)
         ahead = request.properties["barnabas.sql.max.ahead.ms"]
         for part in self._pipeline.topology.sub_topologies:
@@ -190,9 +190,9 @@ class _Push:
             return True
         return False
 
-    def _census(self, topology: Topology, counts: Mapping[str, int]) -> Census | None:
+    def _census(self, topology: Topology, counts: Mapping[str, int]) -> CopartitionCheck | None:
         is_checked = self._request.properties["barnabas.sql.input.keys"] == "check"
-        return Census(topology, counts, f"{KEYS_CURE} and send the query again.") if is_checked else None
+        return CopartitionCheck(topology, counts, f"{KEYS_CURE} and send the query again.") if is_checked else None
 
     async def _fetch(self) -> list[Row] | None:
         topics = (source.topic for source in self._query.plan.sources)

@@ -17,8 +17,8 @@ from barnabas.streams.runtime.writer import Writer
 from barnabas.streams.steps.aggregates import held
 from barnabas.streams.steps.joins.windowed import WindowJoin
 from barnabas.streams.steps.past import Past
-from barnabas.streams.task.census import Census
 from barnabas.streams.task.context import StepContext
+from barnabas.streams.task.copartition_check import CopartitionCheck
 from barnabas.streams.task.quiet import Quiet
 from barnabas.streams.task.watermark import Governor
 from barnabas.streams.topology.timing import Timings
@@ -89,7 +89,7 @@ MUTANTS: Final = (
     ),
     Mutant(
         "a streams join does not notice misplaced keys",
-        (Patch(Census, "see", nothing),),
+        (Patch(CopartitionCheck, "see", nothing),),
         1,
         promise="rows are right",
         alone=lambda seed: run_case(Case("python", _JOINING, seed)),

@@ -45,7 +45,7 @@ def _without_windows(size: int) -> _Strays:
     return lambda keys, number, count: [key for key in keys if _STRAYS[_OURS]([key[:-size]], number, count)]
 
 
-class Census:
+class CopartitionCheck:
     """The tasks of one process share it. `cure` ends the text of its errors."""
 
     def __init__(self, topology: Topology, counts: Mapping[str, int], cure: str) -> None:

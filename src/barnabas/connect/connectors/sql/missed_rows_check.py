@@ -54,7 +54,7 @@ class _Slot(NamedTuple):
         return self.rows > known.rows or bool(self.residues & ~known.residues)
 
 
-class Census:
+class MissedRowsCheck:
     def __init__(
         self, database: Database, settings: SourceSettings, rows: sql.FromClause, order: Order, stored: Offsets
     ) -> None:

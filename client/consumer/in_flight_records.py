@@ -101,7 +101,7 @@ class Hand:
         return self.has_error or self.is_committed or (self.loop is not None and self.loop.end is not End.NOT_YET)
 
 
-class Hands:
+class InFlightRecords:
     """All unfinished records of a consumer."""
 
     def __init__(self) -> None:

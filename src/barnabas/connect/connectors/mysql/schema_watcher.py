@@ -21,7 +21,7 @@ _RENAMED: Final = Cause("a column was renamed, or is computed anew", Need.SNAPSH
 _TABLES_OF_A_LOOK: Final = 100
 
 
-class Lookout:
+class SchemaWatcher:
     def __init__(self, server: Server, envelopes: MysqlEnvelopes) -> None:
         self._server: Final = server
         self._ledger: Final = envelopes.ledger

@@ -44,13 +44,13 @@ class _Changed(NamedTuple):
     definition: Definition
 
 
-class _Look(NamedTuple):
+class _CatalogPoll(NamedTuple):
     lsn: int
     seen: Seen
     changed: dict[int, _Changed]
 
 
-class Lookout:
+class SchemaWatcher:
     def __init__(self, connection: Connection, envelopes: Envelopes, coverage: Coverage) -> None:
         self._connection: Final = connection
         self._catalog: Final = Catalog(connection)
@@ -59,7 +59,7 @@ class Lookout:
         self._foresee: Final = envelopes.foresee
         self._coverage: Final = coverage
         self._adopted: Final[dict[int, tuple[Listed, str]]] = {}
-        self._look: _Look | None = None
+        self._look: _CatalogPoll | None = None
         self._due = 0.0
 
     def meet(self, oid: int, table: str) -> None:
@@ -88,7 +88,7 @@ class Lookout:
             self._adopted[entry.oid] = entry, digest
         return True
 
-    def _take_look(self) -> _Look | None:
+    def _take_look(self) -> _CatalogPoll | None:
         connection, settings = self._connection, self._settings
         try:
             connection.run(sql.SQL("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = 200"))
@@ -102,7 +102,7 @@ class Lookout:
                 oid: _Changed(captured[oid], digest, self._catalog.define(captured[oid]))
                 for oid, digest in digests[:_TABLES_OF_A_LOOK]
             }
-            look = _Look(connection.query(_FLUSHED)[0][0], self._coverage.look(connection), changed)
+            look = _CatalogPoll(connection.query(_FLUSHED)[0][0], self._coverage.look(connection), changed)
         except _DISTURBED:
             return None
         finally:
