@@ -52,8 +52,6 @@ _DRAIN_SECONDS: Final = 1.0
 
 
 class Broker:
-    """See the module's text."""
-
     def __init__(self, parts: BrokerParts) -> None:
         self._parts = parts
         self._settings = parts.settings

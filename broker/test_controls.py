@@ -63,8 +63,6 @@ _KINDS: Final[Mapping[str, tuple[type, ...]]] = {
 
 
 class TestControls:
-    """See the module's text."""
-
     __test__ = False  # pytest would collect a class with this name as tests
 
     def __init__(

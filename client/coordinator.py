@@ -40,8 +40,6 @@ class CoordinatorKind(IntEnum):
 
 
 class Coordinator:
-    """See the module's text."""
-
     def __init__(
         self, cluster: Cluster, kind: CoordinatorKind, key: str, *, shares_connection: bool = False, lane: str = ""
     ) -> None:

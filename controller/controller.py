@@ -82,7 +82,7 @@ class FellSilent(msgspec.Struct, frozen=True):
 
 
 class Controller:
-    """See the module. Times are in seconds on a single clock."""
+    """Times are in seconds on a single clock."""
 
     def __init__(self, config: ControllerConfig, random: Randomness, new_uuid: Callable[[], bytes]) -> None:
         self.state = ControllerState(config, random, new_uuid)

@@ -53,7 +53,7 @@ Reply = Callable[[ResponseMessage], None]
 
 
 class ControllerDriver:
-    """See the module. Everything is called from one event loop."""
+    """Everything is called from one event loop."""
 
     def __init__(
         self,

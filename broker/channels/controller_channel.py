@@ -53,7 +53,7 @@ class ControllerUnavailable(Exception):
 
 
 class ControllerChannel:
-    """See the module. May be used by any number of tasks of one event loop."""
+    """May be used by any number of tasks of one event loop."""
 
     def __init__(
         self,

@@ -67,8 +67,6 @@ class Origin(msgspec.Struct, frozen=True):
 
 
 class Forwarder:
-    """See the module."""
-
     def __init__(
         self,
         channel: ControllerChannel,

@@ -24,7 +24,7 @@ class PeerUnavailable(Exception):
 
 
 class PeerChannels:
-    """See the module's text. Requests to one broker are pipelined, and arrive in the order of sending."""
+    """Requests to one broker are pipelined, and arrive in the order of sending."""
 
     def __init__(
         self,

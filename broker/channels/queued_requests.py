@@ -33,8 +33,6 @@ class Peers(Protocol):
 
 
 class RequestQueue(Protocol[_Request_co, _Response_contra]):
-    """See the module's text."""
-
     def next_requests(self) -> Sequence[tuple[int, _Request_co]]:
         """The requests to send now, by broker."""
         ...
@@ -47,7 +45,7 @@ class RequestQueue(Protocol[_Request_co, _Response_contra]):
 
 
 class QueuedRequests(Generic[Request, Response]):
-    """See the module's text. A task exists only for each request that is under way to another broker."""
+    """A task exists only for each request that is under way to another broker."""
 
     def __init__(
         self,

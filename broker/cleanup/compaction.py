@@ -74,8 +74,6 @@ def _copied(partition: Partition) -> float:
 
 
 class LogCleaner:
-    """See the module's text."""
-
     def __init__(
         self,
         manager: ReplicaManager,

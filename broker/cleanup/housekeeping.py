@@ -45,8 +45,6 @@ class HousekeepingConfig(msgspec.Struct, frozen=True):
 
 
 class LogHousekeeping:
-    """See the module's text."""
-
     def __init__(
         self,
         manager: ReplicaManager,

@@ -41,7 +41,7 @@ class _Client:
 
 
 class ClientSeries:
-    """See the module's text. Clients are known by their instance ids, as text."""
+    """Clients are known by their instance ids, as text."""
 
     def __init__(self, most: int) -> None:
         self._most = most

@@ -39,7 +39,7 @@ _SILENT_INTERVALS: Final = 3
 
 
 class ClientMetrics:
-    """See the module's text. Times are in seconds."""
+    """Times are in seconds."""
 
     def __init__(self, settings: Settings, cache: MetadataCache, clock: Callable[[], float], threads: Threads) -> None:
         self.max_bytes: Final = settings.int("telemetry.max.bytes")

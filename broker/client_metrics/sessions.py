@@ -81,7 +81,7 @@ class Session:
 
 
 class Sessions:
-    """See the module's text. `peer` is the client's address and port."""
+    """`peer` is the client's address and port."""
 
     def __init__(self, max_bytes: int, most: int = MAX_CLIENTS) -> None:
         """`max_bytes` limits a compressed push. Beyond `most` clients, the silent ones are forgotten."""

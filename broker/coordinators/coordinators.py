@@ -59,8 +59,6 @@ class CoordinatorKind(msgspec.Struct, Generic[M], frozen=True):
 
 @compiled
 class Coordinators(Generic[M]):
-    """See the module's text."""
-
     def __init__(
         self,
         kind: CoordinatorKind[M],

@@ -72,7 +72,6 @@ class LedPartition(Generic[M]):
 
     @compiled
     def look(self) -> None:
-        """See the module's text."""
         role = None if self.partition.error else self.partition.leader
         shard = self.shard
         if shard is not None and (role is None or role.leader_epoch != shard.leader_epoch):

@@ -48,7 +48,7 @@ class LoadStatistics:
 
 
 class ShardLoader:
-    """See the module's text. `slice_bytes` is the size of one read."""
+    """`slice_bytes` is the size of one read."""
 
     def __init__(self, codec: RecordCodec, threads: Threads, slice_bytes: int) -> None:
         self.statistics: Final = LoadStatistics()

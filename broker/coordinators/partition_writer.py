@@ -40,7 +40,7 @@ _RECORD_OVERHEAD: Final = 32
 
 @compiled
 class PartitionEnd:
-    """See the module's text. Appends in `leader_epoch` only."""
+    """Appends in `leader_epoch` only."""
 
     def __init__(
         self,

@@ -94,8 +94,6 @@ M = TypeVar("M", bound=CoordinatorMachine)
 
 
 class ShardState(Enum):
-    """See the module's text."""
-
     LOADING = auto()
     ACTIVE = auto()
     CLOSED = auto()
@@ -119,8 +117,6 @@ class ShardEnvironment(msgspec.Struct, frozen=True):
 
 @compiled
 class Shard(Generic[M]):
-    """See the module's text."""
-
     def __init__(
         self,
         partition: int,

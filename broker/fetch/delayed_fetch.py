@@ -83,7 +83,7 @@ class _PartitionCheck(msgspec.Struct, eq=False, gc=False):
 
 @compiled
 class PendingFetch:
-    """See the module's text. `reply` is called once, with a response that has its records."""
+    """`reply` is called once, with a response that has its records."""
 
     __slots__ = (
         "_bytes",

@@ -161,7 +161,7 @@ class SessionPartition(msgspec.Struct, eq=False):
 
 @compiled
 class FetchSession(msgspec.Struct, eq=False, kw_only=True):
-    """The partitions of one session, or of one fetch without a session. See the module's text."""
+    """The partitions of one session, or of one fetch without a session."""
 
     privileged: bool
     """Whether the client is a follower."""

@@ -21,8 +21,6 @@ if TYPE_CHECKING:
 
 @compiled
 class AbandonedMembers:
-    """See the module's text."""
-
     def __init__(self) -> None:
         self._committers: Final[dict[Connection, tuple[str, str] | None]] = {}
         """The group and member of each connection's last commit. None once a member has done anything else there."""

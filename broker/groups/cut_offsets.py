@@ -51,7 +51,7 @@ def _report_move(group: str, topic: str, partition: int, committed: int, offset:
 
 
 class CutOffsets:
-    """See the module's text. A response holds until the partition's next cut."""
+    """A response holds until the partition's next cut."""
 
     def __init__(self, image: Callable[[], MetadataImage], peers: PeerChannels) -> None:
         self._image: Final = image

@@ -23,8 +23,6 @@ if TYPE_CHECKING:
 
 
 class LateRequests:
-    """See the module's text."""
-
     def __init__(self, coordinators: Coordinators[GroupCoordinator]) -> None:
         self._coordinators: Final = coordinators
         self._abandoned: Final = AbandonedMembers()

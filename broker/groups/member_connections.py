@@ -22,8 +22,6 @@ _OF_MEMBERS: Final = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP, *
 
 
 class MemberConnections:
-    """See the module's text."""
-
     def __init__(self) -> None:
         self._groups: Final[dict[Connection, set[str]]] = {}
 

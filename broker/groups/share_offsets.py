@@ -55,7 +55,7 @@ class Progress(msgspec.Struct, frozen=True):
 
 
 class ShareOffsets:
-    """See the module's text. The async methods raise `WireError` if the group's coordinator refuses or has moved."""
+    """The async methods raise `WireError` if the group's coordinator refuses or has moved."""
 
     def __init__(
         self,

@@ -53,7 +53,7 @@ class _Held(msgspec.Struct, frozen=True):
 
 
 class EarlyRequests:
-    """See the module. Create it after all handlers are registered in `table`."""
+    """Create it after all handlers are registered in `table`."""
 
     def __init__(
         self,

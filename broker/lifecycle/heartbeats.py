@@ -95,7 +95,7 @@ class HeartbeatResult(msgspec.Struct, frozen=True):
 
 
 class BrokerLifecycle:
-    """See the module. Times are monotonic seconds."""
+    """Times are monotonic seconds."""
 
     def __init__(
         self,

@@ -28,7 +28,7 @@ _Load = tuple[bytes, BrokerHeartbeatRequest.PartitionLoad]
 
 
 class LoadReports:
-    """See the module. Times are in seconds."""
+    """Times are in seconds."""
 
     def __init__(
         self,

@@ -34,8 +34,6 @@ class Controller(Protocol):
 
 
 class AssignmentSender:
-    """See the module."""
-
     def __init__(
         self,
         controller: Controller,

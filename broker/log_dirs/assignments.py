@@ -35,7 +35,7 @@ Assignments: TypeAlias = dict[TopicIdPartition, bytes]
 
 
 class DirectoryAssignments:
-    """See the module. There is one request at a time: `take` its content, and then pass on the response or the
+    """There is one request at a time: `take` its content, and then pass on the response or the
     failure.
     """
 

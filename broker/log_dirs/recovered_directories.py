@@ -74,8 +74,6 @@ class Pauses:
 
 
 class ReturnedDirectories:
-    """See the module."""
-
     def __init__(
         self,
         replicas: ReplicaManager,

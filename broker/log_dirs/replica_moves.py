@@ -44,7 +44,7 @@ _LONGEST_PAUSE: Final = 1.0
 
 
 class ReplicaMoves:
-    """See the module. `per_second` returns the current limit on the bytes copied per second."""
+    """`per_second` returns the current limit on the bytes copied per second."""
 
     def __init__(self, manager: ReplicaManager, threads: Threads, per_second: Callable[[], float]) -> None:
         self._manager: Final = manager

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class Removals:
-    """See the module. If the broker stops before it has removed everything, its next start removes the rest."""
+    """If the broker stops before it has removed everything, its next start removes the rest."""
 
     def __init__(self, background: Background, storage_failed: Callable[[StorageError], None]) -> None:
         self._background: Final = background

@@ -23,7 +23,7 @@ Waiters = list[tuple[int, Callable[[], None]]]
 
 
 class LogFlusher:
-    """See the module's text. `clock` is in seconds, `wall_clock_ms` in ms. `failed` is called if a disk fails."""
+    """`clock` is in seconds, `wall_clock_ms` in ms. `failed` is called if a disk fails."""
 
     def __init__(
         self,

@@ -14,8 +14,6 @@ from barnabas.storage.config import LogConfig
 
 
 class LogOwnership:
-    """See the module."""
-
     def __init__(
         self, broker_id: int, cache: MetadataCache, loader: MetadataLoader, is_heir: Callable[[], bool]
     ) -> None:

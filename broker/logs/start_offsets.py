@@ -38,7 +38,7 @@ _RETRY_SECONDS: Final = 0.5
 
 
 class LogStarts:
-    """See the module's text. `failed` is called if a disk fails. `call_later` takes seconds and a function. `moved`
+    """`failed` is called if a disk fails. `call_later` takes seconds and a function. `moved`
     is called when a log has a new start. For `sync_then` see `LogFlusher`.
     """
 

@@ -27,8 +27,6 @@ _TOGETHER_MS: Final = 10_000
 
 
 class MetadataCache:
-    """See the module."""
-
     def __init__(self) -> None:
         self.image: MetadataImage = EMPTY_IMAGE
         self.registered_ms: dict[int, int] = {}

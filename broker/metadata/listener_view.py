@@ -28,10 +28,7 @@ class Node(msgspec.Struct, frozen=True):
 
 
 class ListenerView:
-    """See the module.
-
-    The sets of brokers are computed once, so a question about a partition costs no more than its replicas.
-    """
+    """The sets of brokers are computed once, so a question about a partition costs no more than its replicas."""
 
     __slots__ = ("_endpoints", "_offline", "cluster", "listener", "nodes")
 

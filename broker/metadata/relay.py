@@ -56,8 +56,6 @@ _BYTES: Final = 1024 * 1024
 
 
 class MetadataRelay:
-    """See the module."""
-
     def __init__(
         self,
         broker_id: int,

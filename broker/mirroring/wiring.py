@@ -14,8 +14,6 @@ if TYPE_CHECKING:
 
 
 class Mirroring:
-    """See the module's text."""
-
     def __init__(self, context: BrokerContext) -> None:
         self._context: Final = context
         self._copier: Copier | None = None

@@ -29,8 +29,6 @@ def error_after_append(role: LeaderRole | None) -> ErrorCode:
 
 @compiled
 class Acknowledgements:
-    """See the module."""
-
     __slots__ = ("_held", "_unsynced", "unreplicated")
 
     def __init__(self) -> None:

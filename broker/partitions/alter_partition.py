@@ -41,8 +41,6 @@ class AlterPartitionReceiver(Protocol):
 
 
 class AlterPartitionSender:
-    """See the module."""
-
     def __init__(
         self,
         channel: ControllerChannel,

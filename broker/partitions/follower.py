@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 @compiled
 class FollowerRole:
-    """See the module's text. The leader also sets the log start offset, but the log stores it."""
+    """The leader also sets the log start offset, but the log stores it."""
 
     __slots__ = ("copied_from", "high_watermark", "isr", "leader_epoch", "leader_id", "partition_epoch", "replicas")
 

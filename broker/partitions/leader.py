@@ -88,10 +88,8 @@ _SUPERSEDED = frozenset(
 
 @compiled
 class LeaderRole:
-    """See the module's text.
-
-    Offsets are log offsets, and times are in seconds. `start_offset` and `end_offset` are the log's. `acked_end_offset`
-    is the end of the records that count on this broker.
+    """Offsets are log offsets, and times are in seconds. `start_offset` and `end_offset` are the log's.
+    `acked_end_offset` is the end of the records that count on this broker.
     """
 
     __slots__ = (

@@ -48,7 +48,7 @@ NO_EPOCH: Final = -1
 
 @compiled
 class Partition:
-    """See the module's text. Times are in seconds, except `now_ms`, the wall clock in ms for the log."""
+    """Times are in seconds, except `now_ms`, the wall clock in ms for the log."""
 
     __slots__ = (
         "_brokers",

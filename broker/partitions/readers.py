@@ -24,8 +24,6 @@ class Watcher(Protocol):
 
 @compiled
 class Readers:
-    """See the module's text."""
-
     __slots__ = ("at_end", "at_high_watermark")
 
     def __init__(self) -> None:

@@ -36,7 +36,7 @@ class _Refused(NamedTuple):
 
 
 class RefusedBatches:
-    """See the module's text. Only the latest producers and partitions are remembered."""
+    """Only the latest producers and partitions are remembered."""
 
     __slots__ = ("_most", "last")
 

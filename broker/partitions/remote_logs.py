@@ -56,8 +56,6 @@ class RemoteState(msgspec.Struct, frozen=True):
 
 
 class RemoteLogs(Protocol):
-    """See the module's text."""
-
     @property
     def fetch_wait(self) -> float:
         """`remote.fetch.max.wait.ms`, in seconds."""

@@ -27,7 +27,7 @@ class UsedBucket(NamedTuple):
 
 
 class UsedBuckets:
-    """See the module. A core."""
+    """A core."""
 
     def __init__(self) -> None:
         self.on_news: Callable[[], None] = lambda: None

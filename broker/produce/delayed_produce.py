@@ -59,7 +59,7 @@ def settle_reached(waiting: deque[AwaitedOffset], reached: int) -> bool:
 
 @compiled
 class PendingProduce:
-    """See the module's text. `finish` is called once, when every part has its response."""
+    """`finish` is called once, when every part has its response."""
 
     __slots__ = ("_finish", "_parts", "_unsettled", "deadline", "done")
 

@@ -77,7 +77,7 @@ Receiver = Callable[[int | None], None]
 
 
 class ProducerIds:
-    """See the module's text. `spawn` runs an async function in the background."""
+    """`spawn` runs an async function in the background."""
 
     def __init__(
         self, controller: Controller, broker_id: int, broker_epoch: Callable[[], int], spawn: Callable[..., None]

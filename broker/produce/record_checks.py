@@ -44,7 +44,7 @@ _LIBRARIES: Final = {int(codec): name for codec, name in DECOMPRESSORS.items()}
 
 @compiled
 class RecordChecks:
-    """See the module's text. `spawn` runs an async function in the background."""
+    """`spawn` runs an async function in the background."""
 
     def __init__(self, spawn: Callable[..., None], threads: Threads) -> None:
         self._spawn: Final = spawn

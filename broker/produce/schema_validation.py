@@ -64,7 +64,7 @@ class _Waiting(msgspec.Struct, frozen=True):
 
 
 class SchemaChecks:
-    """See the module's text. `spawn` runs an async function in the background."""
+    """`spawn` runs an async function in the background."""
 
     def __init__(self, registry: Registry, spawn: Callable[..., None], timeout: float) -> None:
         """`timeout`: seconds that a batch waits for the registry."""

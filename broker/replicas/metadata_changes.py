@@ -55,8 +55,6 @@ _WITH_THEIR_DELTA: Final = 64
 
 
 class ReplicaChanges:
-    """See the module's text."""
-
     def __init__(self, manager: ReplicaManager, delta: MetadataDelta, image: MetadataImage) -> None:
         self._manager: Final = manager
         self._backlog: Final = manager.backlog

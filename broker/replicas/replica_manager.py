@@ -121,7 +121,7 @@ class DirectoryAssignments(Protocol):
 
 @compiled
 class ReplicaManager:
-    """See the module's text. Implements `FetchHost`, `BrokerStates` and `AlterPartitionReceiver`."""
+    """Implements `FetchHost`, `BrokerStates` and `AlterPartitionReceiver`."""
 
     def __init__(
         self,

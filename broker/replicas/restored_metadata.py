@@ -64,8 +64,6 @@ _LogEnds = dict[TopicIdPartition, dict[int, LogEnd | None]]
 
 
 class RestoredMetadata:
-    """See the module."""
-
     def __init__(
         self,
         metadata_log: MetadataLog,

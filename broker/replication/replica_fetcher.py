@@ -145,7 +145,7 @@ class FetchedPartition:
 
 @compiled
 class ReplicaFetcher:
-    """See the module's text. Times are seconds."""
+    """Times are seconds."""
 
     def __init__(self, broker_id: int, limits: FetchLimits) -> None:
         self._broker_id = broker_id

@@ -18,8 +18,6 @@ _LOST_LEADER_SECONDS: Final = 1.5
 
 
 class Replication:
-    """See the module's text."""
-
     def __init__(self, context: BrokerContext) -> None:
         settings, replicas = context.settings, context.replicas
         self._cache: Final = context.cache

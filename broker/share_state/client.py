@@ -72,7 +72,7 @@ class _Pending:
 
 
 class ShareStateClient:
-    """See the module's text, and `ShareStates` for the methods. `timeout_seconds` is how many seconds a call is
+    """`ShareStates` explains the methods. `timeout_seconds` is how many seconds a call is
     repeated.
     """
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class LocalShareStates:
-    """See the module's text. The machine is imported when it is first needed."""
+    """The machine is imported when it is first needed."""
 
     def __init__(self, context: BrokerContext) -> None:
         self.coordinators: Final[Coordinators[ShareCoordinator]] = Coordinators(

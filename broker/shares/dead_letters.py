@@ -51,8 +51,6 @@ class _NotAllowed(Exception):
 
 
 class DeadLetters:
-    """See the module's text."""
-
     def __init__(
         self,
         context: BrokerContext,

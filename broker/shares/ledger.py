@@ -85,7 +85,7 @@ class Claim:
 
 
 class Ledger:
-    """See the module's text. Times are in seconds."""
+    """Times are in seconds."""
 
     __slots__ = (
         "_complete",

@@ -34,7 +34,7 @@ Read: TypeAlias = Callable[[int, int], memoryview | None]
 
 
 class LogReader:
-    """See the module's text. Methods raise WireError, StorageError and WouldBlock as the log does."""
+    """Methods raise WireError, StorageError and WouldBlock as the log does."""
 
     __slots__ = ("_loaded", "_partition", "_remote", "_replicas")
 

@@ -30,7 +30,7 @@ _SENDFILE_BYTES: Final = 64 * 1024
 
 
 class PendingShareFetch:
-    """See the module's text. `reply` is called once, when `answers` is complete."""
+    """`reply` is called once, when `answers` is complete."""
 
     def __init__(
         self,

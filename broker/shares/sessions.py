@@ -53,8 +53,6 @@ class Wanted:
 
 
 class Session:
-    """See the module's text."""
-
     __slots__ = ("connection", "epoch", "fetch", "member", "partitions", "used")
 
     def __init__(self, member: Member) -> None:

@@ -80,8 +80,6 @@ class Waiter(Protocol):
 
 
 class SharePartition:
-    """See the module's text."""
-
     def __init__(self, host: ShareHost, key: ShareKey, partition: Partition) -> None:
         self._host: Final = host
         self._clock: Final = host.replicas.clock

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 
 class Shares:
-    """See the module's text. It is the `ShareHost` of its share partitions."""
+    """It is the `ShareHost` of its share partitions."""
 
     def __init__(
         self, context: BrokerContext, states: ShareStates, forwarder: Forwarder, statistics: ShareStatistics

@@ -22,8 +22,6 @@ if TYPE_CHECKING:
 
 
 class ShareDelivery:
-    """See the module's text."""
-
     def __init__(self, context: BrokerContext, states: ShareStates, forwarder: Forwarder) -> None:
         self._context: Final = context
         self._states: Final = states

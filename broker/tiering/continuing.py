@@ -121,7 +121,7 @@ async def _segment_at(remote: RemoteLog, history: History, offset: int) -> Remot
 
 
 class Continuation:
-    """See the module. `check` raises if the leadership has ended."""
+    """`check` raises if the leadership has ended."""
 
     def __init__(self, resources: Resources, remote: RemoteLog, check: Callable[[], None]) -> None:
         self._resources: Final = resources

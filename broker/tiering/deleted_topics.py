@@ -41,7 +41,7 @@ _TURN_SECONDS: Final = 10.0
 
 
 class DeletedTopics:
-    """See the module's text. `first_delay`: seconds from the broker's start to its first request."""
+    """`first_delay`: seconds from the broker's start to its first request."""
 
     def __init__(self, resources: Resources, bucket: AsyncBucket, first_delay: float) -> None:
         self._resources: Final = resources

@@ -19,8 +19,6 @@ if TYPE_CHECKING:
 
 
 class Descriptions:
-    """See the module."""
-
     def __init__(self, bucket: AsyncBucket, cluster_id: str, image: Callable[[], MetadataImage]) -> None:
         self._bucket: Final = bucket
         self._cluster_id: Final = cluster_id

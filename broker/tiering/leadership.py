@@ -94,8 +94,6 @@ class Writing(NamedTuple):
 
 
 class Leadership:
-    """See the module's text."""
-
     def __init__(self, resources: Resources, remote: RemoteLog) -> None:
         self.epoch: Final = remote.partition.leader_epoch
         self.awaited: int | None = None

@@ -65,8 +65,6 @@ _OF_READS: Final[tuple[tuple[str, str, Callable[[ReadStatistics], int]], ...]] =
 
 
 class TierReports:
-    """See the module."""
-
     def __init__(self, context: BrokerContext, tiering: Tiering, restoring: Restoring, reads: ReadStatistics) -> None:
         self._replicas: Final = context.replicas
         self._tiering: Final = tiering

@@ -45,7 +45,7 @@ class Superseded(Exception):
 
 
 class Resources:
-    """See the module. Waiters get their turns in order, and each turn is one step, so all partitions make progress."""
+    """Waiters get their turns in order, and each turn is one step, so all partitions make progress."""
 
     def __init__(self, context: BrokerContext, bucket: AsyncBucket) -> None:
         self.context: Final = context

@@ -33,7 +33,7 @@ _LONGEST_PAUSE: Final = 2.0
 
 
 class Restoring:
-    """See the module. A task runs for each such topic."""
+    """A task runs for each such topic."""
 
     def __init__(self, context: BrokerContext, tiering: Tiering) -> None:
         self._context: Final = context

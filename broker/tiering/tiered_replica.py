@@ -51,8 +51,6 @@ _QUIET_RACES: Final = 2
 
 
 class TieredReplica:
-    """See the module's text."""
-
     def __init__(self, resources: Resources, remote: RemoteLog) -> None:
         self.remote: Final = remote
         self._resources = resources

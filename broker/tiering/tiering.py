@@ -28,8 +28,6 @@ if TYPE_CHECKING:
 
 
 class Tiering:
-    """See the module."""
-
     def __init__(self, context: BrokerContext, bucket: AsyncBucket) -> None:
         settings = context.settings
         self.bucket: Final = bucket

@@ -33,7 +33,7 @@ _WAIT_SECONDS: Final = 1.0
 
 
 class AutoTopicCreation:
-    """See the module. `spawn` runs an async function in the background."""
+    """`spawn` runs an async function in the background."""
 
     def __init__(
         self,

@@ -20,7 +20,7 @@ _REASON_LENGTH: Final = 500
 
 
 class StreamsTopicCreation:
-    """See the module. `spawn` runs an async function in the background, and `clock` returns seconds."""
+    """`spawn` runs an async function in the background, and `clock` returns seconds."""
 
     def __init__(self, creation: AutoTopicCreation, spawn: Callable[..., None], clock: Callable[[], float]) -> None:
         self._creation: Final = creation

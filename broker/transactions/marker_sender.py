@@ -26,7 +26,7 @@ _COMPLETION_RETRY_SECONDS: Final = 0.1
 
 
 class MarkerSender:
-    """See the module's text. This is the coordinators' `MarkerOutbox`."""
+    """This is the coordinators' `MarkerOutbox`."""
 
     def __init__(
         self,

@@ -80,8 +80,6 @@ _Key = tuple[bytes, int, int, int]
 
 
 class TransactionVerification:
-    """See the module's text."""
-
     def __init__(
         self,
         coordinators: Coordinators,

@@ -24,8 +24,6 @@ _Asked = tuple["Question", Then]
 
 
 class QuestionQueue:
-    """See the module's text."""
-
     def __init__(self) -> None:
         self._waiting: dict[int, dict[str, list[_Asked]]] = {}
         """Questions about one producer, epoch and kind, by broker and transactional id."""
@@ -84,8 +82,6 @@ class QuestionQueue:
 
 
 class TransactionQuestions:
-    """See the module's text."""
-
     def __init__(
         self,
         broker_id: int,

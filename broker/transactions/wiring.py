@@ -40,8 +40,6 @@ _LONGEST_WAIT_FOR_MARKERS: Final = 0.5
 
 
 class Transactions:
-    """See the module's text."""
-
     def __init__(self, context: BrokerContext, groups: Coordinators[GroupCoordinator]) -> None:
         """Set `sender.write_here` and `questions.ask_here` before use. They are handlers of this broker."""
         settings, cache, replicas, spawn = context.settings, context.cache, context.replicas, context.spawn

@@ -128,7 +128,7 @@ class Startable:
 
 
 class AsyncioClient:
-    """Comes before the trio client among the bases. See the module's text."""
+    """Comes before the trio client among the bases."""
 
     _take_back: ClassVar[Mapping[str, Method]] = {}
     """Asyncio may cancel a call that has its result already. For methods where that would lose something, this has the

@@ -131,7 +131,7 @@ class Bearer:
 
 
 class Scram:
-    """See the module's text. `hash_name` is a hashlib name."""
+    """`hash_name` is a hashlib name."""
 
     def __init__(self, hash_name: str, username: str, password: str, nonce: str, extensions: str = "") -> None:
         self._hash: Final = hash_name

@@ -53,8 +53,6 @@ class Parcel(msgspec.Struct, eq=False):
 
 
 class Outbox:
-    """See the module's text."""
-
     def __init__(self, soon: Callable[[Callable[[], object]], None]) -> None:
         """`soon` makes a call in the producer's thread."""
         self._soon: Final = soon

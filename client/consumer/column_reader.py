@@ -24,8 +24,6 @@ _Lists: TypeAlias = Sequence[list[Any]]
 
 
 class ColumnReader:
-    """See the module's text."""
-
     def __init__(self, of_key: Convert, of_value: Convert, *, check_crcs: bool) -> None:
         self._of_key: Final = of_key
         self._of_value: Final = of_value

@@ -65,7 +65,7 @@ class FetchPlan(msgspec.Struct, frozen=True):
 
 
 class FetchSession:
-    """See the module's text. One fetch at a time: `plan`, then `answered`, `refused` or `lost`."""
+    """One fetch at a time: `plan`, then `answered`, `refused` or `lost`."""
 
     __slots__ = ("_by_id", "_epoch", "_id", "_known")
 

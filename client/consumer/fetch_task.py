@@ -44,7 +44,7 @@ class FetchConfig(msgspec.Struct, frozen=True):
 
 
 class FetchTask:
-    """See the module's text. `arrived` is called when there may be something to read."""
+    """`arrived` is called when there may be something to read."""
 
     def __init__(self, config: FetchConfig, cluster: Cluster, fetching: Fetching, arrived: Callable[[], None]) -> None:
         self._config: Final = config

@@ -90,8 +90,6 @@ class Work(msgspec.Struct):
 
 
 class Fetching:
-    """See the module's text."""
-
     def __init__(self, config: FetchingConfig, jitter: Callable[[], float]) -> None:
         """`jitter` returns a number from 0 to 1, for the waits before retries."""
         self._config: Final = config

@@ -126,7 +126,7 @@ class Reader(Protocol):
 
 
 class Membership:
-    """See the module's text; implements `GroupHost`."""
+    """Implements `GroupHost`."""
 
     def __init__(
         self,

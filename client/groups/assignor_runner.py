@@ -20,8 +20,6 @@ from barnabas.protocol.types import TopicPartition
 
 
 class AssignorRunner:
-    """See the module's text."""
-
     def __init__(self, cluster: Cluster, member: ClassicMember, assignors: Sequence[Assignor], seconds: float) -> None:
         """`seconds`: the time that each method may take."""
         self._cluster: Final = cluster

@@ -52,8 +52,6 @@ _REMOVED: Final = frozenset({ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENE
 
 
 class Stage(Enum):
-    """See the module's text."""
-
     JOIN = "joining"
     ASSIGN = "assigning"
     SYNC = "syncing"
@@ -71,8 +69,6 @@ class SessionConfig(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ClassicCore(ABC):
-    """See the module's text."""
-
     def __init__(self, group: str, protocol_type: str, session: SessionConfig, jitter: Callable[[], float]) -> None:
         """`jitter` returns a number from 0 to 1, for the waits before retries."""
         self._group: Final = group

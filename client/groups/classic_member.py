@@ -70,7 +70,7 @@ class ClassicConfig(SessionConfig, frozen=True):
 
 
 class ClassicMember(ClassicCore):
-    """See the module's text; implements `Member`."""
+    """Implements `Member`."""
 
     def __init__(self, config: ClassicConfig, jitter: Callable[[], float]) -> None:
         """`jitter` returns a number from 0 to 1, for the waits before retries."""

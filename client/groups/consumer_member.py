@@ -62,7 +62,7 @@ class ConsumerGroupConfig(msgspec.Struct, frozen=True):
 
 
 class ConsumerMember:
-    """See the module's text; implements `Member`."""
+    """Implements `Member`."""
 
     def __init__(self, config: ConsumerGroupConfig, jitter: Callable[[], float]) -> None:
         """`jitter` returns a number from 0 to 1, for the waits before retries."""

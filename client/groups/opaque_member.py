@@ -57,7 +57,7 @@ Call: TypeAlias = AskMetadata | Lead | TellAssigned | TellLost
 
 
 class OpaqueMember(ClassicCore):
-    """See the module's text. The shell starts each action, and asks for the next one without waiting for its end."""
+    """The shell starts each action, and asks for the next one without waiting for its end."""
 
     def __init__(self, group: str, protocol_type: str, session: SessionConfig, jitter: Callable[[], float]) -> None:
         super().__init__(group, protocol_type, session, jitter)

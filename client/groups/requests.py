@@ -37,8 +37,6 @@ class Requester(Protocol):
 
 
 class Requests:
-    """See the module's text."""
-
     def __init__(self, coordinator: Coordinator, member: Requester) -> None:
         self._coordinator: Final = coordinator
         self._member: Final = member

@@ -66,8 +66,6 @@ class GroupHost(Protocol):
 
 
 class GroupSession:
-    """See the module's text."""
-
     def __init__(
         self,
         cluster: Cluster,

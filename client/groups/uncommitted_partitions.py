@@ -13,8 +13,6 @@ from barnabas.protocol.types import TopicPartition
 
 
 class HandedOut:
-    """See the module's text."""
-
     __slots__ = ("_gone", "_places")
 
     def __init__(self) -> None:

@@ -130,7 +130,7 @@ class Reply:
 
 @compiled
 class ClientConnection:
-    """See the module's text. Made by `connect`."""
+    """Made by `connect`."""
 
     def __init__(
         self,

@@ -47,8 +47,6 @@ class OpenRequest:
 
 @compiled
 class ConnectionCore:
-    """See the module's text."""
-
     __slots__ = ("_client_id", "_open", "_versions", "next_id")
 
     def __init__(self, client_id: str) -> None:

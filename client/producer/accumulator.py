@@ -117,8 +117,6 @@ class _Queue:
 
 
 class Batcher:
-    """See the module's text."""
-
     def __init__(self, config: BatcherConfig, jitter: Callable[[], float]) -> None:
         """`jitter` returns a number from 0 to 1, for the waits before retries."""
         self._config: Final = config

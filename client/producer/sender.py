@@ -34,7 +34,7 @@ async def topic_to_write(cluster: Cluster, topic: str) -> TopicView:
 
 
 class Sender:
-    """See the module's text. `ended` has an event for each batch that is under way. `room` is set when one ends."""
+    """`ended` has an event for each batch that is under way. `room` is set when one ends."""
 
     def __init__(
         self, cluster: Cluster, batcher: Batcher, acks: int, transactions: Transactions | None, *, syncs: bool = False

@@ -77,8 +77,6 @@ class TransactionAborted(ClientError):
 
 
 class TransactionState(Enum):
-    """See the module's text."""
-
     NEW = "new"
     READY = "ready"
     OPEN = "open"
@@ -88,7 +86,7 @@ class TransactionState(Enum):
 
 
 class Transactions:
-    """See the module's text; `batcher` has the records."""
+    """`batcher` has the records."""
 
     def __init__(self, cluster: Cluster, batcher: Batcher, transactional_id: str, timeout: float) -> None:
         """`timeout`: seconds after which the coordinator aborts a transaction by itself."""

@@ -76,8 +76,6 @@ class _Trouble(msgspec.Struct):
 
 
 class Acquiring:
-    """See the module's text."""
-
     def __init__(self, config: AcquiringConfig, view: ClusterView, jitter: Callable[[], float]) -> None:
         """`jitter` returns a number from 0 to 1, for the waits before retries."""
         self._config: Final = config

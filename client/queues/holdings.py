@@ -27,8 +27,6 @@ LONGEST_IN_BUFFER: Final = 5.0
 
 
 class Holdings:
-    """See the module's text."""
-
     def __init__(self) -> None:
         self.sessions: Final[dict[int, ShareSession]] = {}
         self.buffer: Final[deque[ShareRecord[Any, Any]]] = deque()

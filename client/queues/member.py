@@ -22,8 +22,6 @@ _FIRST_PAUSE: Final = 0.05
 
 
 class ShareMember:
-    """See the module's text."""
-
     def __init__(self, group: str, member_id: str, topics: Iterable[str], rack: str) -> None:
         self.group: Final = group
         self.id: Final = member_id

@@ -34,8 +34,6 @@ class Exchange(msgspec.Struct):
 
 
 class ShareSession:
-    """See the module's text."""
-
     def __init__(self, group: str, member_id: str, node: Node) -> None:
         self._group: Final = group
         self._member_id: Final = member_id

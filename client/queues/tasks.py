@@ -42,7 +42,7 @@ class SessionLost(ClientError):
 
 
 class ShareTasks:
-    """See the module's text. `arrived` is called when there are records or an error for the user."""
+    """`arrived` is called when there are records or an error for the user."""
 
     def __init__(
         self, cluster: Cluster, member: ShareMember, acquiring: Acquiring, arrived: Callable[[], None]

@@ -19,8 +19,6 @@ def make_handler(parts: ControllerParts) -> Callable[[Request[BrokerHeartbeatReq
 
 
 class BrokerHeartbeatHandler:
-    """See the module's text."""
-
     def __init__(self, driver: ControllerDriver) -> None:
         self._driver = driver
         self._heartbeats: dict[int, tuple[Connection, int]] = {}

@@ -31,8 +31,6 @@ def make_handler(parts: ControllerParts) -> Callable[[Request[EnvelopeRequest]],
 
 
 class EnvelopeHandler:
-    """See the module's text."""
-
     def __init__(self, parts: ControllerParts) -> None:
         self._parts: Final = parts
 
@@ -49,8 +47,6 @@ class EnvelopeHandler:
 
 
 class ForwardedRequest(Request[RequestMessage]):
-    """See the module's text."""
-
     __slots__ = ("_committed", "_envelope", "_host", "_principal", "id")
 
     def __init__(

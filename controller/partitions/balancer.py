@@ -89,7 +89,7 @@ class _Brokers(msgspec.Struct, frozen=True):
 
 
 class Balancer:
-    """See the module. Times are in seconds on a single clock."""
+    """Times are in seconds on a single clock."""
 
     def __init__(self, config: BalancerConfig | None) -> None:
         """A configuration of None turns the balancer off."""

@@ -28,8 +28,6 @@ Attempt: TypeAlias = Callable[[], None]
 
 
 class PolicyGate:
-    """See the module."""
-
     def __init__(self, opa: Opa) -> None:
         self.url: Final = opa.url
         self.trouble: str | None = None

@@ -44,7 +44,7 @@ class _Report(msgspec.Struct):
 
 
 class BrokerLoads:
-    """See the module. Times are in seconds on a single clock."""
+    """Times are in seconds on a single clock."""
 
     def __init__(self, interval: float | None) -> None:
         """A broker reports again after `interval` seconds. None: no broker ever reports."""

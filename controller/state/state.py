@@ -40,7 +40,7 @@ class TopicSettings(msgspec.Struct, frozen=True):
 
 
 class ControllerState:
-    """See the module. `new_uuid` gives 16 random bytes, `random` places replicas."""
+    """`new_uuid` gives 16 random bytes, `random` places replicas."""
 
     __slots__ = (
         "_settings",

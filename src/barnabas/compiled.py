@@ -71,7 +71,6 @@ def form() -> str:
 
 
 def compiled(definition: T) -> T:
-    """See the module's text."""
     _Form.is_settled, original = True, definition
     name: str = getattr(original, "__qualname__")  # noqa: B009 - T has no bound, so that checkers keep the signature
     if _Form.extension is None or "." in name:

@@ -30,8 +30,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class AlterReplicaLogDirsHandler:
-    """See the module's text."""
-
     def __init__(self, manager: ReplicaManager, moves: ReplicaMoves) -> None:
         self._manager: Final = manager
         self._moves: Final = moves

@@ -29,8 +29,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class CreateTopicsHandler(ForwardHandler):
-    """See the module."""
-
     def __init__(self, forwarder: Forwarder, cache: MetadataCache) -> None:
         super().__init__(forwarder)
         self._cache = cache

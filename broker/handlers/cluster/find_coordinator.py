@@ -66,8 +66,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class FindCoordinatorHandler:
-    """See the module's text."""
-
     def __init__(
         self,
         cache: MetadataCache,

@@ -31,8 +31,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class GetTelemetrySubscriptionsHandler:
-    """See the module's text."""
-
     def __init__(self, clients: ClientMetrics, rng: random.Random) -> None:
         self._clients = clients
         self._rng = rng

@@ -18,8 +18,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class PushTelemetryHandler:
-    """See the module's text."""
-
     def __init__(self, clients: ClientMetrics) -> None:
         self._clients = clients
 

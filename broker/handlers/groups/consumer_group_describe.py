@@ -28,7 +28,7 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class ConsumerGroupDescribeHandler:
-    """See the module's text. `enabled` returns whether the cluster has this protocol (yet)."""
+    """`enabled` returns whether the cluster has this protocol (yet)."""
 
     def __init__(self, coordinators: GroupCoordinators, enabled: Callable[[], bool]) -> None:
         self._coordinators: Final = coordinators

@@ -31,8 +31,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class DeleteGroupsHandler:
-    """See the module's text."""
-
     def __init__(
         self, coordinators: GroupCoordinators, share_offsets: ShareOffsets, spawn: Callable[..., None]
     ) -> None:

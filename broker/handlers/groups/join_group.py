@@ -34,8 +34,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class JoinGroupHandler:
-    """See the module's text."""
-
     def __init__(self, coordinators: GroupCoordinators, config: GroupConfig) -> None:
         self._coordinators: Final = coordinators
         self._config: Final = config

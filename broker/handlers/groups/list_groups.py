@@ -24,8 +24,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class ListGroupsHandler:
-    """See the module's text."""
-
     def __init__(self, coordinators: GroupCoordinators) -> None:
         self._coordinators: Final = coordinators
 

@@ -42,8 +42,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 @compiled
 class OffsetCommitHandler:
-    """See the module's text."""
-
     def __init__(self, coordinators: GroupCoordinators, cache: MetadataCache) -> None:
         self._coordinators: Final = coordinators
         self._cache: Final = cache

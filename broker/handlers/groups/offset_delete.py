@@ -28,8 +28,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class OffsetDeleteHandler:
-    """See the module's text."""
-
     def __init__(self, coordinators: GroupCoordinators, cache: MetadataCache) -> None:
         self._coordinators: Final = coordinators
         self._cache: Final = cache

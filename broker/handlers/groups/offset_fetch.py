@@ -41,8 +41,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class OffsetFetchHandler:
-    """See the module's text."""
-
     def __init__(
         self, coordinators: GroupCoordinators, cache: MetadataCache, cuts: CutOffsets, spawn: Callable[..., None]
     ) -> None:

@@ -29,7 +29,7 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class StreamsGroupDescribeHandler:
-    """See the module's text. `enabled` returns whether the cluster has this protocol (yet)."""
+    """`enabled` returns whether the cluster has this protocol (yet)."""
 
     def __init__(self, coordinators: GroupCoordinators, enabled: Callable[[], bool]) -> None:
         self._coordinators: Final = coordinators

@@ -46,7 +46,7 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class StreamsGroupHeartbeatHandler:
-    """See the module's text. `enabled` returns whether the cluster has this protocol (yet)."""
+    """`enabled` returns whether the cluster has this protocol (yet)."""
 
     def __init__(
         self, coordinators: GroupCoordinators, creation: StreamsTopicCreation, enabled: Callable[[], bool]

@@ -26,8 +26,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class SyncGroupHandler:
-    """See the module's text."""
-
     def __init__(self, coordinators: GroupCoordinators) -> None:
         self._coordinators: Final = coordinators
 

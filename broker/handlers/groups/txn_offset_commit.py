@@ -53,8 +53,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class TxnOffsetCommitHandler:
-    """See the module's text."""
-
     def __init__(
         self,
         coordinators: GroupCoordinators,

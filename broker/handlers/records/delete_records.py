@@ -32,8 +32,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class DeleteRecordsHandler:
-    """See the module's text."""
-
     def __init__(self, manager: ReplicaManager) -> None:
         self._manager: Final = manager
 

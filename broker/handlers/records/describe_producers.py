@@ -22,8 +22,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class DescribeProducersHandler:
-    """See the module's text."""
-
     def __init__(self, manager: ReplicaManager) -> None:
         self._manager: Final = manager
 

@@ -58,8 +58,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 @compiled
 class FetchHandler:
-    """See the module's text."""
-
     def __init__(
         self,
         manager: ReplicaManager,

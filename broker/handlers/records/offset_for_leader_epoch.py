@@ -26,8 +26,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class OffsetForLeaderEpochHandler:
-    """See the module's text."""
-
     def __init__(self, manager: ReplicaManager) -> None:
         self._manager: Final = manager
 

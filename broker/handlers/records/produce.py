@@ -110,8 +110,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 @compiled
 class ProduceHandler:
-    """See the module's text."""
-
     def __init__(
         self,
         manager: ReplicaManager,

@@ -27,8 +27,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class DeleteShareGroupOffsetsHandler:
-    """See the module's text."""
-
     def __init__(self, parts: BrokerParts) -> None:
         self._image: Final = parts.image
         self._offsets: Final = parts.share_offsets

@@ -36,8 +36,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class ShareGroupHeartbeatHandler:
-    """See the module's text."""
-
     def __init__(self, parts: BrokerParts) -> None:
         self._parts: Final = parts
         self._connections: Final = ShareConnections(self._disconnected)

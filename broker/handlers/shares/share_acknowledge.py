@@ -29,8 +29,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class ShareAcknowledgeHandler:
-    """See the module's text."""
-
     def __init__(self, shares: Shares) -> None:
         self._shares: Final = shares
 

@@ -40,7 +40,7 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class ShareFetchHandler:
-    """See the module's text. `max_bytes` is `fetch.max.bytes`."""
+    """`max_bytes` is `fetch.max.bytes`."""
 
     def __init__(self, shares: Shares, max_bytes: int) -> None:
         self._shares: Final = shares

@@ -28,8 +28,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class AddOffsetsToTxnHandler:
-    """See the module's text."""
-
     def __init__(self, coordinators: TransactionCoordinators, groups: CoordinatorLookup) -> None:
         self._coordinators: Final = coordinators
         self._groups: Final = groups

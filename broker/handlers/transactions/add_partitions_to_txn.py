@@ -41,8 +41,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class AddPartitionsToTxnHandler:
-    """See the module's text."""
-
     def __init__(self, coordinators: TransactionCoordinators, cache: MetadataCache) -> None:
         self._coordinators: Final = coordinators
         self._cache: Final = cache

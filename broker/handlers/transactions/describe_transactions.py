@@ -21,8 +21,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class DescribeTransactionsHandler:
-    """See the module's text."""
-
     def __init__(self, coordinators: TransactionCoordinators) -> None:
         self._coordinators: Final = coordinators
 

@@ -33,8 +33,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class EndTxnHandler:
-    """See the module's text."""
-
     def __init__(
         self,
         coordinators: TransactionCoordinators,

@@ -34,8 +34,6 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class InitProducerIdHandler:
-    """See the module's text."""
-
     def __init__(
         self, producer_ids: ProducerIds, coordinators: TransactionCoordinators, *, max_timeout_ms: int
     ) -> None:

@@ -28,7 +28,7 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class ListTransactionsHandler:
-    """See the module's text. `clock_ms` returns the wall clock in ms."""
+    """`clock_ms` returns the wall clock in ms."""
 
     def __init__(self, coordinators: TransactionCoordinators, clock_ms: Callable[[], int]) -> None:
         self._coordinators: Final = coordinators

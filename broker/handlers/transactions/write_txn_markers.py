@@ -50,7 +50,7 @@ def make_handler(parts: BrokerParts) -> Handler:
 
 
 class WriteTxnMarkersHandler:
-    """See the module's text. `timeout` is in seconds. Markers for `group_topic` go to `end_in_groups`."""
+    """`timeout` is in seconds. Markers for `group_topic` go to `end_in_groups`."""
 
     def __init__(
         self, manager: ReplicaManager, *, timeout: float, group_topic: str, end_in_groups: EndInGroups

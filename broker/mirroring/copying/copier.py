@@ -25,8 +25,6 @@ _SOURCE_TIMEOUT: Final = 30.0
 
 
 class Copier:
-    """See the module's text."""
-
     def __init__(self, context: BrokerContext) -> None:
         self.copies: Final[dict[tuple[bytes, int], PartitionCopy]] = {}
         self.copied_bytes: Final = Counter[str]()

@@ -14,7 +14,7 @@ _MAX_SAMPLES: Final = 32
 
 
 class Lag:
-    """See the module's text. Times are in seconds."""
+    """Times are in seconds."""
 
     __slots__ = ("_complete_at", "_samples", "_since", "heard_at", "source_end")
 

@@ -65,7 +65,7 @@ _FetchedPartitions = dict[PartitionCopy, FetchResponse.PartitionData]
 
 
 class Lane:
-    """See the module's text. `number` tells it from the other lanes to that broker."""
+    """`number` tells it from the other lanes to that broker."""
 
     def __init__(self, shared: Shared, node: Node, number: int) -> None:
         self.node: Final = node

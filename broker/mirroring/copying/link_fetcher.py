@@ -38,7 +38,7 @@ _ROUTINE: Final = frozenset(
 
 
 class LinkFetcher:
-    """See the module's text. `connect` makes the client, and `count` gets the size of all that is stored."""
+    """`connect` makes the client, and `count` gets the size of all that is stored."""
 
     def __init__(
         self,

@@ -62,7 +62,7 @@ class Progress(msgspec.Struct, frozen=True):
 
 
 class PartitionCopy:
-    """See the module's text. `send_report` is called when there is a new `report`."""
+    """`send_report` is called when there is a new `report`."""
 
     def __init__(
         self,

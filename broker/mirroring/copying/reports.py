@@ -24,8 +24,6 @@ _RETRY_SECONDS: Final = 0.2
 
 
 class Reports:
-    """See the module's text."""
-
     def __init__(self, controller: ControllerChannel, broker_id: int) -> None:
         self._controller: Final = controller
         self._broker_id: Final = broker_id

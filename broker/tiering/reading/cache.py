@@ -32,8 +32,6 @@ class _Entry(msgspec.Struct, gc=False):
 
 
 class RangeCache(Generic[K]):
-    """See the module's text."""
-
     def __init__(self, capacity: int) -> None:
         self.capacity: Final = capacity
         self.size = 0

@@ -44,7 +44,7 @@ class Unreadable(Exception):
 
 
 class Catalog:
-    """See the module's text. Methods raise `FAILURES`, except `attempt`."""
+    """Methods raise `FAILURES`, except `attempt`."""
 
     def __init__(self, statistics: ReadStatistics) -> None:
         self._statistics: Final = statistics

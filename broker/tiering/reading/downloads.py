@@ -86,7 +86,7 @@ def _start(download: Download) -> int:
 
 
 class Downloads:
-    """See the module's text. Without a `disk`, each range is cached in its partition's log directory."""
+    """Without a `disk`, each range is cached in its partition's log directory."""
 
     def __init__(
         self,

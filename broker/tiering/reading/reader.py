@@ -31,7 +31,7 @@ _SWEEP_SECONDS: Final = 10.0
 
 
 class BucketReader:
-    """See the module's text. For `capacity` and `disk` see `Downloads`."""
+    """For `capacity` and `disk` see `Downloads`."""
 
     def __init__(
         self,

@@ -52,8 +52,6 @@ class _Wanted:
 
 
 class RecordReader:
-    """See the module's text."""
-
     def __init__(
         self, catalog: Catalog, downloads: Downloads, statistics: ReadStatistics, spawn: Callable[..., None]
     ) -> None:

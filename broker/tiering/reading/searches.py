@@ -43,7 +43,7 @@ _AT_ONCE: Final = 16
 
 
 class Searches:
-    """See the module's text. Methods raise WireError and the catalog's `FAILURES`."""
+    """Methods raise WireError and the catalog's `FAILURES`."""
 
     def __init__(self, catalog: Catalog, statistics: ReadStatistics, threads: Threads) -> None:
         self._threads: Final = threads

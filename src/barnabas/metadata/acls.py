@@ -20,8 +20,6 @@ Pattern: TypeAlias = tuple[AclResource, AclPattern, str]
 
 
 class AclsImage(msgspec.Struct, frozen=True):
-    """See the module's text."""
-
     by_id: Map[bytes, Acl] = msgspec.field(default=Map())
     _by_pattern: Map[Pattern, frozenset[Acl]] = msgspec.field(default=Map())
 

@@ -45,8 +45,6 @@ def without_password(request: NoOpRecord) -> NoOpRecord:
 
 
 class ForwardedResponsesImage(msgspec.Struct, frozen=True):
-    """See the module."""
-
     requests: tuple[NoOpRecord, ...] = ()
     size: int = 0
     """The size of their responses."""

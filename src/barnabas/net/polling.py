@@ -63,8 +63,6 @@ class _Reader:
 
 @compiled
 class Poller:
-    """See the module's text."""
-
     def __init__(self, runner: Any) -> None:
         self.is_serving = False
         self.afterwards: Final[deque[Callable[[], None]]] = deque()

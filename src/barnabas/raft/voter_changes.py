@@ -57,7 +57,7 @@ class _Refused(Exception):
 
 
 class VoterChanges:
-    """See the module. Belongs to one leader."""
+    """Belongs to one leader."""
 
     def __init__(self, leader: Leader) -> None:
         self._leader = leader

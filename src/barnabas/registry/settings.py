@@ -29,7 +29,7 @@ _CLIENT_AUTH: Final = {"true": "required", "false": "none"}
 
 @dataclass(frozen=True, slots=True)
 class RegistrySettings:
-    """See the module's text. Times are in seconds."""
+    """Times are in seconds."""
 
     bootstrap: str
     address: str = "0.0.0.0:8081"

@@ -29,7 +29,7 @@ _Key = tuple[Subject, int]
 
 
 class State:
-    """See the module's text. Ids belong to a context: two contexts may have different schemas of the same id."""
+    """Ids belong to a context: two contexts may have different schemas of the same id."""
 
     def __init__(self, default_level: str = "BACKWARD", min_id: int = 1) -> None:
         self.default_config: Final[Mapping[str, Any]] = {LEVEL: default_level}

@@ -10,7 +10,7 @@ from barnabas.registry.records import Schema
 
 @dataclass(frozen=True, slots=True)
 class Traits:
-    """See the module's text. Identities are digests."""
+    """Identities are digests."""
 
     identity: bytes
     """Equal for all spellings of a schema that count as the same without `normalize`."""

@@ -15,8 +15,6 @@ T = TypeVar("T")
 
 
 class Workers:
-    """See the module's text."""
-
     def __init__(self, most: int = 2, threads: Threads = in_thread) -> None:
         self._free: Final = trio.Semaphore(most)
         self._threads: Final = threads

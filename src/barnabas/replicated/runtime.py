@@ -95,7 +95,7 @@ class Log(Protocol[R_contra]):
 
 @compiled
 class Runtime(Generic[R]):
-    """See the module. A pure core: it calls the machine, the log and the callbacks, and waits for nothing."""
+    """A pure core: it calls the machine, the log and the callbacks, and waits for nothing."""
 
     def __init__(self, machine: Machine[R], log: Log[R], *, not_leader: Callable[[], WireError]) -> None:
         self._machine = machine

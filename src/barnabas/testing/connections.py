@@ -33,7 +33,7 @@ def wait_until(is_done: Callable[[], object], what: str) -> None:
 
 
 class Connections:
-    """See the module's text. `controls`: the HTTP addresses of all brokers, in the order of their ids."""
+    """`controls`: the HTTP addresses of all brokers, in the order of their ids."""
 
     def __init__(
         self, bootstrap: str, controls: Sequence[str], access: ClientAccess | None, cluster: Cluster | None

@@ -32,7 +32,7 @@ class Shape(NamedTuple):
 
 
 class SharedClusters:
-    """See the module's text. As a context manager it stops them all at the end."""
+    """As a context manager it stops them all at the end."""
 
     def __init__(self, warn: Callable[[str], object] = _log.warning) -> None:
         """`warn` is told why a cluster is replaced."""

@@ -48,8 +48,6 @@ class Connector(msgspec.Struct, frozen=True):
 
 
 class ConfigState:
-    """See the module's text."""
-
     def __init__(self) -> None:
         self.connectors: Final[dict[str, Connector]] = {}
         self.next_offset = 0

@@ -35,8 +35,6 @@ class Status(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Statuses:
-    """See the module's text."""
-
     def __init__(self) -> None:
         self.jobs: Final[dict[Job, Status]] = {}
         self.topics: Final[dict[str, set[str]]] = {}

@@ -51,8 +51,6 @@ def gate_of(cluster: ClusterSettings) -> Gate:
 
 
 class Link:
-    """See the module."""
-
     def __init__(self, cluster: ClusterSettings, login: Credentials | Grant | None) -> None:
         self.cluster: Final = cluster
         self.login: Final = login

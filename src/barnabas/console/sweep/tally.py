@@ -49,8 +49,6 @@ class History:
 
 
 class Tally:
-    """See the module's text."""
-
     def __init__(self) -> None:
         self.history: Final = History()
         self._earlier: Mapping[str, TopicFacts] = {}

@@ -44,8 +44,6 @@ class Bridge:
 
 @dataclass(frozen=True)
 class Rotation:
-    """See the module."""
-
     signer: Authority
     incoming: Authority | None = None
     incoming_since: float = 0.0

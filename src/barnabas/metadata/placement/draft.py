@@ -12,7 +12,7 @@ from barnabas.metadata.placement.hosts import Host
 
 
 class PlacementDraft:
-    """See the module. `takers` are the brokers that may get replicas, each with its relative disk size."""
+    """`takers` are the brokers that may get replicas, each with its relative disk size."""
 
     __slots__ = (
         "_copied",

@@ -23,8 +23,6 @@ _WORTH: Final = 0.1
 
 
 class LeaderBalance:
-    """See the module."""
-
     def __init__(self, draft: PlacementDraft, tolerance: Tolerance) -> None:
         self._draft = draft
         self._counts: Final = dict.fromkeys(draft.takers, 0)

@@ -38,8 +38,6 @@ _Step: TypeAlias = tuple[int, int, int, int | None]
 
 
 class ReplicaBalance:
-    """See the module."""
-
     def __init__(self, draft: PlacementDraft, tolerance: Tolerance) -> None:
         self._draft = draft
         self._items: Final = [(size, rate, 1) for size, rate in zip(draft.sizes, draft.rates, strict=True)]

@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Decision(Generic[T]):
-    """See the module's text. Without records there is nothing to write, and the response is valid at once."""
+    """Without records there is nothing to write, and the response is valid at once."""
 
     answer: T
     records: Sequence[Record] = ()

@@ -39,8 +39,6 @@ class Limits:
 
 
 class Library:
-    """See the module's text."""
-
     def __init__(self, limits: Limits | None = None) -> None:
         self._limits: Final = limits or Limits()
         self._parsed: Final[OrderedDict[_Key, tuple[Parsed, int]]] = OrderedDict()

@@ -97,8 +97,6 @@ class Plain:
 
 
 class Api:
-    """See the module's text."""
-
     def __init__(
         self,
         log: Log,

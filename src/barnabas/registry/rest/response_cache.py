@@ -17,7 +17,7 @@ _OVERHEAD: Final = 500
 
 
 class ResponseCache:
-    """See the module's text. The responses must follow from the state alone."""
+    """The responses must follow from the state alone."""
 
     def __init__(self, state: State, most_bytes: int = _MAX_BYTES) -> None:
         self._state: Final = state

@@ -75,7 +75,7 @@ _MORE_EXPIRY_SECONDS: Final = 1.0
 
 @compiled
 class GroupCoordinator:
-    """See the module's text. `new_member_id` makes a member id from a prefix. `tell` gets the events."""
+    """`new_member_id` makes a member id from a prefix. `tell` gets the events."""
 
     def __init__(
         self,

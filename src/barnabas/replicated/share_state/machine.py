@@ -73,8 +73,6 @@ class ShareStateConfig(msgspec.Struct, frozen=True):
 
 
 class ShareCoordinator:
-    """See the module's text."""
-
     def __init__(self, config: ShareStateConfig, image: Callable[[], MetadataImage], pruner: Waiter) -> None:
         """`image` returns the newest metadata. `pruner` is answered again and again, with the log's new start."""
         self.states: Final[dict[ShareKey, Stored]] = {}

@@ -60,7 +60,7 @@ _UNKNOWN: Final = (NO_PRODUCER_ID, NO_EPOCH, NO_EPOCH)
 
 
 class TransactionCoordinator:
-    """See the module's text. Times named `now` are seconds, `now_ms` the wall clock in ms."""
+    """Times named `now` are seconds, `now_ms` the wall clock in ms."""
 
     def __init__(
         self,

@@ -49,8 +49,6 @@ _Part = tuple[_Open, TopicPartition]
 
 
 class MarkerQueue:
-    """See the module's text."""
-
     def __init__(self, leader_of: LeaderOf) -> None:
         self._leader_of: Final = leader_of
         self._open: dict[str, _Open] = {}

@@ -80,7 +80,7 @@ def is_exhausted(epoch: int) -> bool:
 
 
 class TransactionMetadata(msgspec.Struct, frozen=True, kw_only=True):
-    """See the module's text. Times are wall clock ms, -1 for none."""
+    """Times are wall clock ms, -1 for none."""
 
     transactional_id: str
     producer_id: int

@@ -50,8 +50,6 @@ _RETRY_SECONDS: Final = 30.0
 
 
 class RenewedContext:
-    """See the module."""
-
     def __init__(self, profile: Profile, before: RenewedContext | None = None) -> None:
         """`before` is the context that this one will replace, after a change of settings. Raises SettingsError."""
         self._profile: Final = profile

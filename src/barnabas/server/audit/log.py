@@ -128,8 +128,6 @@ class Outlet:
 
 
 class AuditLog:
-    """See the module's text."""
-
     def __init__(
         self, settings: Settings, environment: Environment, image: Callable[[], MetadataImage], *, writes_to_topic: bool
     ) -> None:

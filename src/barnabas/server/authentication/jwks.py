@@ -55,7 +55,7 @@ class _Key(msgspec.Struct, frozen=True):
 
 
 class TokenKeys:
-    """See the module's text. Times are in seconds."""
+    """Times are in seconds."""
 
     def __init__(
         self,

@@ -40,8 +40,6 @@ Verdict: TypeAlias = Action | ErrorCode | None
 
 
 class Need(Protocol):
-    """See the module's text."""
-
     @property
     def covers(self) -> tuple[str, ...]:
         """The fields whose resources it checks, as paths like `topics/name` (see `coverage.py`)."""

@@ -58,8 +58,6 @@ def fixed_settings() -> frozenset[str]:
 
 
 class NodeConfigs:
-    """See the module."""
-
     def __init__(self, settings: Settings, broker_id: int, image: Callable[[], MetadataImage]) -> None:
         """`image` returns the newest image. As in Kafka's requests, a controller's id counts as a broker's id."""
         self.broker_id: Final = broker_id

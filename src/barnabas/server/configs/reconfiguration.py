@@ -208,8 +208,6 @@ class _Part(msgspec.Struct):
 
 
 class ChangeableSettings:
-    """See the module."""
-
     def __init__(self, settings: Settings, broker_id: int) -> None:
         """`settings` come from the properties file."""
         self._settings: Final = settings

@@ -38,8 +38,6 @@ class _Limits:
 
 
 class Room:
-    """See the module's text."""
-
     def __init__(self, settings: Settings, listeners: Sequence[str], between_brokers: str | None) -> None:
         """`between_brokers` is the listener for other brokers."""
         self._between_brokers: Final = between_brokers

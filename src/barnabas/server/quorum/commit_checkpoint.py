@@ -25,7 +25,7 @@ _KNEW_NO_MORE: Final = (ZERO_UUID, 0)
 
 
 class CommitCheckpoint(NamedTuple):
-    """See the module. `in_doubt`: topic ids and indexes."""
+    """`in_doubt`: topic ids and indexes."""
 
     end: EpochOffset
     in_doubt: frozenset[tuple[bytes, int]] = frozenset()

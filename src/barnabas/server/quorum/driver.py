@@ -94,7 +94,7 @@ class LeaderInfo(NamedTuple):
 
 
 class Quorum:
-    """See the module. All methods except `run` are called on the event loop, and return at once."""
+    """All methods except `run` are called on the event loop, and return at once."""
 
     def __init__(
         self,

@@ -31,7 +31,7 @@ _HEADER_BYTES: Final = 64 * 1024
 
 
 class SnapshotFiles:
-    """See the module. `kept` has the snapshots, oldest first. Methods that wait for the disk must run in a thread."""
+    """`kept` has the snapshots, oldest first. Methods that wait for the disk must run in a thread."""
 
     def __init__(self, disk: Disk, folder: str) -> None:
         self._disk = disk

@@ -59,7 +59,7 @@ class SnapshotSource(Protocol):
 
 
 class SnapshotKeeper:
-    """See the module. `flush` returns when everything in the log is on disk."""
+    """`flush` returns when everything in the log is on disk."""
 
     def __init__(
         self,

@@ -79,7 +79,7 @@ class ConnectionContext(msgspec.Struct, frozen=True, eq=False):
 
 @compiled
 class Connection:
-    """See the module's text. `run` serves it; everything else may be called from any task of the event loop."""
+    """`run` serves it; everything else may be called from any task of the event loop."""
 
     __slots__ = (
         "_begun_at",

@@ -77,7 +77,7 @@ class ChosenFailure(msgspec.Struct, eq=False):
 
 
 class ChosenFailures:
-    """See the module's text. `topic_id` returns a topic's id, or None if there is none."""
+    """`topic_id` returns a topic's id, or None if there is none."""
 
     def __init__(
         self, table: ApiTable, topic_id: Callable[[str], bytes | None], pending: list[ChosenFailure] | None = None

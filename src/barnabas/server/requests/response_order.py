@@ -50,8 +50,6 @@ class Slot:
 
 @compiled
 class Pipeline:
-    """See the module's text."""
-
     __slots__ = ("_bytes", "_max_bytes", "_max_in_flight", "_sending", "_waiting", "is_muted", "queue")
 
     def __init__(self, max_in_flight: int = MAX_IN_FLIGHT, max_bytes: int = MAX_BYTES) -> None:

@@ -119,7 +119,7 @@ class Cleaning:
         self._aborted: list[AbortedTransaction] = []
 
     def steps(self) -> Steps[None]:
-        """See the module's text. Raises CorruptRecords, CorruptIndex, SegmentTooLarge, StorageError, CleaningAborted,
+        """Raises CorruptRecords, CorruptIndex, SegmentTooLarge, StorageError, CleaningAborted,
         and so do the steps. May be closed at any time.
         """
         if not self._dirt.dirty_bytes:

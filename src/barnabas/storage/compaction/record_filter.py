@@ -41,7 +41,7 @@ _Runs: TypeAlias = Iterable[tuple[Buffer, int]]
 
 
 class BatchFilter:
-    """See the module's text. One round of cleaning uses one."""
+    """One round of cleaning uses one."""
 
     __slots__ = ("_horizon_ms", "_keep_from", "_map", "_now_ms", "keyless", "removed_below")
 

@@ -18,7 +18,7 @@ from barnabas.storage.segments.transaction_index import AbortedTransaction
 
 
 class CleanedTransactions:
-    """Tracks the transactions during one round of cleaning. See the module docstring."""
+    """Tracks the transactions during one round of cleaning."""
 
     __slots__ = ("_aborted", "_committed", "_kept", "_next", "_open", "_seen")
 

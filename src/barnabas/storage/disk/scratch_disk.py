@@ -19,8 +19,6 @@ class _ScratchFile(RealFile):
 
 
 class ScratchDisk(RealDisk):
-    """See the module's text."""
-
     __slots__ = ()
     _file = _ScratchFile
 

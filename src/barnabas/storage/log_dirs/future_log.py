@@ -60,7 +60,7 @@ class LastStep:
 
 
 class FutureLog:
-    """See the module docstring. `create` and `append` also run in a thread, one at a time."""
+    """`create` and `append` also run in a thread, one at a time."""
 
     def __init__(self, logs: LogManager, log: PartitionLog, target: LogDirectory) -> None:
         self.target: Final = target

@@ -16,7 +16,7 @@ from barnabas.compiled import compiled
 
 @compiled
 class UnstableOffsets:
-    """See the module's text. Transactions begin in the order of their offsets."""
+    """Transactions begin in the order of their offsets."""
 
     __slots__ = ("_ended", "_open", "first")
 

@@ -53,8 +53,6 @@ def aborted_by(producers: ProducerStates, completed: CompletedTransaction | None
 
 
 class TransactionIndex(FileIndex):
-    """See the module's text."""
-
     __slots__ = ("_crc", "_saved", "_verified")
 
     IS_REBUILT = False

@@ -104,7 +104,7 @@ class Running(msgspec.Struct):
 
 
 class Cycle:
-    """See the module's text. `now` is in seconds since 1970."""
+    """`now` is in seconds since 1970."""
 
     def __init__(self, commit_interval: float, budget: CacheBudget) -> None:
         self._interval: Final = commit_interval

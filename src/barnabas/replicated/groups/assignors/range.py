@@ -12,7 +12,6 @@ from barnabas.replicated.groups.assignors.spec import Assignment, GroupSpec, Mem
 
 
 def assign_range(group: GroupSpec) -> Assignment:
-    """See the module."""
     order = [member_id for member_id, _ in sorted(group.members.items(), key=_rank)]
     subscribers: dict[bytes, list[str]] = {}
     for member_id in order:

@@ -23,7 +23,6 @@ _MAX_ROUNDS = 16
 
 
 def assign_uniform(group: GroupSpec) -> Assignment:
-    """See the module."""
     if group.is_homogeneous:
         return _assign_same_topics(group)
     return _Balancing(group).assignment()

@@ -40,7 +40,7 @@ from barnabas.replicated.responses import Waiter
 
 
 class ClassicState(Enum):
-    """See the module's text. The values are the names on the wire."""
+    """The values are the names on the wire."""
 
     EMPTY = "Empty"
     PREPARING = "PreparingRebalance"
@@ -58,8 +58,6 @@ TRANSITIONS: Final[Mapping[ClassicState, tuple[ClassicState, ...]]] = {
 
 
 class ClassicGroup:
-    """See the module's text."""
-
     __slots__ = (
         "_supported",
         "generation",

@@ -78,8 +78,6 @@ def _topics(group: ClassicGroup, member: ClassicMember) -> frozenset[str] | None
 
 
 class ClassicJoins:
-    """See the module's text."""
-
     def __init__(self, config: GroupConfig, rebalances: Rebalances, new_member_id: Callable[[str], str]) -> None:
         self._config: Final = config
         self._rebalances: Final = rebalances

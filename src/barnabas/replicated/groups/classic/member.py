@@ -15,7 +15,7 @@ assignors.
 
 
 class ClassicMember:
-    """See the module. Timeouts are in ms. An empty assignment means that there is none."""
+    """Timeouts are in ms. An empty assignment means that there is none."""
 
     __slots__ = (
         "assignment",

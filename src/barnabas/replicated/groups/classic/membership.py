@@ -15,8 +15,6 @@ from barnabas.replicated.responses import Decision, Waiter
 
 
 class ClassicMembers:
-    """See the module's text."""
-
     def __init__(self, rebalances: Rebalances) -> None:
         self._rebalances: Final = rebalances
 

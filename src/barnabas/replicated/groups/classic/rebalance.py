@@ -48,8 +48,6 @@ _RETRY_SECONDS: Final = 1.0
 
 
 class Rebalances:
-    """See the module's text."""
-
     def __init__(self, config: GroupConfig, deadlines: Deadlines[DeadlineKey]) -> None:
         self._config: Final = config
         self._deadlines: Final = deadlines

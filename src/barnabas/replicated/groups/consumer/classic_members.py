@@ -52,8 +52,6 @@ _FIRST_VERSION_WITH_REQUIRED_ID: Final = 4
 
 
 class ClassicInConsumerGroup:
-    """See the module."""
-
     def __init__(self, context: ConsumerContext, conversions: Conversions) -> None:
         self._context: Final = context
         self._conversions: Final = conversions

@@ -31,7 +31,7 @@ OF_MEMBER: Final = (MEMBER_SESSION, REVOCATION, REJOIN, RESYNC)
 
 
 class ConsumerContext:
-    """See the module. `image` is the newest metadata. `new_id` makes a member id from a prefix, for members without
+    """`image` is the newest metadata. `new_id` makes a member id from a prefix, for members without
     one.
     """
 

@@ -40,8 +40,6 @@ from barnabas.replicated.records import Record
 
 
 class Conversions:
-    """See the module."""
-
     def __init__(self, context: ConsumerContext) -> None:
         self._context: Final = context
 

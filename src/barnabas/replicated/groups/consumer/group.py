@@ -58,8 +58,6 @@ NO_ASSIGNMENT: Final = -1
 
 
 class ConsumerGroup:
-    """See the module."""
-
     def __init__(self, group_id: str) -> None:
         self.id = group_id
         self.epoch = FIRST_EPOCH

@@ -63,7 +63,7 @@ _RETRY_SECONDS: Final = 1.0
 
 
 class ConsumerGroups:
-    """See the module. `groups` and `deadlines` belong to the machine. `rebalances` takes over groups that become
+    """`groups` and `deadlines` belong to the machine. `rebalances` takes over groups that become
     classic ones. `new_id` makes a member id from a prefix, for members without one.
     """
 

@@ -78,8 +78,6 @@ def _check_join(request: ConsumerGroupHeartbeatRequest) -> None:
 
 
 class MemberHeartbeats:
-    """See the module."""
-
     def __init__(self, context: ConsumerContext) -> None:
         self._context: Final = context
 

@@ -60,7 +60,7 @@ class ClassicMembership(msgspec.Struct, frozen=True):
 
 
 class ConsumerMember(msgspec.Struct, frozen=True, kw_only=True):
-    """See the module. `topic_regex` is empty or None without a pattern. `assignor` is None if the member
+    """`topic_regex` is empty or None without a pattern. `assignor` is None if the member
     chooses none.
     """
 

@@ -96,7 +96,6 @@ class _Step(msgspec.Struct, frozen=True):
         return replace(member.at_epoch(member.epoch), assigned=kept)
 
     def advance(self) -> ConsumerMember:
-        """See the module."""
         member, target = self.member, self.target
         wanted = {topic_id: found for topic_id, found in target.partitions.items() if topic_id in self.topics}
         kept: dict[bytes, dict[int, int]] = {}

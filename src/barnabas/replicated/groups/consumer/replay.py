@@ -21,7 +21,7 @@ from barnabas.replicated.records import Record
 
 
 class ConsumerReplay:
-    """See the module. Also keeps an index of the groups that subscribe to each topic."""
+    """Also keeps an index of the groups that subscribe to each topic."""
 
     def __init__(self, groups: MutableMapping[str, Group], context: ConsumerContext) -> None:
         self._groups: Final = groups

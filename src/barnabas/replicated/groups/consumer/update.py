@@ -32,7 +32,7 @@ from barnabas.replicated.groups.events import Rebalanced
 
 
 class MemberUpdate:
-    """See the module. `member` is the old state, and `updated` is the new one from the request. The steps change it
+    """`member` is the old state, and `updated` is the new one from the request. The steps change it
     further.
     """
 

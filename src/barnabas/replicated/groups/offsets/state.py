@@ -82,8 +82,6 @@ class GroupOffsets:
 
 @compiled
 class Offsets:
-    """See the module's text."""
-
     def __init__(self) -> None:
         self._groups: dict[str, GroupOffsets] = {}
         self._groups_by_topic: dict[str, set[str]] = {}

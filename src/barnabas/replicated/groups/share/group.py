@@ -58,7 +58,7 @@ class StoredPartitions(msgspec.Struct, frozen=True):
 
 
 class ShareGroup:
-    """See the module, and `Group` for the methods without a text."""
+    """`Group` explains the methods that have no docstring."""
 
     def __init__(self, group_id: str) -> None:
         self.id: Final = group_id

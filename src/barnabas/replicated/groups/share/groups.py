@@ -36,7 +36,7 @@ _CHECK_SECONDS: Final = 60.0
 
 
 class ShareGroups:
-    """See the module. `groups` and `deadlines` belong to the machine."""
+    """`groups` and `deadlines` belong to the machine."""
 
     def __init__(
         self,

@@ -51,8 +51,6 @@ def check_heartbeat(request: ShareGroupHeartbeatRequest) -> None:
 
 
 class Heartbeats:
-    """See the module."""
-
     def __init__(self, config: ShareConfig, image: Callable[[], MetadataImage]) -> None:
         self._config: Final = config
         self._image: Final = image

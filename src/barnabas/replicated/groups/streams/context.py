@@ -20,7 +20,7 @@ _NO_OFFSETS: Final = TaskOffsets()
 
 
 class StreamsContext:
-    """See the module. `image` is the newest metadata."""
+    """`image` is the newest metadata."""
 
     def __init__(
         self, config: StreamsConfig, image: Callable[[], MetadataImage], deadlines: Deadlines[DeadlineKey]

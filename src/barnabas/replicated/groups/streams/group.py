@@ -32,8 +32,6 @@ _FIRST_COMMIT_VERSION_WITH_EPOCHS: Final = 9
 
 
 class StreamsGroup:
-    """See the module."""
-
     def __init__(self, group_id: str) -> None:
         self.id = group_id
         self.epoch = FIRST_EPOCH

@@ -47,7 +47,7 @@ _RETRY_SECONDS: Final = 1.0
 
 
 class StreamsGroups:
-    """See the module. `groups` and `deadlines` belong to the machine. `tell` gets the events."""
+    """`groups` and `deadlines` belong to the machine. `tell` gets the events."""
 
     def __init__(
         self,

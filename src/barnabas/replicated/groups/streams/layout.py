@@ -41,7 +41,7 @@ _COUNTS_SHOWN: Final = 20
 
 
 class Layout(msgspec.Struct, frozen=True):
-    """See the module. `problem` is None if the group is ready, and only then are `tasks` and `partitions` filled."""
+    """`problem` is None if the group is ready, and only then are `tasks` and `partitions` filled."""
 
     metadata_hash: int
     problem: tuple[StatusCode, str] | None = None
