@@ -1,4 +1,4 @@
-"""Keeps each table's `TargetTableState` in the database, and does what it asks for.
+"""Stores each target table's snapshot progress, and deletes stale rows when a snapshot is complete.
 
 A write locks its table's row of state, and goes ahead only if that is the state for which it was prepared. Tasks share
 that lock unless keys are being noted, so they do not take turns while the source only streams.
