@@ -42,7 +42,7 @@ _WITH_SCHEMA: Final = re.compile(r"(?:schema|id-(?P<id>[0-9]{1,9}))(?::(?P<messa
 _SIMPLE_HEADER: Final = re.compile(r"[^\s={][^=]*=.*")
 
 
-class _Copy(Struct, frozen=True):
+class _OriginalPart(Struct, frozen=True):
     """The key or value of the record that is edited: its bytes, and how the form first shows them."""
 
     data: bytes | None
@@ -58,7 +58,7 @@ async def _fields(visit: Visit, form: Form) -> list[Field]:
         with_schema = await _schema_formats(visit, f"{topic}-{part}")
         choices = [("text", "Text"), ("json", "JSON"), ("hex", "Hex"), *with_schema.choices]
         choices.append(("empty", "Zero bytes") if part == "key" else ("null", "None: a tombstone"))
-        first = copies.get(part) or _Copy(None, "", with_schema.choices[0][0] if with_schema.exists else "text")
+        first = copies.get(part) or _OriginalPart(None, "", with_schema.choices[0][0] if with_schema.exists else "text")
         if own := _WITH_SCHEMA.fullmatch(first.format) if copies else None:
             choices.append((first.format, f"JSON, encoded with schema {own['id']}, as before"))
         text, help = first.text, ""
@@ -114,7 +114,7 @@ async def _schema_formats(visit: Visit, subject: str) -> _SchemaFormats:
     return _SchemaFormats(True, each or latest, id)
 
 
-async def _original(visit: Visit, form: Form) -> tuple[Entry | None, dict[str, _Copy]]:
+async def _original(visit: Visit, form: Form) -> tuple[Entry | None, dict[str, _OriginalPart]]:
     """The record that is edited, if there is one, and its key and value."""
     topic, place = form.text("topic"), _PLACE.fullmatch(form.text("copy"))
     if place is None:
@@ -130,7 +130,7 @@ async def _original(visit: Visit, form: Form) -> tuple[Entry | None, dict[str, _
             raise Problem("This record is too large to edit in a form.", status=413, advice=advice)
         [contents] = await view.decoder.each([entry], lambda each: (view.decoder.key(each), view.decoder.value(each)))
     return entry, {
-        part: _Copy(data, *await _editable(visit, f"{topic}-{part}", content, entry, is_key=part == "key"))
+        part: _OriginalPart(data, *await _editable(visit, f"{topic}-{part}", content, entry, is_key=part == "key"))
         for part, content, data in zip(_PARTS, contents, (entry.key, entry.value), strict=True)
     }
 
@@ -178,7 +178,7 @@ def _header(line: str) -> Header:
 
 
 async def _encoded(
-    visit: Visit, form: Form, topic: str, part: str, copy: _Copy | None
+    visit: Visit, form: Form, topic: str, part: str, copy: _OriginalPart | None
 ) -> tuple[bytes | None, int | None]:
     """The bytes of the key or the value, and the id of their schema."""
     text, format = form.raw(part).replace("\r\n", "\n"), form.text(f"{part}_format", "text")
