@@ -14,7 +14,7 @@ from barnabas.storage.log.verdict import Corruption, Findings, Gap, Verdict, jud
         (Findings(4, 5, has_lost_end=True), Verdict.INCOMPLETE, None),
         (Findings(has_lost_end=True), Verdict.INCOMPLETE, None),
         (Findings(5, 5, gaps=(Gap(1, 2),)), Verdict.INCOMPLETE, "there is no segment for the offsets from 1 up to 2"),
-        (Findings(4, 5, gaps=(Gap(1, 2),), damage=Corruption("bad")), Verdict.INCOMPLETE, "bad"),
+        (Findings(4, 5, gaps=(Gap(1, 2),), corruption=Corruption("bad")), Verdict.INCOMPLETE, "bad"),
         (Findings(has_lost_end=True, is_foreign=True), Verdict.FOREIGN, None),
     ],
 )
