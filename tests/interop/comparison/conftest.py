@@ -12,7 +12,7 @@ from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest, 
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
 from barnabas.testing import cluster
 from tests.interop.comparison.judge import RECORDED, Judge
-from tests.interop.comparison.talk import TIMEOUT_SECONDS, Side
+from tests.interop.comparison.talk import PATIENCE_SECONDS, Side
 from tests.support.kafka import apache_kafka
 
 Sides = tuple[Judge, Side | None]
@@ -109,7 +109,7 @@ def wait_for_producer_ids(side: Side) -> None:
     """Each broker asks the controller for a block of them when it is first asked for one."""
     request = InitProducerIdRequest(transactional_id=None, transaction_timeout_ms=60_000)
     for broker in range(1, len(side.addresses) + 1):
-        deadline = time.monotonic() + TIMEOUT_SECONDS
+        deadline = time.monotonic() + PATIENCE_SECONDS
         while side.wire(broker).ask(request, 0, InitProducerIdResponse).error_code:
             assert time.monotonic() < deadline, f"{side.name} gives no producer ids"
             time.sleep(0.05)

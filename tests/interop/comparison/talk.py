@@ -20,7 +20,7 @@ from barnabas.protocol.messages.metadata import MetadataRequest, MetadataRespons
 from tests.interop.comparison.answers import Names, plain
 from tests.support.clusters.wire import Wire
 
-TIMEOUT_SECONDS = 180.0
+PATIENCE_SECONDS = 180.0
 """Only what hangs takes so long: on a busy machine Apache Kafka starts a broker slowly."""
 CLOSED = "<the connection is closed>"
 SILENCE = "<no answer>"
@@ -53,7 +53,7 @@ class Side:
     def wire(self, broker: int) -> Wire:
         wire = self.wires.get(broker)
         if wire is None:
-            wire = self.wires[broker] = Wire(self.addresses[broker - 1], TIMEOUT_SECONDS)
+            wire = self.wires[broker] = Wire(self.addresses[broker - 1], PATIENCE_SECONDS)
         return wire
 
     def drop(self, broker: int) -> None:
@@ -122,7 +122,7 @@ class Talk:
         """Put something that was seen into the transcript."""
         self.transcript.append({what: value})
 
-    def raw(self, broker: int = 1, patience: float = TIMEOUT_SECONDS) -> Raw:
+    def raw(self, broker: int = 1, patience: float = PATIENCE_SECONDS) -> Raw:
         """A connection of the case's own, for bytes."""
         return Raw(self, Wire(self.side.addresses[broker - 1], patience), self._names)
 
@@ -195,7 +195,7 @@ class Talk:
 
         self.wait_until(leads)
 
-    def wait_until(self, holds: Callable[[], bool], seconds: float = TIMEOUT_SECONDS) -> None:
+    def wait_until(self, holds: Callable[[], bool], seconds: float = PATIENCE_SECONDS) -> None:
         """Return when it holds."""
         deadline = time.monotonic() + seconds
         while not holds():
@@ -215,7 +215,7 @@ class Talk:
             self.side.drop(broker)
             return None
         if patience is not None:
-            wire.set_timeout(TIMEOUT_SECONDS)
+            wire.set_timeout(PATIENCE_SECONDS)
         _, offset = framing.decode_response_header(request.API_KEY, version, frame)
         return codec.decode(response_class(request), version, frame, offset)[0]
 

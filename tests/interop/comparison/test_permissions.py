@@ -28,7 +28,7 @@ from barnabas.server.requests.apis import APIS, OWN
 from barnabas.testing import cluster
 from tests.interop.comparison.answers import Names, plain, without_additions
 from tests.interop.comparison.conftest import SETTINGS, wait_for_coordinators
-from tests.interop.comparison.talk import CLOSED, TIMEOUT_SECONDS, Side, Talk, response_class
+from tests.interop.comparison.talk import CLOSED, PATIENCE_SECONDS, Side, Talk, response_class
 from tests.interop.comparison.verdict import differences
 from tests.support.clusters.wire import Wire
 from tests.support.kafka import apache_kafka
@@ -99,14 +99,14 @@ class Guarded:
 
     def _await_acls(self, host: str, count: int) -> None:
         request = DescribeAclsRequest(**ANYTHING, resource_name_filter=None, principal_filter=None, host_filter=host)
-        deadline = time.monotonic() + TIMEOUT_SECONDS
+        deadline = time.monotonic() + PATIENCE_SECONDS
         with Wire(self.address) as wire:
             while sum(len(r.acls) for r in wire.ask(request, 3, DescribeAclsResponse).resources) != count:
                 assert time.monotonic() < deadline
 
     def ask(self, request: RequestMessage, version: int) -> Any:
         """The answer to the client, as plain data."""
-        with Wire(self.address, TIMEOUT_SECONDS, CLIENT) as wire:
+        with Wire(self.address, PATIENCE_SECONDS, CLIENT) as wire:
             wire.send_message(request, version)
             frame = wire.receive()
         if frame is None:

@@ -17,7 +17,7 @@ from barnabas.protocol.messages.list_groups import ListGroupsRequest
 from barnabas.protocol.messages.offset_commit import OffsetCommitRequest
 from barnabas.protocol.messages.offset_fetch import OffsetFetchRequest
 from barnabas.protocol.messages.sync_group import SyncGroupRequest
-from tests.interop.comparison.talk import SILENCE, TIMEOUT_SECONDS, Talk, response_class
+from tests.interop.comparison.talk import PATIENCE_SECONDS, SILENCE, Talk, response_class
 from tests.support.clusters.wire import Wire
 from tests.support.coordinators.group_requests import commit, heartbeat, join, leave, sync
 
@@ -106,7 +106,7 @@ class Member:
         self._talk = group.talk
         self._group = group.name
         self._wish = wish
-        self._wire = Wire(group.talk.side.addresses[group.broker - 1], TIMEOUT_SECONDS)
+        self._wire = Wire(group.talk.side.addresses[group.broker - 1], PATIENCE_SECONDS)
         self._asked: list[tuple[RequestMessage, int]] = []
         group.talk.closing.callback(self._wire.close)
         self.id = ""
@@ -168,7 +168,7 @@ class Member:
         except TimeoutError:
             heard = SILENCE
             self._talk.note("a member waits", SILENCE)
-        self._wire.set_timeout(TIMEOUT_SECONDS)
+        self._wire.set_timeout(PATIENCE_SECONDS)
         assert heard is SILENCE, f"{self._talk.side.name} answered {heard!r}"
 
     def ask(self, request: RequestMessage, version: int) -> Any:

@@ -8,7 +8,7 @@ from barnabas.replicated.share_state.calls import Initialize
 from barnabas.replicated.share_state.values import ShareKey
 from tests.interop.comparison.requests.build import batch, produce
 from tests.interop.comparison.requests.configuring import GROUP, SET, alter, describe
-from tests.interop.comparison.talk import TIMEOUT_SECONDS, response_class
+from tests.interop.comparison.talk import PATIENCE_SECONDS, response_class
 from tests.support.clusters.share_requests import parts, share_acknowledge, share_fetch
 from tests.support.clusters.wire import Wire
 
@@ -60,7 +60,7 @@ class Member:
 
     def __init__(self, queue, name, broker):
         self.queue, self.name, self.epoch = queue, name, 0
-        self.wire = queue.talk.closing.enter_context(Wire(queue.talk.side.addresses[broker - 1], TIMEOUT_SECONDS))
+        self.wire = queue.talk.closing.enter_context(Wire(queue.talk.side.addresses[broker - 1], PATIENCE_SECONDS))
 
     def fetch(self, *acknowledgements, **rest):
         """Whether Apache Kafka names a partition about which there is nothing to say depends on timing."""
