@@ -30,7 +30,7 @@ CHECKS = {
     "PartitionSkew": ("{what}-skew", f"> {placement._SKEW_RATIO} *", f">= {placement._SKEW_LEAST} +"),
     "UploadLag": ("upload-lag", f"> {tiers._LONG_WAIT:g}"),
     "BucketFails": ("bucket-fails", "> 0"),
-    "CorruptObject": ("bucket-fails", "> 0"),
+    "DamagedObject": ("bucket-fails", "> 0"),
     "MirrorStopped": ("mirror-stopped", "> 0"),
     "MirrorLag": ("mirror-lag", f"> {mirrors._LONG_LAG:g}"),
     "CertificateEnds": ("certificate-ends", f"< {certificates._SOON_DAYS} * 86400"),
