@@ -218,16 +218,21 @@ async def _watch_signals(stop: StopRequest, impatience: _Impatience, task_status
 async def _watch_hangups(stop: StopRequest, writer: logging.LineWriter, task_status: trio.TaskStatus[None]) -> None:
     """A terminal that closes sends SIGHUP too, often twice. `nohup` ignores it."""
     hangup = signal.Signals["SIGHUP"]
-    stops = _has_terminal() and signal.getsignal(hangup) is not signal.SIG_IGN
-    with trio.open_signal_receiver(hangup) as signals:
-        task_status.started()
-        async for _ in signals:
-            if stops:
-                log.info("stopping", reason="SIGHUP")
-                stop.request("SIGHUP")
-            else:
-                writer.reopen()  # the audit log needs nothing, because its file is opened for each write
-                log.info("log reopened", reason="SIGHUP")
+    original = signal.signal(hangup, signal.SIG_IGN)  # trio returns to this, and then delivers what is pending
+    stops = _has_terminal() and original is not signal.SIG_IGN
+    try:
+        with trio.open_signal_receiver(hangup) as signals:
+            task_status.started()
+            async for _ in signals:
+                if stops:
+                    log.info("stopping", reason="SIGHUP")
+                    stop.request("SIGHUP")
+                else:
+                    writer.reopen()  # the audit log needs nothing, because its file is opened for each write
+                    log.info("log reopened", reason="SIGHUP")
+    finally:
+        if stop.reason != "SIGHUP":
+            signal.signal(hangup, original)
 
 
 def _has_terminal() -> bool:

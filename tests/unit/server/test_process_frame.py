@@ -197,7 +197,10 @@ async def main(process):
     print("ready", file=sys.stderr, flush=True)
     await process.stop.wait()
 
-sys.exit(run_process(main, Settings.of({})))
+code = run_process(main, Settings.of({}))
+if sys.argv[1] == "own":
+    signal.raise_signal(signal.SIGHUP)  # the second one may come at any time
+sys.exit(code)
 """
 
 
