@@ -111,7 +111,7 @@ def test_a_variable_switches_it_off(tmp_path):
 @pytest.mark.parametrize(
     ("path", "before", "after"),
     [
-        ("broker/handlers/records/produce.py", "answer.base_offset = batch.base_offset", "answer.base_offset = 77"),
+        ("broker/handlers/records/produce.py", "response.base_offset = batch.base_offset", "response.base_offset = 77"),
         ("storage/config.py", "MAX_LONG", "MAX_LONG "),  # it only lends a constant
     ],
     ids=["a handler", "a constant"],
