@@ -32,6 +32,7 @@ def locked(statement):
         with closing(db.connect(autocommit=False)) as connection:
             connection.cursor().execute(statement)
             yield
+            connection.rollback()  # after a mere close, the server frees the locks a moment later
 
     return trouble
 
