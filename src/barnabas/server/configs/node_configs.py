@@ -25,7 +25,7 @@ from barnabas.server.settings.static_configs import static_configs
 
 log = get_logger("barnabas.broker.changeable_settings")
 
-_OF_AUTHORIZER: Final = (SUPER_USERS, ALLOW_WITHOUT_ACL)
+_ONLY_IF_SET: Final = (SUPER_USERS, ALLOW_WITHOUT_ACL, "producer.id.expiration.check.interval.ms")
 _SYNONYMS: Final = (
     ("log.roll.ms", "log.roll.hours"),
     ("log.roll.jitter.ms", "log.roll.jitter.hours"),
@@ -124,10 +124,10 @@ class NodeConfigs:
 
     def broker_names(self) -> Iterator[str]:
         """All known settings of a node, and all others that are set. As in Apache Kafka, the authorizer's
-        settings are only listed if they are set.
+        settings and an internal one are only listed if they are set.
         """
         definitions = node_definitions()
-        yield from (name for name in definitions if name in self._static or name not in _OF_AUTHORIZER)
+        yield from (name for name in definitions if name in self._static or name not in _ONLY_IF_SET)
         yield from (name for name in self._static if name not in definitions)
         configs = self.broker_configs()
         requested = {*configs.own, *(name for name in configs.default if not is_listeners(name))}
