@@ -136,7 +136,8 @@ def test_a_broker_shows_every_setting_and_no_secret() -> None:
     node = Node(ssl_key_password="s3cret", num_partitions=6)
     result = node.result(BROKER, "7")
     entries = {entry.name: entry for entry in result.configs}
-    assert node_definitions().keys() - entries.keys() == {"super.users", "allow.everyone.if.no.acl.found"}
+    only_if_set = {"super.users", "allow.everyone.if.no.acl.found", "producer.id.expiration.check.interval.ms"}
+    assert node_definitions().keys() - entries.keys() == only_if_set
     assert "super.users" in {entry.name for entry in Node(super_users="User:x").result(BROKER, "7").configs}
     assert entries["num.partitions"].value == "6"
     assert entries["num.partitions"].config_source == STATIC
