@@ -179,7 +179,7 @@ bench: $(VENV)/installed-check ## compare the speed with that of a warm Apache K
 	$(if $(PUBLISH),$(BIN)/python -m bench --publish $(BENCH_JSON))
 
 figures: ## measure the broker beside Apache Kafka, and write the README's and the manual's tables; takes an hour
-	$(MAKE) bench ONLY=headline RUNS=3 JSON=.barnabas/figures.json PUBLISH=1
+	$(MAKE) bench ONLY=headline RUNS=3 MINUTES=24 JSON=.barnabas/figures.json PUBLISH=1
 
 docs: $(VENV)/installed-docs ## write the manual's generated pages, and build its site into build/site
 	$(BIN)/python -m docgen
