@@ -96,8 +96,7 @@ class TlsTransport:
                 if not count and not heard:
                     raise SaidNothing(_HUNG_UP) from None
                 if not count:
-                    text = "hung up during the TLS handshake" if self._ssl.server_side else _HUNG_UP
-                    raise ConnectionAbortedError(text) from None
+                    raise ConnectionAbortedError(CLIENT_HUNG_UP if self._ssl.server_side else _HUNG_UP) from None
                 heard = True
                 self._incoming.write(_scratch.view[:count])
             except ssl.SSLError as error:
@@ -262,6 +261,7 @@ class TlsNetwork:
         return await self.below.listen(host, port, backlog=backlog)
 
 
+CLIENT_HUNG_UP: Final = "hung up during the TLS handshake"
 _HUNG_UP: Final = (
     "it hung up during the TLS handshake: does it speak TLS on this port? If not, security_protocol is PLAINTEXT or "
     "SASL_PLAINTEXT; if it does, it may want a certificate of ours (ssl_certfile)"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+import ssl
 import struct
 import time
 import urllib.request
@@ -56,6 +57,13 @@ def test_only_a_failed_handshake_is_a_refusal(broker):
     with socket.create_connection(address) as resetting:  # as HAProxy's checks do
         resetting.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         eventually(lambda: metric(broker, "barnabas_connections_accepted_total") >= before + 2)
+    with socket.create_connection(address) as leaving:  # as a node does that stops at this moment
+        outgoing = ssl.MemoryBIO()
+        with pytest.raises(ssl.SSLWantReadError):
+            ssl.create_default_context().wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname=tls.HOST).do_handshake()
+        leaving.sendall(outgoing.read())
+        leaving.shutdown(socket.SHUT_WR)
+        assert leaving.makefile("rb").read(), "the broker has begun the handshake"
     assert trio.run(ask_certificate_end, *address)
     with socket.create_connection(address) as plain:
         plain.sendall(b"not a TLS handshake")

@@ -1,4 +1,4 @@
-"""Counts and logs the TLS handshakes that a listener refuses. A client that only checks the port is not refused."""
+"""Counts and logs the TLS handshakes that a listener refuses. A client that leaves by itself is not refused."""
 
 from __future__ import annotations
 
@@ -6,11 +6,15 @@ import errno
 from typing import Final
 
 from barnabas import system
+from barnabas.net.tls import CLIENT_HUNG_UP
 from barnabas.runtime.monitoring.connection_warnings import Complaints
 from barnabas.runtime.monitoring.metrics import ServerStatistics
 
-_CLIENT_LEFT: Final = {system.socket_error(code).strerror for code in (errno.ECONNRESET, errno.EPIPE)}
-"""Load balancers and port scanners end their checks with a reset."""
+_CLIENT_LEFT: Final = {
+    CLIENT_HUNG_UP,
+    *(system.socket_error(code).strerror for code in (errno.ECONNRESET, errno.EPIPE)),
+}
+"""Load balancers and port scanners end their checks with a reset. A client that stops may be in a handshake."""
 
 
 class HandshakeFailures(Complaints):
