@@ -175,11 +175,11 @@ def test_services_are_installed_before_the_last_broker(tmp_path):
         desk = Machine(tmp_path, "desk", hosts["desk"].prefix, ending, reaches_others=True)
         nodes = [Machine(tmp_path, name, hosts[name].prefix, ending) for name in NODES]
         desk.run(
-            f"barnabas secure init {' '.join(NODES[:3])} --services {NODES[0]} --connect {NODES[3]} --sql {NODES[3]}"
+            f"barnabas secure init {' '.join(NODES[:3])} --services {NODES[1]} --connect {NODES[3]} --sql {NODES[3]}"
         )
-        desk.run(f"barnabas secure deploy {NODES[3]} {NODES[0]} {NODES[1]}")
-        for node, role in ((nodes[0], "registry"), (nodes[3], "connect"), (nodes[3], "sql")):
-            node.run(f"until journalctl -u barnabas-{role} | grep -qi replica; do sleep 1; done")
+        desk.run(f"barnabas secure deploy {NODES[0]} {NODES[1]} {NODES[3]}")
+        for node, role in ((nodes[1], "registry"), (nodes[3], "connect"), (nodes[3], "sql")):
+            node.run(f"until journalctl -u barnabas-{role} | grep -q INVALID_REPLICATION_FACTOR; do sleep 1; done")
         desk.run(f"barnabas secure deploy {NODES[2]}")
         healthy(desk)
         use_as_anna(desk, "desk")

@@ -34,6 +34,7 @@ from barnabas.cli.secure.install_steps import (
 )
 from barnabas.cli.secure.sandbox import journal, run, run_task
 from barnabas.cli.secure.units import NODE, TIMERS, Wanted, service_of, unit_of
+from barnabas.protocol.errors import ErrorCode
 
 _PAUSE_SECONDS: Final = 2.0
 _WAITING_POLLS: Final = 3
@@ -167,7 +168,11 @@ class Installation:
         if job.returncode:
             lines = journal(f"_SYSTEMD_UNIT={unit}", f"--since=@{began:.6f}")
             reasons = [line for line in lines if not line.startswith("{")] or lines or [error.strip()]
-            raise CommandError(f"{unit} does not start: {reasons[-1]}")
+            # The service needs brokers that are not installed yet. systemd starts it again until they are.
+            if is_awaited or ErrorCode.INVALID_REPLICATION_FACTOR.name not in reasons[-1]:
+                raise CommandError(f"{unit} does not start: {reasons[-1]}")
+            self._tell(f"{unit} waits for more brokers: {reasons[-1]}")
+            self.waiting.append(unit)
 
     def _roll_back(self) -> str:
         """Returns what has become of the host."""
