@@ -112,6 +112,8 @@ $(PROOFS): export NO_SKIPS = 1
 $(PROOFS): export SAMPLE = $(if $(LONG),,10)
 proof-hosts: export SAMPLE = $(if $(LONG),,3)
 proof-hosts: export MINUTES ?= $(if $(LONG),20,2)
+# With the short retention of a short run, the consumers of cold JVMs miss events.
+proof-hosts: export KAFKA_MINUTES ?= $(if $(LONG),4,0)
 proof-image proof-lowest proof-newest: export SAMPLE =
 proofs: ## run each proof-* target on this release's samples, in two hours; LONG=1 runs all; needs `.ci/run install`
 	@report="$$(git describe --always --dirty --exclude='*'), in the $(if $(LONG),long,short) form:"; start=$$(date +%s); \

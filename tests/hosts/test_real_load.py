@@ -1,7 +1,7 @@
 """A security pipeline's load: events of 500 bytes, 48 partitions, three replicas, acks=all, TLS and three groups.
 
 Barnabas carries it for `MINUTES`, while retention deletes segments and hosts fail in turn. Kafka then carries the same
-rate for `KAFKA_MINUTES`, without faults. `RATE` gives the events a second; without it, a ramp finds them.
+rate for `KAFKA_MINUTES`, without faults; 0 leaves it out. `RATE` gives the events a second, or else a ramp finds them.
 """
 
 from __future__ import annotations
@@ -47,6 +47,8 @@ TURNS: list[tuple[Fault, int]] = [
 ]  # fmt: skip
 SURVIVORS = (3, 4)
 """These nodes are never killed, so a leak adds up in them. Only the first is also a controller."""
+FAULTS_FOR_LEAKS = 3
+"""Memory can step up once, at the first fault. With fewer faults, that comes after the first third of a run."""
 GAUGES: dict[str, Callable[[int], float]] = {
     "memory in MB": rss_of,
     "descriptors": lambda pid: len(list(Path(f"/proc/{pid}/fd").iterdir())),
@@ -219,7 +221,7 @@ def rates() -> list[float]:
     return [float(os.environ["RATE"])] if os.environ.get("RATE") else []
 
 
-@pytest.mark.parametrize("system", SYSTEMS)
+@pytest.mark.parametrize("system", SYSTEMS if KAFKA_SECONDS else [BARNABAS])
 def test_a_security_pipeline(system: str, rates: list[float], tables: Tables, tmp_path: Path) -> None:
     print(f"\n{system} starts. At the end, its logs are in {tmp_path}", flush=True)
     with ExitStack() as stack:
@@ -253,5 +255,5 @@ def test_a_security_pipeline(system: str, rates: list[float], tables: Tables, tm
             pipeline.measure()
         pipeline.check_events()
         pipeline.check_retention()
-        if system == BARNABAS:
+        if system == BARNABAS and count - 1 >= FAULTS_FOR_LEAKS:
             pipeline.check_flat()
