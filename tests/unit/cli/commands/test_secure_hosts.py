@@ -2,6 +2,7 @@
 
 import json
 import os
+import signal
 
 import pytest
 
@@ -156,6 +157,15 @@ def test_a_prometheus_file_of_release_0_5_still_fits_under_scrape_config_files(s
     assert (files / "prometheus.yml").read_text() == (files / "scrape-configs.yml").read_text()
 
 
+@pytest.fixture
+def without_nohup():
+    """A shell cannot trap a signal that was ignored at its start, and sshd ignores none."""
+    before = signal.signal(signal.SIGHUP, signal.SIG_DFL)
+    yield
+    signal.signal(signal.SIGHUP, before)
+
+
+@pytest.mark.usefixtures("without_nohup")
 @pytest.mark.parametrize(("sudo", "code"), [("true", 0), ("false", 1), ("kill -HUP $PPID", 1)])
 def test_the_copy_with_the_keys_goes_also_if_the_connection_breaks(secure, installed, tmp_path, sudo, code):
     (home := tmp_path / "home").mkdir()
