@@ -19,6 +19,11 @@ AUDIENCE = "kafka"
 ISSUER = "https://issuer.test"
 
 
+def bound(key: Any, algorithm: str) -> jwt.PyJWK:
+    """PyJWT takes a key only together with its algorithm."""
+    return jwt.PyJWK(jwt.get_algorithm_by_name(algorithm).to_jwk(key, as_dict=True), algorithm)
+
+
 class Issuer:
     """Signs with one key at a time. `rotate` makes a new one, and the old one does not count any more."""
 
@@ -34,6 +39,7 @@ class Issuer:
 
     def rotate(self) -> None:
         self._key = rsa.generate_private_key(65537, 2048)
+        self._signing_key = bound(self._key, "RS256")
         self._id = str(time.monotonic_ns())
 
     def token(self, name: str = "alice", *, seconds: float = 600, **claims: Any) -> str:
@@ -41,7 +47,7 @@ class Issuer:
         now = int(time.time())
         found = {"sub": name, "iat": now, "exp": now + seconds, "iss": ISSUER, "aud": AUDIENCE, "scope": "a b"} | claims
         payload = {claim: value for claim, value in found.items() if value is not None}
-        return jwt.encode(payload, self._key, algorithm="RS256", headers={"kid": self._id})
+        return jwt.encode(payload, self._signing_key, algorithm="RS256", headers={"kid": self._id})
 
     def keys(self) -> bytes:
         """The public keys (JWKS), one of another kind among them."""

@@ -50,8 +50,7 @@ class _Key(msgspec.Struct, frozen=True):
     """A key of the set, for one of the algorithms that the set allows for it."""
 
     id: object
-    algorithm: str
-    public: Any
+    public: jwt.PyJWK
 
 
 class TokenKeys:
@@ -98,10 +97,10 @@ class TokenKeys:
             header = jwt.get_unverified_header(token)
             algorithm, name = header.get("alg"), header.get("kid")
             for key in self._keys:
-                if key.algorithm == algorithm and name in (None, key.id):
+                if key.public.algorithm_name == algorithm and name in (None, key.id):
                     try:
                         # The rules for claims are in `TokenRules`.
-                        return _claims(jwt.PyJWS().decode(token, key.public, algorithms=[key.algorithm]))
+                        return _claims(jwt.PyJWS().decode(token, key.public, algorithms=[key.public.algorithm_name]))
                     except jwt.InvalidSignatureError:
                         continue
         except (jwt.PyJWTError, RecursionError) as error:
@@ -163,10 +162,11 @@ def _signing_keys(entry: object) -> list[_Key]:
     algorithms = [each for each in possible if entry.get("alg") in (None, each)]
     if not algorithms:
         return []
-    public = jwt.PyJWK({part: entry[part] for part in _PUBLIC_PARTS if part in entry}, algorithms[0]).key
-    if kind == "RSA" and public.key_size < _LEAST_RSA_BITS:
-        raise ValueError(f"it has {public.key_size} bits, and needs {_LEAST_RSA_BITS}")
-    return [_Key(entry.get("kid"), algorithm, public) for algorithm in algorithms]
+    parts = {part: entry[part] for part in _PUBLIC_PARTS if part in entry}
+    keys = [jwt.PyJWK(parts, algorithm) for algorithm in algorithms]
+    if kind == "RSA" and (bits := keys[0].key.key_size) < _LEAST_RSA_BITS:
+        raise ValueError(f"it has {bits} bits, and needs {_LEAST_RSA_BITS}")
+    return [_Key(entry.get("kid"), key) for key in keys]
 
 
 def _claims(payload: bytes) -> Claims:

@@ -203,12 +203,15 @@ def googles_tokens(statuses):
     from cryptography.hazmat.primitives import serialization as forms
     from cryptography.hazmat.primitives.asymmetric import rsa
 
+    from tests.support.security.token_issuer import bound
+
     key, claims = rsa.generate_private_key(65537, 2048), []
+    public = bound(key.public_key(), "RS256")
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self):
             [assertion] = parse_qs(self.rfile.read(int(self.headers["Content-Length"])).decode())["assertion"]
-            claims.append(jwt.decode(assertion, key.public_key(), ["RS256"], {"verify_iat": False}, audience=address))
+            claims.append(jwt.decode(assertion, public, ["RS256"], {"verify_iat": False}, audience=address))
             self.send_response(status := statuses.pop(0))
             self.end_headers()
             self.wfile.write(

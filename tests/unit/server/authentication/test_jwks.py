@@ -10,6 +10,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from barnabas.server.authentication.jwks import TokenKeys
 from barnabas.server.authentication.oauthbearer import BadToken, KeysAreOld
+from tests.support.security.token_issuer import bound
 
 
 @cache
@@ -30,7 +31,8 @@ def jwk(name, **more):
 
 
 def token(name, kid="k", algorithm=None):
-    return jwt.encode({"sub": name}, private(name), algorithm or algorithm_of(name), {"kid": kid} if kid else None)
+    algorithm = algorithm or algorithm_of(name)
+    return jwt.encode({"sub": name}, bound(private(name), algorithm), algorithm, {"kid": kid} if kid else None)
 
 
 class Provider:
@@ -99,7 +101,7 @@ async def test_other_keys_do_not_hide_a_good_one(autojump_clock, name, kid):
 async def test_weak_and_symmetric_keys_sign_nothing(autojump_clock):
     provider = Provider(jwk("rsa-weak"), {"kty": "oct", "k": "YWFh" * 11, "kid": "k"})
     assert not await provider.accepts(token("rsa-weak"))
-    assert not await provider.accepts(jwt.encode({"sub": "a"}, "a" * 33, "HS256", {"kid": "k"}))
+    assert not await provider.accepts(jwt.encode({"sub": "a"}, bound("a" * 33, "HS256"), "HS256", {"kid": "k"}))
 
 
 @pytest.mark.parametrize("refresh", [0, 2, 10])

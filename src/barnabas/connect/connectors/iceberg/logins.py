@@ -20,6 +20,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from botocore.session import Session as AwsSession
 from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
+from jwt.algorithms import RSAAlgorithm
 from requests import PreparedRequest, Session
 
 from barnabas.connect.api import ConnectError, RetriableError
@@ -75,7 +76,7 @@ class GoogleAccount:
             raise ValueError("give the JSON of a service account's key") from None
         if not isinstance(private_key, RSAPrivateKey):
             raise ValueError("a service account has an RSA key")
-        self._key: Final = private_key
+        self._key: Final = jwt.PyJWK(RSAAlgorithm.to_jwk(private_key, as_dict=True), "RS256")
         self._address: Final = str(parts.get("token_uri", _GOOGLES_TOKENS))
         self._lock: Final = threading.Lock()
         self._token, self._renew_at = "", 0.0
