@@ -70,6 +70,7 @@ def test_only_a_failed_handshake_is_a_refusal(broker):
         eventually(lambda: "does not speak TLS" in broker.log.read_text())
     assert metric(broker, "barnabas_connections_refused_total") == 1
     assert broker.log.read_text().count("connection refused") == 1
+    eventually(lambda: "hung up during the TLS handshake" in broker.log.read_text())
 
 
 def test_a_renewal_shows_without_a_new_connection(broker, keystore):

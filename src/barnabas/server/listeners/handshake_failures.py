@@ -10,11 +10,8 @@ from barnabas.net.tls import CLIENT_HUNG_UP
 from barnabas.runtime.monitoring.connection_warnings import Complaints
 from barnabas.runtime.monitoring.metrics import ServerStatistics
 
-_CLIENT_LEFT: Final = {
-    CLIENT_HUNG_UP,
-    *(system.socket_error(code).strerror for code in (errno.ECONNRESET, errno.EPIPE)),
-}
-"""Load balancers and port scanners end their checks with a reset. A client that stops may be in a handshake."""
+_CLIENT_LEFT: Final = {system.socket_error(code).strerror for code in (errno.ECONNRESET, errno.EPIPE)}
+"""Load balancers and port scanners end their checks with a reset."""
 
 
 class HandshakeFailures(Complaints):
@@ -25,6 +22,9 @@ class HandshakeFailures(Complaints):
         self._statistics: Final = statistics
 
     def warn(self, event: str, *, reason: str, peer: str, **values: object) -> None:
-        if reason not in _CLIENT_LEFT:
+        if reason == CLIENT_HUNG_UP:
+            # The client may have stopped. It may also distrust the certificate, and then only this line tells.
+            super().warn("client left", reason=reason, peer=peer, **values)
+        elif reason not in _CLIENT_LEFT:
             self._statistics.refused += 1
             super().warn(event, reason=reason, peer=peer, **values)
