@@ -26,7 +26,8 @@ SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-w
 
 KINDS := hosts restored upgrades permissions clients delays streams connect sql power replays shapes standard journeys mirror lineages year
 LINTERS := $(addprefix lint-,format ruff mypy security-events database-to-lake pyright imports)
-PROOFS := $(addprefix proof-,lint tests rest pure-python compiled simulations mutants fuzz copies interop kafka django hosts image lowest newest)
+# The pieces that .ci/run covers least come first, so that a failure shows early.
+PROOFS := $(addprefix proof-,lint newest hosts lowest image django rest kafka copies fuzz mutants simulations compiled pure-python interop tests)
 
 .PHONY: run demo lake help test plan costs test-long test-proofs interop hosts lint format check simulate mutants fuzz copies migrations proofs
 .PHONY: edited bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(LINTERS) $(PROOFS) $(KINDS:%=simulate-%)
@@ -112,7 +113,7 @@ $(PROOFS): export NO_SKIPS = 1
 $(PROOFS): export SAMPLE = $(if $(LONG),,10)
 proof-hosts: export SAMPLE = $(if $(LONG),,3)
 proof-hosts: export MINUTES ?= $(if $(LONG),20,2)
-# With the short retention of a short run, the consumers of cold JVMs miss events.
+# In a short run, a consumer of Apache Kafka has missed events, probably because the retention is short too.
 proof-hosts: export KAFKA_MINUTES ?= $(if $(LONG),4,0)
 proof-image proof-lowest proof-newest: export SAMPLE =
 proofs: ## run each proof-* target on this release's samples, in two hours; LONG=1 runs all; needs `.ci/run install`
