@@ -116,7 +116,7 @@ proof-hosts: export MINUTES ?= $(if $(LONG),20,2)
 # In a short run, a consumer of Apache Kafka has missed events, probably because the retention is short too.
 proof-hosts: export KAFKA_MINUTES ?= $(if $(LONG),4,0)
 proof-image proof-lowest proof-newest: export SAMPLE =
-proofs: ## run each proof-* target on this release's samples, in two hours; LONG=1 runs all; needs `.ci/run install`
+proofs: ## run each proof-* target on this release's samples, in about two hours; LONG=1 runs all; needs `.ci/run install`
 	@report="$$(git describe --always --dirty --exclude='*'), in the $(if $(LONG),long,short) form:"; start=$$(date +%s); \
 	for piece in $(PROOFS); do \
 		began=$$(date +%s); $(MAKE) --keep-going $$piece && result=passed || result=FAILED; \
