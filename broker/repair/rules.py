@@ -76,6 +76,16 @@ def best_log(responses: Mapping[int, ReadReplicaResponse]) -> int:
     return max(ends, key=ends.__getitem__)
 
 
+def deleted_below(state: PartitionImage, responses: Mapping[int, ReadReplicaResponse]) -> int:
+    """Where the best log must start, because it may have been away when records were deleted.
+
+    A log from before a cut does not count, if the best one has written other records at those offsets since.
+    """
+    best = responses[best_log(responses)]
+    last_cut = max((epoch for epoch, _ in state.cuts if epoch <= best.last_epoch), default=-1)
+    return max(each.log_start_offset for each in responses.values() if each.last_epoch >= last_cut)
+
+
 def covers(state: PartitionImage, brokers: Collection[int], min_isr: int) -> bool:
     """Whether each committed record was written to one of these replicas."""
     return len(brokers) > max(len(state.replicas) - min_isr, 0) or any(it in brokers for it in state.last_known_elr)

@@ -1,8 +1,9 @@
 """Finds a leader for a partition of which no running replica is known to be complete (KIP-966's unclean recovery).
 
 Each replica asks all others where their logs end, and the best one asks the controller for an unclean election. It
-takes over what the others know of the lost end, so that it skips those offsets and reports them. `rules.py` says when
-the replicas stop waiting for one that does not respond. If that one has more, it quarantines them (`latecomers.py`).
+first takes over their log start offset, so that deleted records stay deleted, and what they know of the lost end, so
+that it skips those offsets and reports them. `rules.py` says when the replicas stop waiting for one that does not
+respond. If that one has more, it quarantines them (`latecomers.py`).
 """
 
 from __future__ import annotations
@@ -124,10 +125,22 @@ class UncleanRecovery:
         partition.waits_for = "" if partition.is_forced else obstacle
         is_current = context.image().topics.partition(*state.key) is state
         if is_current and responses and not partition.waits_for and rules.best_log(responses) == context.broker_id:
+            if not self._starts_at(state, rules.deleted_below(state, responses)):
+                return
             if absent := [each for each in state.replicas if each not in responses]:
                 logger.warning("a replica leads without others", topic=topic, partition=state.index, absent=absent)
             self._ends.add(rules.lost_end(state, responses, min_isr))
             won.append(state)
+
+    def _starts_at(self, state: PartitionImage, start: int) -> bool:
+        """If not, the log's start moves there, and a later round finds that durable."""
+        replicas = self._context.replicas
+        replica = replicas.by_id.get(state.topic_id, {}).get(state.index)
+        if replica is None or replica.error or replica.log.log_start_offset >= start:
+            return True
+        replica.append_as_follower(None, start, replicas.wall_clock_ms())  # only committed records are ever deleted
+        replicas.log_starts.move_to(replica, start)
+        return False
 
     async def _claim(self, won: list[PartitionImage]) -> None:
         """The result comes with the metadata log. A partition that still has no leader gets another round."""

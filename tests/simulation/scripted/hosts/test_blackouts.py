@@ -17,6 +17,11 @@ def test_a_kill_of_all_nodes_needs_no_wait_and_reports_nothing():
     blackouts.all_return(1, keep=(20, 20, 20), loses_power=False)
 
 
+@pytest.mark.parametrize("before", [15, 20])
+def test_deleted_records_stay_deleted_though_the_winner_was_away(before):
+    blackouts.one_misses_a_deletion(1, before=before)
+
+
 @pytest.mark.parametrize("brokers", [1, 3])
 def test_a_tail_that_no_checkpoint_knows_is_a_possible_loss(brokers):
     blackouts.lost_before_any_checkpoint(1, brokers=brokers)

@@ -9,6 +9,7 @@ from barnabas.broker.repair.rules import (
     Action,
     Step,
     best_log,
+    deleted_below,
     lost_end,
     obstacle,
     others_by_rank,
@@ -55,6 +56,16 @@ def test_the_best_log_goes_by_epoch_then_end_then_preference(epoch, end, best):
 def test_a_log_that_retention_has_emptied_beats_one_that_ends_before_its_start():
     emptied = Answer(last_epoch=-1, log_start_offset=100, log_end_offset=100)
     assert [best_log({1: Answer(last_epoch=3, log_end_offset=end), 2: emptied}) for end in (50, 101)] == [2, 1]
+
+
+@pytest.mark.parametrize(
+    ("cuts", "its_epoch", "start"),
+    [((), 2, 30), ((), -1, 30), (((2, -1),), 2, 30), (((5, -1),), 2, 30), (((3, -1),), 2, 10), (((4, 7),), -1, 10)],
+)
+def test_the_best_log_takes_the_start_of_another_unless_it_was_cut_since(cuts, its_epoch, start):
+    best = Answer(last_epoch=4, log_start_offset=10, log_end_offset=50)
+    other = Answer(last_epoch=its_epoch, log_start_offset=30, log_end_offset=40 if its_epoch >= 0 else 30)
+    assert deleted_below(SimpleNamespace(cuts=cuts), {1: other, 2: best}) == start
 
 
 def partition(last_leader=3, emptied=()):

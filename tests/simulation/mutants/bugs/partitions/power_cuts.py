@@ -47,6 +47,12 @@ MUTANTS = (
         blackouts.only_one_returns,
     ),
     _bug(
+        "the best log keeps the start that it had when it left",
+        Patch(rules, "deleted_below", lambda *_: 0),
+        "the records after a deletion",
+        blackouts.one_misses_a_deletion,
+    ),
+    _bug(
         "the replicas wait for a host for ever",
         wrapped(rules, "obstacle", lambda original, *given, **more: original(*given, **more | {"has_waited": False})),
         "nobody leads after the wait",
