@@ -18,18 +18,16 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
+PREVIOUS_COMMIT: Final = "2dcf858d8"
+"""The only release that may run beside this one. The others only write data for it to open."""
 FIFTH_COMMIT: Final = "301fa451"
-"""If no replica is known to be complete, it elects the last known leader."""
+"""Its clusters have `barnabas.version` 1."""
 FOURTH_COMMIT: Final = "6f267224"
 """Its replicas may dispute a start that they have from an earlier release."""
 THIRD_COMMIT: Final = "83a94840"
 """Its files have no checksums."""
-SECOND_COMMIT: Final = "6defb92"
-"""It has neither share groups nor streams groups."""
 FIRST_COMMIT: Final = "58406ff"
-"""Its metadata version is lower, so its clusters need `barnabas features upgrade`."""
-PREVIOUS_COMMIT: Final = FIFTH_COMMIT
-OLDER_COMMITS: Final = (FOURTH_COMMIT, THIRD_COMMIT, SECOND_COMMIT, FIRST_COMMIT)
+"""Its clusters have the lowest levels."""
 REPOSITORY: Final = Path(__file__).parents[3]
 
 _NAME: Final = re.compile(
@@ -47,7 +45,7 @@ def previous_sources(commit: str, directory: Path) -> Path:
     """The import path of a release, whose files go to `directory`."""
     try:
         archive = subprocess.run(
-            ["git", "archive", commit, ":!tests", ":!docs", ":!deploy"],
+            ["git", "archive", commit, ":!tests", ":!docs"],
             cwd=REPOSITORY,
             capture_output=True,
             check=False,

@@ -19,7 +19,7 @@ from barnabas.metadata.records import (
 
 RELEASED = {
     0: "broker_id broker_epoch incarnation_id endpoints features rack fenced in_controlled_shutdown log_dirs "
-    "cordoned_log_dirs host_id",
+    "cordoned_log_dirs host_id full_log_dirs",
     1: "broker_id broker_epoch",
     2: "name topic_id",
     3: "partition_id topic_id replicas isr leader leader_epoch partition_epoch directories removing_replicas "
@@ -35,7 +35,7 @@ RELEASED = {
     12: "name feature_level",
     14: "entity key value",
     15: "broker_id broker_epoch next_producer_id",
-    17: "broker_id broker_epoch fenced in_controlled_shutdown log_dirs cordoned_log_dirs",
+    17: "broker_id broker_epoch fenced in_controlled_shutdown log_dirs cordoned_log_dirs full_log_dirs",
     18: "id resource_type resource_name pattern_type principal host operation permission_type",
     19: "id",
     20: "request_id api_key version answer restored_end restored_epoch",
