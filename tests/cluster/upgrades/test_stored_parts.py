@@ -77,6 +77,17 @@ async def test_the_queue_delivers_only_unfinished_jobs(site):
     assert delivered == [(b"released", 2), (b"waiting", 1), (b"new", 1)]
 
 
+@pytest.mark.parametrize("site", formats(since=6), indirect=True)
+async def test_only_the_waiting_record_is_forwarded_when_it_is_due(site):
+    async with running(site):
+        async with site.forwarder() as forwarder:
+            await forwarder.forward_due()
+        assert await site.texts("reminders") == ["arrived"]
+        async with site.forwarder(ahead=2 * 86_400) as forwarder:
+            await forwarder.forward_due()
+        assert await site.texts("reminders") == ["arrived", "waiting"]
+
+
 async def test_the_link_copies_on(site):
     async with running(site):
         with pytest.raises(BrokerError, match="mirror"):

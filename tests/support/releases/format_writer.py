@@ -4,8 +4,8 @@ Run it with a Python that has the release installed.
 One controller, two brokers; idempotent batches of every codec, a compacted topic, transactions, groups of both
 protocols, settings, a deleted topic. From format 2 on also users, ACLs, quotas, a delegation token, metadata snapshots
 and schemas of all three kinds. From format 3 on also a mirror link with its source, and what `parts_writer.py` writes.
-`answers.json` has the token, and what the release's registry answered. Broker 2 is killed before the last record, so
-that its logs are as a crash leaves them.
+From format 6 on also a backup of the metadata. `answers.json` has the token, and what the release's registry answered.
+Broker 2 is killed before the last record, so that its logs are as a crash leaves them.
 """
 
 from __future__ import annotations
@@ -243,6 +243,8 @@ def write(barnabas: str, home: Path) -> dict[str, Any]:
         run(barnabas, "mirror", "create", "link", "--source-bootstrap", SOURCE, "--topics", "far", *AT)
         trio.run(write_parts, site)
         trio.run(partial(site.records, "far", at_least=2))
+        (home / "backups").mkdir()
+        run(barnabas, "metadata", "backup", home / "controller-101" / "data", home / "backups" / "metadata.tar")
         second.kill()
         send("latest", (b"k0", b"after the crash"))
     return answers

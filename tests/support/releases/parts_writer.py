@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from barnabas.client import Admin, NewTopic, ShareConsumer
+from barnabas import delays
+from barnabas.client import Admin, NewTopic, Producer, ShareConsumer
 from barnabas.operations.repairs import list_losses
 from tests.support.releases.stored_parts import Site
 from tests.support.sql.engines import until
@@ -20,12 +21,13 @@ INSERT INTO sales VALUES ('tea', 1); INSERT INTO sales VALUES ('tea', 2); INSERT
 
 async def write_parts(site: Site) -> None:
     async with site.cluster() as cluster, Admin(cluster) as admin:
-        topics = ("archive", "trimmed", "jobs", "lines", "purchases", "baskets", "minutes", "visits")
+        topics = ("archive", "trimmed", "jobs", "lines", "purchases", "baskets", "minutes", "visits", "reminders")
         await admin.create_topics([NewTopic(name, 1, 2) for name in topics])
         await _bucket(site, admin)
         await _trim(site, admin)
         await _queue(site, admin)
         await _loss(site, admin)
+        await _delays(site, admin)
     for write in (_connect, _sql, _streams):
         await write(site)
 
@@ -80,6 +82,17 @@ async def _loss(site: Site, admin: Admin) -> None:
         file.seek(segment.read_bytes().index(b"lost 1"))
         file.write(b"LOST")
     await until(is_reported)
+
+
+async def _delays(site: Site, admin: Admin) -> None:
+    """One record has arrived, one is cancelled, and one waits for a day."""
+    await delays.enable(admin, "reminders")
+    async with site.cluster() as cluster, Producer(cluster) as producer:
+        for name, delay in (("waiting", 86_400), ("cancelled", 86_400), ("arrived", 0.1)):
+            await producer.send("reminders", name.encode(), key=name.encode(), delay=delay)
+    await delays.cancel(admin, "reminders", "cancelled")
+    async with site.forwarder():
+        await site.records("reminders", at_least=1)
 
 
 async def _connect(site: Site) -> None:

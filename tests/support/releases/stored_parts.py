@@ -20,6 +20,7 @@ from barnabas.client import Admin, Cluster, Consumer, ConsumerRecord, Producer
 from barnabas.connect.herder.herder import Herder
 from barnabas.connect.herder.settings import HerderSettings
 from barnabas.connect.runtime.worker import Worker
+from barnabas.delays import Forwarder
 from barnabas.net.transport import Network
 from barnabas.sql.engine.engine import Engine
 from barnabas.sql.engine.settings import Connections, EngineSettings
@@ -105,6 +106,12 @@ class Site:
     async def written_by_sink(self) -> list[str]:
         file = self.home / "connect" / "out.txt"
         return file.read_text().splitlines() if file.exists() else []
+
+    @asynccontextmanager
+    async def forwarder(self, *, ahead: float = 0) -> AsyncIterator[Forwarder]:
+        async with self.cluster() as cluster, trio.open_nursery() as nursery:
+            yield await nursery.start(Forwarder(cluster, clock=lambda: self.clock() + ahead).run)
+            nursery.cancel_scope.cancel()
 
     @asynccontextmanager
     async def connect(self) -> AsyncIterator[Herder]:
