@@ -251,8 +251,6 @@ class BrokerDisks:
     """The requests that `barnabas dev fail` or a test makes fail."""
     damaged: Sequence[str] = ()
     """For each replica that has refused a reader at a corrupt batch, the file and the byte."""
-    disputed_starts: Sequence[str] = ()
-    """The partitions whose copies start at different offsets. Only brokers of release 0.4 report any."""
     refusals: Sequence[Refusal] = ()
     """What the broker refuses for reasons that may be its own."""
     repairs: Sequence[ReplicaRepair] = ()

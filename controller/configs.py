@@ -21,7 +21,7 @@ from barnabas.metadata.group_configs import validate_group_configs
 from barnabas.metadata.mirror_tombstones import backdated
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, ResourceType
 from barnabas.metadata.restored_topics import check_restore_change
-from barnabas.metadata.setting_values import list_items, without_last_comma
+from barnabas.metadata.setting_values import list_items
 from barnabas.metadata.tiered_topics import (
     HAS_BUCKET,
     check_local_retention,
@@ -121,8 +121,6 @@ class _Batch:
         in_effect = configs.of(*resource)
         current = {**in_effect, **configs.unusable_of(*resource)}
         changes = decide(current)
-        if resource[0] == ResourceType.BROKER:
-            changes = _without_last_commas(changes)
         after = {name: value for name, value in {**in_effect, **changes}.items() if value is not None}
         if resource[0] == ResourceType.TOPIC:
             validate_topic_configs(after, state.broker_configs())
@@ -299,13 +297,6 @@ def _check_broker_values(changes: Changes) -> None:
                 raise WireError(
                     ErrorCode.INVALID_CONFIG, f"Invalid value {value} for configuration {name}: {error}"
                 ) from error
-
-
-def _without_last_commas(changes: Changes) -> Changes:
-    """Release 0.5 would ignore such a list: with `log.cleanup.policy=compact,` it would delete old records."""
-    definitions = node_definitions()
-    lists = {name for name in changes if name in definitions and definitions[name].type == "LIST"}
-    return {name: without_last_comma(text) if text and name in lists else text for name, text in changes.items()}
 
 
 def _check_not_fixed(state: ControllerState, before: Mapping[str, str], after: Mapping[str, str]) -> None:

@@ -3,7 +3,8 @@
 Decisions use the newest image, which includes uncommitted records. The image of each batch is kept until the batch is
 committed, so the controller can go back without a replay when it loses leadership. The handlers are in one file for
 each subject, and `server/requests/apis.py` says where. This file adds the timed decisions: expired sessions, leaders
-out of balance, partitions that wait for an unclean election, expired delegation tokens, and the balancer's moves.
+out of balance, partitions that wait for an unclean election, expired delegation tokens, overdue feature levels, and the
+balancer's moves.
 
 The driver appends and commits through `replicated.runtime.Runtime`, calls `handle_deadline` when `next_deadline` has
 come, and reports closed connections.
@@ -21,7 +22,7 @@ import msgspec
 
 from barnabas.controller.brokers.registration import fence
 from barnabas.controller.config import ControllerConfig
-from barnabas.controller.features import bootstrap_records
+from barnabas.controller.features import bootstrap_records, overdue_levels, raise_overdue_levels
 from barnabas.controller.partitions.balancer import Balancer
 from barnabas.controller.partitions.election import MAX_ELECTIONS, preferred_elections, unclean_elections
 from barnabas.controller.security.delegation_tokens import MAX_AT_ONCE as MAX_TOKENS
@@ -40,6 +41,7 @@ from barnabas.metadata.records import (
     MetadataRecord,
     PartitionChangeRecord,
     RegisterBrokerRecord,
+    RegisterControllerRecord,
     UnregisterBrokerRecord,
 )
 from barnabas.metadata.topic_configs import UNCLEAN_LEADER_ELECTION_ENABLE
@@ -59,6 +61,7 @@ Decision = Result[MetadataRecord, Any]
 Decide = Callable[[ControllerState, Any, RequestContext], Decision]
 
 _UNCLEAN_ELECTION_INTERVAL: Final = 300.0
+_REGISTRATIONS: Final = (RegisterBrokerRecord, UnregisterBrokerRecord, RegisterControllerRecord)
 _MODULES: Final = {
     api_key: import_module(f"barnabas.controller.{served.decided_in}")
     for api_key, served in APIS.items()
@@ -96,6 +99,7 @@ class Controller:
         self._balance_at = math.inf
         self._unclean_at = math.inf
         self._tokens_at = math.inf
+        self._features_at = math.inf
 
     @property
     def image(self) -> MetadataImage:
@@ -127,6 +131,7 @@ class Controller:
         self._balance_at = now + config.leader_imbalance_check_interval if config.leader_rebalance_enable else math.inf
         self._unclean_at = now + _UNCLEAN_ELECTION_INTERVAL
         self._tokens_at = math.inf if config.tokens is None else now + config.tokens.check_interval
+        self._features_at = now if self.image.features.levels and overdue_levels(self.state) else math.inf
         self.state.heartbeats.clear()
         self.state.suspicions.clear()
         self.state.loads.clear()
@@ -143,7 +148,7 @@ class Controller:
         self._active = False
         self.state.heartbeats.clear()
         self.state.suspicions.clear()
-        self._balance_at = self._unclean_at = self._tokens_at = math.inf
+        self._balance_at = self._unclean_at = self._tokens_at = self._features_at = math.inf
         self.state.loads.clear()
         self.balancer.deactivate()
 
@@ -161,6 +166,7 @@ class Controller:
             self._balance_at,
             self._unclean_at,
             self._tokens_at,
+            self._features_at,
             self.balancer.next_deadline(),
         )
 
@@ -170,6 +176,9 @@ class Controller:
         if now - max(heartbeats.next_deadline(), self._now) > STOOD_STILL:
             heartbeats.renew(now)
         self._now = now
+        if self._features_at <= now:
+            self._features_at = math.inf
+            return raise_overdue_levels(self.state)
         stale = heartbeats.next_stale(now)
         if stale is not None:
             return Result([*fence(self.state, stale)], None, atomic=False)
@@ -245,6 +254,8 @@ class Controller:
         """Update the state outside the image that the active controller keeps."""
         heartbeats, suspicions = self.state.heartbeats, self.state.suspicions
         for record in records:
+            if isinstance(record, _REGISTRATIONS) and overdue_levels(self.state):
+                self._features_at = self._now
             match record:
                 case RegisterBrokerRecord():
                     heartbeats.register(record.broker_id, record.fenced, self._now)

@@ -18,7 +18,8 @@ import trio
 from msgspec.structs import replace
 
 from barnabas.controller.controller import Controller, Decision, FellSilent
-from barnabas.controller.events import log_balancer, log_broker_changes, log_unclean_elections
+from barnabas.controller.events import log_balancer, log_broker_changes, log_feature_raise, log_unclean_elections
+from barnabas.controller.features import FeatureRaise
 from barnabas.controller.forwarded import handle_once
 from barnabas.controller.partitions.balancer import BalancerDecision
 from barnabas.controller.policy.verdicts import Verdicts
@@ -226,6 +227,8 @@ class ControllerDriver:
                 refused.append(outcome)
             elif isinstance(outcome, BalancerDecision):
                 log_balancer(outcome)
+            elif isinstance(outcome, FeatureRaise):
+                log_feature_raise(outcome)
             elif isinstance(outcome, FellSilent):
                 log.warning("neither this controller nor its peers hear a broker", broker=outcome.broker_id)
 

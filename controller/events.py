@@ -1,7 +1,8 @@
-"""The active controller's log lines: changes of a broker's state, unclean elections, and the balancer's decisions."""
+"""The active controller's log lines: brokers' states, unclean elections, feature levels, and the balancer's moves."""
 
 from __future__ import annotations
 
+from barnabas.controller.features import FeatureRaise
 from barnabas.controller.partitions.balancer import BalancerDecision
 from barnabas.metadata.cluster import BrokerRegistration, ClusterImage
 from barnabas.metadata.image import MetadataImage
@@ -40,6 +41,14 @@ def log_unclean_elections(partitions: list[tuple[bytes, int]], image: MetadataIm
     for name, each in indexes.items():
         risk = "records that the new leader lacks are lost, and consumers that read them may skip their replacements"
         log.warning("unclean election", topic=name, partitions=each, risk=risk)
+
+
+def log_feature_raise(outcome: FeatureRaise) -> None:
+    if outcome.obstacle is None:
+        log.info("features raised", levels=outcome.levels)
+    else:
+        advice = "upgrade that node, or if it is gone, run barnabas cluster forget-broker or forget-controller"
+        log.info("features wait for an older node", reason=outcome.obstacle, advice=advice)
 
 
 def log_balancer(decision: BalancerDecision) -> None:

@@ -1,14 +1,23 @@
-"""UpdateFeatures, and the levels with which a new cluster starts."""
+"""UpdateFeatures, the levels with which a new cluster starts, and those that the controller raises by itself."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
 
+import msgspec
+
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.delta import MetadataDelta
-from barnabas.metadata.features import BARNABAS_VERSION, KRAFT_VERSION, METADATA_VERSION, NEW_CLUSTER_LEVELS, SUPPORTED
+from barnabas.metadata.features import (
+    BARNABAS_VERSION,
+    KRAFT_VERSION,
+    METADATA_VERSION,
+    NEW_CLUSTER_LEVELS,
+    PREVIOUS_LEVELS,
+    SUPPORTED,
+)
 from barnabas.metadata.records import (
     ConfigRecord,
     FeatureLevelRecord,
@@ -33,6 +42,13 @@ class UpgradeType(IntEnum):
     UNSAFE_DOWNGRADE = 3
 
 
+class FeatureRaise(msgspec.Struct, frozen=True):
+    """The controller has raised the features to these levels, unless `obstacle` names an older node."""
+
+    levels: dict[str, int]
+    obstacle: str | None
+
+
 def bootstrap_records(state: ControllerState, formatted: Sequence[MetadataRecord] = ()) -> Iterator[MetadataRecord]:
     """The records that the first leader of a new cluster writes: those from formatting, and default levels for all
     other features.
@@ -53,6 +69,21 @@ def bootstrap_records(state: ControllerState, formatted: Sequence[MetadataRecord
         yield ConfigRecord(resource_type=ResourceType.BROKER, resource_name="", name=MIN_INSYNC_REPLICAS, value=min_isr)
 
 
+def overdue_levels(state: ControllerState) -> dict[str, int]:
+    """The previous release's levels that the cluster lacks, because nobody has run `features upgrade`."""
+    return {name: level for name, level in PREVIOUS_LEVELS.items() if state.image.features.level(name) < level}
+
+
+def raise_overdue_levels(state: ControllerState) -> Result[MetadataRecord, FeatureRaise | None]:
+    """The previous release can still run afterwards, so this closes no way back."""
+    if not (levels := overdue_levels(state)):
+        return Result([], None)
+    if obstacle := next(filter(None, (_reason_not_supported(state, *each) for each in levels.items())), None):
+        return Result([], FeatureRaise(levels, obstacle))
+    records = [FeatureLevelRecord(name=name, feature_level=level) for name, level in levels.items()]
+    return Result([*_unknown_uploads(state), *records], FeatureRaise(levels, None), atomic=False)
+
+
 def handle_update_features(
     state: ControllerState, request: UpdateFeaturesRequest, _: RequestContext
 ) -> Result[MetadataRecord, UpdateFeaturesResponse]:
@@ -69,13 +100,13 @@ def handle_update_features(
             UpdateFeaturesResponse.UpdatableFeatureResult(feature=update.feature, error_message=None)
         )
     is_raised = any(isinstance(each, FeatureLevelRecord) and each.name == BARNABAS_VERSION for each in records)
-    marks = list(_unknown_uploads(state)) if is_raised and not state.image.features.level(BARNABAS_VERSION) else []
+    marks = list(_unknown_uploads(state)) if is_raised else []
     return Result([] if request.validate_only else [*marks, *records], response, atomic=not marks)
 
 
 def _unknown_uploads(state: ControllerState) -> Iterator[MetadataRecord]:
     """From now on, a partition without a bucket and without this mark has uploaded nothing."""
-    for topic in state.image.topics:
+    for topic in () if state.image.features.records_uploads else state.image.topics:
         for each in topic if is_tiered(state.image.configs.of_topic(topic.name)) else ():
             if not (each.bucket or each.blank):
                 yield PartitionChangeRecord(partition_id=each.index, topic_id=each.topic_id, uploaded=UNKNOWN_UPLOADS)
@@ -116,7 +147,7 @@ def _reason_not_supported(state: ControllerState, name: str, level: int) -> str 
         reason = reason or _reason_outside(f"Broker {broker_id}", broker.features.get(name), level)
     for controller_id, controller in sorted(state.image.cluster.controllers.items()):
         if controller_id == state.config.node_id:
-            continue  # its registration may still be from the previous release
+            continue  # its registration may still be from before its upgrade
         reason = reason or _reason_outside(f"Controller {controller_id}", controller.features.get(name), level)
     return reason
 

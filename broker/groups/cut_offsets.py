@@ -46,7 +46,6 @@ def _report_move(group: str, topic: str, partition: int, committed: int, offset:
         partition=partition,
         committed=committed,
         offset=offset,
-        advice="if it committed after a rollback to 0.3, undo this with barnabas group reset-offsets",
     )
 
 

@@ -144,7 +144,7 @@ class LostEnds:
         """Also records this boot, which becomes durable together with the lost ends."""
         before, now = directory.repairs.boot_id, self._context.environment.boot_id
         directory.repairs.boot_id = now
-        return not directory.clean and before not in ("", now) and self._context.image().features.compares_logs
+        return not directory.clean and before not in ("", now)
 
     def _may_be_torn(self, log: PartitionLog, state: PartitionImage, unpowered: Collection[Disk]) -> bool:
         """An open transaction also depends on its coordinator's log, which an only replica syncs anyway."""
@@ -195,7 +195,7 @@ class LostEnds:
 
     def _in_doubt(self, state: PartitionImage) -> list[ProducerState]:
         """The transactions that are open since before the last election. Its winner may not live to end them."""
-        if (log := self._log_of(state.key)) is None or not self._context.image().features.compares_logs:
+        if (log := self._log_of(state.key)) is None:
             return []
         open_ones = (each for each in log.producers if each.txn_first_offset >= 0) if state.cuts else ()
         return [each for each in open_ones if log.epochs.epoch_for_offset(each.txn_first_offset) < state.cut_epoch]
@@ -209,7 +209,7 @@ class LostEnds:
         unknown = LostEnd(*state.key, log.log_end_offset, log.log_end_offset, False, False)
         if lost is None:  # so no comparison has elected it, and it may lack anything if the election was unclean
             is_unclean = role.followers and state.cuts and state.cut_epoch == state.leader_epoch
-            if is_unclean and partition.mirror is None and state.leader_recovery_state and image.features.compares_logs:
+            if is_unclean and partition.mirror is None and state.leader_recovery_state:
                 self._tell_coordinators(partition, unknown, self._in_doubt(state))
             return
         start = log.log_end_offset if log.config.remote_storage_enable or role.followers else lost.end
@@ -221,7 +221,7 @@ class LostEnds:
         else:
             self._skip(partition, role, lost, start)
             has_synced_them = not role.followers and self._context.replicas.config.syncs_only_replica
-            if lost.was_durable or (image.features.compares_logs and not has_synced_them):
+            if lost.was_durable or not has_synced_them:
                 self._tell_coordinators(partition, lost, open_before(log.producers, start))
             else:
                 self._finish(partition, lost, ())

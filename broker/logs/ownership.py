@@ -7,7 +7,6 @@ from typing import Final
 
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.metadata.loader import MetadataLoader
-from barnabas.metadata.features import Release
 from barnabas.metadata.records import DIRECTORY_LOST
 from barnabas.metadata.uploads import UNKNOWN_UPLOADS, Uploaded
 from barnabas.storage.config import LogConfig
@@ -43,7 +42,7 @@ class LogOwnership:
         state = image.topics.partition(self.wanted_topic_id(topic, partition) or b"", partition)
         if state is None or not config.remote_storage_enable:
             return 0
-        is_known = image.features.has_release(Release.FOURTH) and state.uploaded != UNKNOWN_UPLOADS
+        is_known = image.features.records_uploads and state.uploaded != UNKNOWN_UPLOADS
         return Uploaded(*state.uploaded).end if is_known else None
 
     def is_given_up(self, topic: str, partition: int, topic_id: bytes) -> bool:

@@ -21,10 +21,7 @@ from typing import TYPE_CHECKING, Final
 
 from barnabas.metadata.topic_names import SHARE_STATE_TOPIC
 from barnabas.storage.disk.disk import StorageError
-from barnabas.storage.disk.markers import (
-    DOUBTED_START,
-    ORDERED_START,
-)
+from barnabas.storage.disk.markers import ORDERED_START
 from barnabas.storage.disk.reserve import if_there_is_room
 
 if TYPE_CHECKING:
@@ -73,24 +70,22 @@ class LogStarts:
         effect, or the replica is closed.
         """
         log = partition.log
-        move = partial(self._move_to, partition, offset, then, is_doubted=log.doubts_leader)
+        move = partial(self._move_to, partition, offset, then)
         if offset > log.log_start_offset and (partition.topic == SHARE_STATE_TOPIC or not log.recovery_point):
             self._sync_then(partition, move)
         else:
             move()
 
-    def _move_to(self, partition: Partition, offset: int, then: Callable[[], None], *, is_doubted: bool) -> None:
+    def _move_to(self, partition: Partition, offset: int, then: Callable[[], None]) -> None:
         log = partition.log
         if partition.error or not log.log_start_offset < offset <= log.log_end_offset:
             then()
             return
         if log.is_changing:
-            self._call_later(_RETRY_SECONDS, partial(self._move_to, partition, offset, then, is_doubted=is_doubted))
+            self._call_later(_RETRY_SECONDS, partial(self._move_to, partition, offset, then))
             return
         try:
-            if log.may_be_tiered and is_doubted:
-                log.markers.move(DOUBTED_START, max(offset, log.markers.last(DOUBTED_START)))
-            elif log.may_be_tiered:
+            if log.may_be_tiered:
                 log.markers.order_start(max(offset, log.markers.last(ORDERED_START)))
             if offset == log.log_end_offset:
                 log.roll(self._wall_clock_ms())  # otherwise the last segment would still use its disk space
@@ -112,7 +107,7 @@ class LogStarts:
             self._logs.decide_start(partition.log, offset)
         checkpoint = self._logs.prepare_start_checkpoint(partition.log for partition in moves)
         failures: list[StorageError] = []
-        orders = [order for each in moves if ORDERED_START in (order := each.log.markers) or DOUBTED_START in order]
+        orders = [each.log.markers for each in moves if ORDERED_START in each.log.markers]
         snapshots = [each.log.snapshots for each in moves]
         self._writing = True
 

@@ -44,7 +44,7 @@ class Latecomers:
         """If not, the follower fetches again later."""
         image, log = self._context.image(), partition.log
         state, now = image.topics.partition(*partition.key), (partition.leader_epoch, log.log_end_offset)
-        if state is None or not image.features.compares_logs:
+        if state is None:
             return True
         elections = tuple(each for each in cuts_after(state.past_cuts, log.latest_epoch) if each[1] < 0)
         if not elections or self._cleared.get(partition.key) == now:

@@ -81,8 +81,7 @@ class UncleanRecovery:
         return {
             (image.topics.by_id[state.topic_id].name, state.index): state
             for state in (image.topics.without_leader_on(me) if image.cluster.is_active(me) else ())
-            if state.needs_comparison(is_upgraded=image.features.compares_logs)
-            if me not in state.lost_replicas and me not in state.elr and state.key not in held_back
+            if not state.isr and me not in state.lost_replicas and me not in state.elr and state.key not in held_back
         }
 
     async def run(self) -> None:
@@ -114,11 +113,9 @@ class UncleanRecovery:
         if image.topics.partition(*state.key) is not state or (away and not has_waited and not partition.is_forced):
             partition.waits_for = " and ".join(away)
             return
-        # Brokers of 0.5 break a tie by the lower id, and the replicas must agree. They also never stop waiting.
-        is_upgraded = image.features.compares_logs
-        min_isr = context.replicas.log_config(topic).min_insync_replicas if is_upgraded else 0
+        min_isr = context.replicas.log_config(topic).min_insync_replicas
         responses: dict[int, ReadReplicaResponse] = {}
-        for each in state.replicas if is_upgraded else sorted(state.replicas):
+        for each in state.replicas:
             if each not in state.lost_replicas and (response := await self._reader.ask(each, state.key)) is not None:
                 responses[each] = response
         obstacle = rules.obstacle(state, responses, min_isr, has_waited=has_waited, may_lose=self._ends.may_lose)

@@ -20,7 +20,6 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.logs.disk_space import roomiest
-from barnabas.broker.logs.inherited_starts import judge_leader, judge_start
 from barnabas.broker.partitions.mirrored import due_cut
 from barnabas.broker.partitions.partition import Partition
 from barnabas.metadata.delta import MetadataDelta
@@ -211,7 +210,6 @@ class ReplicaChanges:
         manager.certain_ends.heed(state)
         try:
             manager.before_leading(partition)
-            partition.log.doubts_leader = False
             if self._cuts_mirror(partition, state):
                 return
             self._count_isr_change(partition, state, before)
@@ -247,7 +245,6 @@ class ReplicaChanges:
 
     def _follow(self, partition: Partition, state: PartitionImage) -> None:
         manager = self._manager
-        judge_leader(partition.log, state.leader, manager.metadata.image)
         was_in_sync = self._broker_id in partition.follower.isr
         manager.certain_ends.heed(state)
         new_epoch = partition.become(state, manager.clock())
@@ -401,7 +398,6 @@ class ReplicaChanges:
                 return None
             manager.logs.use(found)
             found.config = manager.log_config(topic)
-            judge_start(found, manager.logs.directory_of(found), manager.metadata.image)
             return found
         directory_id = state.directory(self._broker_id) or ZERO_UUID
         is_copy = self._broker_id not in state.isr and (state.is_reassigning or self._broker_id in state.lost_replicas)

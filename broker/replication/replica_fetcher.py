@@ -405,15 +405,13 @@ class ReplicaFetcher:
         partition = self._partitions.get(key)
         if partition is None or not partition.is_current_for(request_number) or partition.delayed_until is not None:
             return None
-        # A leader of 0.4 may give its start only as an offer, and then has another error for an offset before it.
         if not response.error_code:
             if response.diverging_epoch.epoch != _UNKNOWN or response.diverging_epoch.end_offset != _UNKNOWN:
                 return Diverged(key, response.diverging_epoch.epoch, response.diverging_epoch.end_offset)
             records = response.records if isinstance(response.records, memoryview) else None
-            start = max(response.log_start_offset, response.offered_start)
-            return Fetched(key, records, response.high_watermark, start, response.removed_below)
+            return Fetched(key, records, response.high_watermark, response.log_start_offset, response.removed_below)
         error = ErrorCode.of(response.error_code)
-        if error == ErrorCode.OFFSET_OUT_OF_RANGE or partition.offset < response.offered_start:
+        if error == ErrorCode.OFFSET_OUT_OF_RANGE:
             return OutOfRange(key, partition.leader_epoch)
         if error == ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE:
             self.pause(key, inf)

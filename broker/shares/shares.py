@@ -46,7 +46,6 @@ class Shares:
         self._max_sessions: Final = context.settings.int("group.share.max.share.sessions")
         self._of_connection: Final[dict[object, dict[Session, None]]] = {}
         self.dead_letters: Final = DeadLetters(context, forwarder, self.settings_of, statistics)
-        self._features = context.image().features
         context.on_delta(self._apply_delta)
 
     def settings_of(self, group_id: str) -> ShareGroupSettings:
@@ -59,7 +58,7 @@ class Shares:
             delivery_limit=settings.delivery_count_limit,
             max_locks=settings.partition_max_record_locks,
             may_renew=settings.renew_acknowledge_enable,
-            has_dead_letters=bool(settings.dead_letter_topic) and self.image().features.has_dead_letter_topics,
+            has_dead_letters=bool(settings.dead_letter_topic),
         )
 
     def cuts_of(self, partition: Partition) -> tuple[Cut, ...]:
@@ -72,13 +71,9 @@ class Shares:
         )
 
     def _apply_delta(self, delta: MetadataDelta, image: MetadataImage) -> None:
-        if delta.configs or image.features is not self._features:
-            self._features = image.features
+        if delta.configs:
             for share in self.partitions.values():
                 share.configure()
-            if not image.features.has_share_groups:
-                for session in list(self.sessions.values()):
-                    self.close_session(session)
 
     # Sessions
 

@@ -6,16 +6,12 @@ from typing import TYPE_CHECKING
 
 from barnabas.broker.partitions.used_buckets import UsedBucket
 from barnabas.broker.tiering.local_retention import gives_up_remote_records, replica_of
-from barnabas.broker.tiering.other_replicas import all_end_alike
-from barnabas.metadata.features import Release
-from barnabas.metadata.records import LeaderRecoveryState
 from barnabas.metadata.uploads import NO_UPLOADS, UNKNOWN_UPLOADS, Uploaded
 from barnabas.storage.remote.names import HEAD
 
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.tiering.remote_log import RemoteLog
-    from barnabas.broker.tiering.resources import Resources
     from barnabas.metadata.image import MetadataImage
     from barnabas.storage.remote.head import Head
 
@@ -56,32 +52,7 @@ def lacks_uploaded(partition: Partition, uploaded: Uploaded) -> bool:
 
 def is_all_reported(partition: Partition, image: MetadataImage) -> bool:
     """False if an earlier release may have uploaded without telling the controller."""
-    return image.features.has_release(Release.FOURTH) and known_bucket(partition, image).uploaded != UNKNOWN_UPLOADS
-
-
-async def may_lack_unreported(resources: Resources, partition: Partition, head: Head) -> bool:
-    """Whether a waiting leader may have lost records that an earlier release has uploaded to another bucket.
-
-    An unused head shows only that a leader has had this bucket before. That is enough for a log without signs of loss,
-    if the other replicas end where it ends.
-    """
-    image = resources.context.image()
-    log, state = partition.log, image.topics.partition(*partition.key)
-    if state is None or state.bucket or not partition.awaits_bucket or is_all_reported(partition, image):
-        return False
-    is_unclean = state.leader_recovery_state == LeaderRecoveryState.RECOVERING
-    is_emptied = not log.log_end_offset and (is_unclean or len(state.replicas) == 1)
-    if is_emptied or log.has_remote_part or log.is_short:
-        return _is_unused(head)
-    if not is_unclean or not _is_unused(head):
-        return False
-    return not head.sequence or not await all_end_alike(resources, partition, state.replicas)
-
-
-def needs_unused_head(partition: Partition, image: MetadataImage) -> bool:
-    """Whether the next leader would need one to go on after a crash. See `may_lack_unreported`."""
-    is_known = image.features.has_release(Release.FOURTH) or known_bucket(partition, image).url
-    return partition.log.config.remote_storage_enable and not is_known
+    return image.features.records_uploads and known_bucket(partition, image).uploaded != UNKNOWN_UPLOADS
 
 
 def _is_unused(head: Head) -> bool:

@@ -15,12 +15,9 @@ import trio
 
 from barnabas.broker.tiering.continuing import Continuation
 from barnabas.broker.tiering.known_bucket import (
-    WrongBucket,
     bucket_to_report,
     check_head,
     known_bucket,
-    may_lack_unreported,
-    needs_unused_head,
 )
 from barnabas.broker.tiering.later_epochs import Fenced, ask_for_later_epoch
 from barnabas.broker.tiering.local_retention import (
@@ -43,10 +40,8 @@ from barnabas.broker.tiering.uploads import (
     upload,
     upload_again,
 )
-from barnabas.metadata.features import Release
 from barnabas.protocol.errors import without_frames
 from barnabas.runtime.logging import get_logger
-from barnabas.server.configs.reconfiguration import EARLIER_BUCKET
 from barnabas.storage.bucket.errors import BucketError
 from barnabas.storage.disk.waiting import WouldBlock, without_waiting
 from barnabas.storage.log.leader_epochs import LeaderEpochs
@@ -175,8 +170,8 @@ class Leadership:
 
     async def _until_recorded(self) -> None:
         context, url = self._resources.context, self._remote.bucket.url
-        if self._known().url == url or not context.image().features.has_release(Release.FOURTH):
-            return  # the controllers of 0.3 record no bucket
+        if self._known().url == url:
+            return
         with trio.move_on_after(_RECORDING_SECONDS):
             await context.cache.wait_until(lambda _: self._known().url == url)
         self._check()
@@ -232,22 +227,11 @@ class Leadership:
             raise Fenced(self._remote.folder, head.leader_epoch, self.epoch)
         if partition.log.config.remote_storage_enable:
             check_head(self._remote, head, known)
-            await self._check_unreported(head)
-            self._check()
             head = await Continuation(self._resources, self._remote, self._check).run(head, known.url)
         self._complete_epochs(head)
         self.stop_waiting()
         self.report_bucket()
         return head
-
-    async def _check_unreported(self, head: Head) -> None:
-        url, resources = self._remote.bucket.url, self._resources
-        if url != resources.earlier_url and await may_lack_unreported(resources, self._partition, head):
-            raise WrongBucket(
-                f"{url} has no records of this partition, and the earlier release did not record where it uploaded:"
-                f" correct the URL, or if it is right, run `barnabas config alter broker default --set"
-                f" {EARLIER_BUCKET}={url}`"
-            )
 
     def _complete_epochs(self, head: Head) -> None:
         """If the epochs' file was corrupted, the log knows only those of its local segments."""
@@ -280,9 +264,9 @@ class Leadership:
         return Plan(start, decisions.trimmed(head, pages))
 
     def _must_swap(self, head: Head, changed: Head) -> bool:
-        """The first swap claims the head. Most partitions need none before their first upload."""
+        """The first swap claims the head. A partition needs none before its first upload."""
         if not head.sequence:
-            return bool(changed.announced) or needs_unused_head(self._partition, self._resources.context.image())
+            return bool(changed.announced)
         return changed != head or head.leader_epoch != self.epoch
 
     async def _swap(self, head: Head, changed: Head) -> Head:

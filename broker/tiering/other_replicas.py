@@ -48,16 +48,6 @@ async def follows(resources: Resources, partition: Partition, broker_id: int) ->
     return end is not None and end.leader_epoch == partition.leader_epoch
 
 
-async def all_end_alike(resources: Resources, partition: Partition, replicas: tuple[int, ...]) -> bool:
-    """Whether each other replica responds, and ends where this one ends."""
-    for broker_id in replicas:
-        if broker_id != resources.context.broker_id:
-            end = await _ask(resources, partition, broker_id, _LATEST)
-            if end is None or end.offset != partition.log.log_end_offset:
-                return False
-    return True
-
-
 async def _ask(
     resources: Resources, partition: Partition, broker_id: int, timestamp: int
 ) -> ListOffsetsResponse.ListOffsetsPartitionResponse | None:

@@ -16,7 +16,7 @@ from barnabas.broker.fetch.replication_throttle import Throttle
 from barnabas.broker.tiering.descriptions import Descriptions
 from barnabas.broker.tiering.statistics import TopicCounters
 from barnabas.runtime.logging import get_logger
-from barnabas.server.configs.reconfiguration import EARLIER_BUCKET, REMOTE_COPIERS, REMOTE_COPY_RATE, named
+from barnabas.server.configs.reconfiguration import REMOTE_COPIERS, REMOTE_COPY_RATE, named
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.waiting import WouldBlock, without_waiting
 
@@ -66,9 +66,7 @@ class Resources:
         self._failing: dict[object, None] = {}
         self._limit_uploads(context.settings.int(REMOTE_COPIERS))
         self._throttle.configure(context.settings.int(REMOTE_COPY_RATE))
-        self.earlier_url = context.settings.optional_str(EARLIER_BUCKET)
         changeable = context.changeable
-        changeable.add(named(EARLIER_BUCKET), lambda new: partial(self._confirm, new.optional_str(EARLIER_BUCKET)))
         changeable.add(named(REMOTE_COPIERS), lambda new: partial(self._limit_uploads, new.int(REMOTE_COPIERS)))
         changeable.add(
             named(REMOTE_COPY_RATE), lambda new: partial(self._throttle.configure, new.int(REMOTE_COPY_RATE))
@@ -78,9 +76,6 @@ class Resources:
     def peers(self) -> PeerChannels:
         """For the rare questions to other replicas."""
         return self.context.channels_to_brokers("tiers", fenced_too=True)
-
-    def _confirm(self, url: str | None) -> None:
-        self.earlier_url = url
 
     def _limit_uploads(self, count: int) -> None:
         self._uploads.total_tokens = min(count, _MAX_UPLOADS)

@@ -17,7 +17,7 @@ from barnabas.broker.channels.forwarding import Forwarder, Origin
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.topics.internal_topics import internal_topics
 from barnabas.metadata.image import MetadataImage
-from barnabas.metadata.topic_names import SHARE_STATE_TOPIC, reason_invalid
+from barnabas.metadata.topic_names import reason_invalid
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.runtime.logging import get_logger
@@ -72,9 +72,7 @@ class AutoTopicCreation:
                 await self._wait_for(name, self._under_way.get(name))
 
     def _may_create(self, name: str) -> bool:
-        if reason_invalid(name) is not None or self._cache.image.topics.by_name(name) is not None:
-            return False
-        return name != SHARE_STATE_TOPIC or self._cache.image.features.has_share_groups
+        return reason_invalid(name) is None and self._cache.image.topics.by_name(name) is None
 
     async def _wait_for(self, name: str, creation: _Creation | None) -> None:
         if creation is not None:

@@ -53,7 +53,7 @@ class LostRecords:
         """Returns the ids of those producers whose open transaction is committed. Waits for every coordinator."""
         image, new = self._context.image(), ReportLostRecordsRequest
         coordinators = image.topics.by_name(TRANSACTIONS_TOPIC)
-        if coordinators is None or topic == TRANSACTIONS_TOPIC or not image.features.compares_logs:
+        if coordinators is None or topic == TRANSACTIONS_TOPIC:
             return set()
         producers = [new.Producer(producer_id=each.producer_id, producer_epoch=each.epoch) for each in open_ones]
         report = _Report(new.Partition(topic=topic, partition=index, open=producers), set(coordinators.partitions))
@@ -101,7 +101,7 @@ class LostRecords:
         self, partition: Partition, open_ones: Sequence[ProducerState], then: Callable[[list[ProducerState]], None]
     ) -> None:
         """For a leader. `then` gets the aborted ones once all have their markers, unless it stops leading first."""
-        if partition.topic == TRANSACTIONS_TOPIC and self._context.image().features.compares_logs:
+        if partition.topic == TRANSACTIONS_TOPIC:
             if partition.index not in self._paused:
                 self._paused.add(partition.index)
                 self._context.spawn(self._fence_producers, partition.index, then)

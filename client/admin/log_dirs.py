@@ -50,7 +50,6 @@ async def describe_log_dirs(
             {(each.topic, each.partition): _tiers(each) for each in response.tiers},
             tuple(response.failing_apis),
             tuple(response.damaged),
-            tuple(response.disputed_starts),
             tuple(Refusal(it.topic, it.partition, ErrorCode.of(it.code).name, it.reason) for it in response.refusals),
             tuple(ReplicaRepair(it.topic, it.partition, it.problem, it.waits_for) for it in response.repairs),
             tuple(

@@ -26,7 +26,6 @@ from barnabas.controller.partitions.partition_change import change_partition
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.cluster import BrokerRegistration, is_known
-from barnabas.metadata.features import Release
 from barnabas.metadata.full_replicas import can_spare, full_replicas
 from barnabas.metadata.records import (
     DIRECTORY_LOST,
@@ -144,8 +143,8 @@ def directories_failed(
 def directories_full(
     state: ControllerState, broker: BrokerRegistration, full: Collection[bytes]
 ) -> Iterator[BrokerRegistrationChangeRecord]:
-    """Exactly these log directories of the broker are full. Leaders of earlier releases would not heed the record."""
-    if set(full) != set(broker.full_directories) and state.image.features.has_release(Release.SIXTH):
+    """Exactly these log directories of the broker are full."""
+    if set(full) != set(broker.full_directories):
         yield BrokerRegistrationChangeRecord(broker_id=broker.id, broker_epoch=broker.epoch, full_log_dirs=tuple(full))
 
 

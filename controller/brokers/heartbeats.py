@@ -25,7 +25,7 @@ from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.cluster import BrokerRegistration
 from barnabas.metadata.records import BrokerRegistrationChangeRecord, MetadataRecord, PartitionChangeRecord
 from barnabas.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse
-from barnabas.protocol.types import NOTHING_WANTED, TopicIdPartition
+from barnabas.protocol.types import NOTHING_WANTED
 from barnabas.replicated.runtime import Result
 
 _Change = Callable[[ControllerState, int], Iterator[MetadataRecord]]
@@ -70,7 +70,8 @@ def handle_broker_heartbeat(
     waits = bool(records) or not is_committed
     if not records:  # this goes by the image, which lacks those records
         records += changes_without_full_replicas(state, broker)
-    records += first_records_written(state, broker.id, _written(state, request))
+    written = [(each.topic_id, each.partition_index) for each in request.written or ()]
+    records += first_records_written(state, broker.id, written)
     records += _used_buckets(state, request)
     return Result(records, response, atomic=False, is_committed=is_committed, waits=waits)
 
@@ -89,18 +90,6 @@ def _wanted(
     if broker.id in state.image.topics.led:
         return begin_shutdown
     return fence if not broker.in_controlled_shutdown or state.heartbeats.may_stop(broker.id) else None
-
-
-def _written(state: ControllerState, request: BrokerHeartbeatRequest) -> list[TopicIdPartition]:
-    """The partitions that may have records. A broker of an older release does not say, so all of its partitions may."""
-    broker_id = request.broker_id
-    if request.written is not None:
-        state.older_brokers.discard(broker_id)
-        return [(each.topic_id, each.partition_index) for each in request.written]
-    if broker_id in state.older_brokers:
-        return []
-    state.older_brokers.add(broker_id)
-    return [partition.key for partition in state.image.topics.hosted_by(broker_id) if partition.blank]
 
 
 def _used_buckets(state: ControllerState, request: BrokerHeartbeatRequest) -> Iterator[PartitionChangeRecord]:

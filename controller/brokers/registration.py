@@ -9,11 +9,11 @@ from barnabas.controller.brokers.directories import (
     changes_with_returned_directories,
     changes_without_directories,
 )
+from barnabas.controller.features import overdue_levels
 from barnabas.controller.partitions.election import changes_after_unclean_shutdown, changes_with, changes_without
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.features import METADATA_VERSION
-from barnabas.metadata.mirrors import KNOWS_LINKS
 from barnabas.metadata.records import (
     BrokerRegistrationChangeRecord,
     ConfigRecord,
@@ -96,7 +96,6 @@ def handle_broker_registration(
     features = _features(request)
     _check_features(state, features)
     _check_bucket(state, features)
-    _check_knows_links(state, features)
     records: list[MetadataRecord] = []
     if existing is not None and same:
         failed = set(existing.directories).difference(request.log_dirs)
@@ -231,19 +230,12 @@ def _check_bucket(state: ControllerState, features: tuple[FeatureRange, ...]) ->
         )
 
 
-def _check_knows_links(state: ControllerState, features: tuple[FeatureRange, ...]) -> None:
-    """An earlier release would let clients write to mirrored topics."""
-    mirrors = state.image.mirrors
-    if (mirrors.links or mirrors.topics) and all(feature.name != KNOWS_LINKS for feature in features):
-        raise WireError(ErrorCode.UNSUPPORTED_VERSION, "This cluster uses mirror links, which need a later release.")
-
-
 def _check_features(state: ControllerState, features: tuple[FeatureRange, ...]) -> None:
-    """The broker must support every finalised feature."""
+    """The broker must support every finalised feature, and those that only wait for older nodes to leave."""
     supported = {feature.name: (feature.min_supported, feature.max_supported) for feature in features}
     if METADATA_VERSION not in supported:
         raise WireError(ErrorCode.INVALID_REGISTRATION, f"The broker names no levels of {METADATA_VERSION}.")
-    for name, level in sorted(state.image.features.levels.items()):
+    for name, level in sorted({**state.image.features.levels, **overdue_levels(state)}.items()):
         lowest, highest = supported.get(name, (0, 0))
         if not lowest <= level <= highest:
             raise WireError(

@@ -10,9 +10,7 @@ from msgspec.structs import replace
 from barnabas.controller.security.acls import check_can_have_acls
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
-from barnabas.metadata.features import Release
 from barnabas.metadata.mirror_records import MirrorLinkRecord, MirrorState, RemoveMirrorLinkRecord
-from barnabas.metadata.mirrors import KNOWS_LINKS
 from barnabas.metadata.records import MetadataRecord
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.alter_mirror_link import AlterMirrorLinkRequest, AlterMirrorLinkResponse
@@ -58,28 +56,10 @@ def _new(state: ControllerState, request: AlterMirrorLinkRequest) -> MirrorLinkR
         )
     if request.link in state.image.mirrors.links:
         raise WireError(ErrorCode.DUPLICATE_RESOURCE, "A mirror link of this name exists already.")
-    _check_nodes(state)
     source_id = request.source_cluster_id or ""
     return MirrorLinkRecord(
         name=request.link, link_id=state.new_uuid(), bootstrap_servers="", source_cluster_id=source_id
     )
-
-
-def _check_nodes(state: ControllerState) -> None:
-    """A node of an earlier release would stop at the first record of a link."""
-    state.check_upgraded("mirror links")
-    cluster = state.image.cluster
-    older = [f"broker {id_}" for id_, node in sorted(cluster.brokers.items()) if KNOWS_LINKS not in node.features]
-    older += [
-        f"controller {id_}"
-        for id_, node in sorted(cluster.controllers.items())
-        if KNOWS_LINKS not in node.features and id_ != state.config.node_id
-    ]
-    if older:
-        text = f"Mirror links need a later release on {', '.join(older)}. Upgrade or unregister these nodes first."
-        raise WireError(ErrorCode.UNSUPPORTED_VERSION, text)
-    if not state.image.mirrors.links and not state.image.mirrors.topics:
-        state.image.features.check_release(Release.THIRD, "mirror links")
 
 
 def _changed(link: MirrorLinkRecord, request: AlterMirrorLinkRequest) -> MirrorLinkRecord:

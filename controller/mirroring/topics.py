@@ -17,7 +17,6 @@ from barnabas.controller.mirroring.links import link_named
 from barnabas.controller.partitions.topics import check_count
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
-from barnabas.metadata.features import Release
 from barnabas.metadata.log_cuts import with_cut
 from barnabas.metadata.mirror_records import (
     MirrorLinkRecord,
@@ -110,8 +109,7 @@ def _promote(state: ControllerState, link: MirrorLinkRecord, topic: Topic) -> It
 def _fail_over(state: ControllerState, link: MirrorLinkRecord, topic: Topic) -> Iterator[MetadataRecord]:
     mirrored = _mirrored(state, link, topic)
     if mirrored.state in (MirrorState.COPYING, MirrorState.PROMOTING):
-        if state.records_cuts:
-            yield from _cuts_of_refilled(state, topic)
+        yield from _cuts_of_refilled(state, topic)
         yield replace(mirrored, state=MirrorState.FAILING_OVER)
 
 
@@ -159,7 +157,7 @@ def _adopt(state: ControllerState, link: MirrorLinkRecord, topic: Topic, asked: 
         topic_id=topic.id,
         link=link.name,
         source_topic_id=asked.source_topic_id,
-        notes_gaps=state.image.features.has_release(Release.FOURTH),
+        notes_gaps=True,
     )
     for index, offset in sorted(offsets.items()):
         version = mirrors.partition(topic.id, index).version + 1
@@ -173,8 +171,7 @@ def _cut(
 ) -> Iterator[MetadataRecord]:
     partition = topic.partitions[record.partition_id]
     epoch = partition.leader_epoch + 1
-    moves_groups = replaces_records and state.records_cuts
-    cuts = with_cut(partition.cuts, epoch, offset) if moves_groups else None
+    cuts = with_cut(partition.cuts, epoch, offset) if replaces_records else None
     yield replace(record, cut_offset=offset, cut_epoch=epoch)
     yield PartitionChangeRecord(topic_id=topic.id, partition_id=record.partition_id, leader=partition.leader, cuts=cuts)
 

@@ -20,7 +20,6 @@ from barnabas.controller.state.context import Policy, RequestContext
 from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.acls import acl_of, record_of
 from barnabas.metadata.configs import AlterOperation
-from barnabas.metadata.features import Release
 from barnabas.metadata.mirror_records import MirrorLinkRecord, MirrorPartitionRecord, MirrorState, MirrorTopicRecord
 from barnabas.metadata.mirrors import acl_prefix
 from barnabas.metadata.records import (
@@ -90,7 +89,7 @@ def _created(state: ControllerState, link: MirrorLinkRecord, wanted: _Wanted) ->
         topic_id=created.topic_id,
         link=link.name,
         source_topic_id=wanted.source_topic_id,
-        notes_gaps=state.image.features.has_release(Release.FOURTH),
+        notes_gaps=True,
     )
     return [mirrored, *records]
 

@@ -92,8 +92,7 @@ def _altered(
         _check_eligible(state, new_isr)
         placed = replace(partition, directories=_directories(state, partition, (broker_id,)))
         return partition, _claimed(placed, broker_id, asked.leader_epoch)
-    is_compared = partition.needs_comparison(is_upgraded=state.image.features.compares_logs)
-    if is_compared and asked.leader_recovery_state == LeaderRecoveryState.RECOVERING:
+    if not partition.isr and asked.leader_recovery_state == LeaderRecoveryState.RECOVERING:
         _check_epochs(replace(partition, leader=broker_id), broker_id, asked)
         if broker_id not in partition.replicas or not state.may_lead(partition, broker_id):
             raise WireError(ErrorCode.INELIGIBLE_REPLICA)

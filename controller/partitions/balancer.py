@@ -294,8 +294,6 @@ def _moving(topics: TopicsImage) -> Iterator[PartitionImage]:
 
 def _reason_to_wait(state: ControllerState, brokers: _Brokers) -> str:
     """Why no move may begin now, although nothing is moving. Empty if a move may begin."""
-    if not state.image.features.is_upgraded:
-        return "the previous release cannot complete reassignments: run barnabas features upgrade"
     silent = state.loads.missing(broker.id for broker in state.image.cluster.unfenced())
     if silent:
         return f"the load of {_names(silent)} is not known yet"

@@ -57,8 +57,7 @@ def rules_for(
 
     if election is None:
         election = Election.UNCLEAN if settings.unclean_elections else Election.ONLINE
-    features = state.image.features
-    return Rules(may_lead, settings.min_isr, features.elr_enabled, election, state.records_cuts, features.compares_logs)
+    return Rules(may_lead, settings.min_isr, state.image.features.elr_enabled, election)
 
 
 def changes_without(

@@ -18,8 +18,8 @@ The leader is the first of these that may lead:
 
 1. the current leader;
 2. the first replica in the ISR, or if the ISR is empty, in the ELR;
-3. the last known leader, if ISR and ELR are both empty, unless the replicas compare their logs instead
-   (`broker/repair/unclean_recovery.py`);
+3. the last known leader, if ISR and ELR are both empty, and if it is the only replica or the election is unclean.
+   Otherwise the replicas compare their logs (`broker/repair/unclean_recovery.py`);
 4. any replica, if unclean elections are allowed. An emptied one leads only if there is no other.
 
 With 3 and 4 records may be lost. The new leader is then the whole ISR, and the partition is recovering until the leader
@@ -68,10 +68,6 @@ class Rules(msgspec.Struct, frozen=True):
     min_isr: int
     elr_enabled: bool
     election: Election = Election.ONLINE
-    records_cuts: bool = False
-    """Whether all coordinators date the positions that they store. Otherwise a new one would pass for an old one."""
-    compares_logs: bool = False
-    """Whether all brokers know the comparison that replaces the election of the last known leader."""
 
 
 class _InSync(msgspec.Struct, frozen=True):
@@ -118,7 +114,7 @@ def change_partition(
     elif recovery_state == partition.leader_recovery_state:
         recovery_state = None
     last_known_elr = _without(_only(_last_known(placed, leader, in_sync, rules), placed.replicas), emptied)
-    if rules.records_cuts and not partition.blank and (not clean or corrupt in in_sync.isr):
+    if not partition.blank and (not clean or corrupt in in_sync.isr):
         next_led = partition.leader_epoch + (2 if leader == NO_LEADER != partition.leader else 1)
         placed = replace(placed, cuts=with_cut(partition.cuts, next_led))
     change = _record(partition, placed, leader, in_sync, last_known_elr, recovery_state)
@@ -167,7 +163,7 @@ def _elect(partition: PartitionImage, in_sync: _InSync, rules: Rules) -> tuple[i
     for broker_id in candidates:
         if in_sync.holds_everything(broker_id) and rules.may_lead(broker_id):
             return broker_id, True
-    is_compared = rules.compares_logs and len(partition.replicas) > 1 and rules.election is not Election.UNCLEAN
+    is_compared = len(partition.replicas) > 1 and rules.election is not Election.UNCLEAN
     if rules.elr_enabled and not (in_sync.isr or in_sync.elr or is_compared) and len(partition.last_known_elr) == 1:
         last_leader = partition.last_known_elr[0]
         if last_leader in partition.replicas and rules.may_lead(last_leader):

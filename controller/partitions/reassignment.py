@@ -42,7 +42,6 @@ def handle_alter_partition_reassignments(
     """Since v1 a request may forbid changes of the replication factor. Each partition succeeds or fails by itself."""
     if not request.topics:
         return Result([], AlterPartitionReassignmentsResponse())
-    state.check_upgraded("reassignments")
     response = AlterPartitionReassignmentsResponse(
         error_message=None, allow_replication_factor_change=request.allow_replication_factor_change
     )

@@ -267,7 +267,7 @@ def partition_record(
         leader=isr[0],
         leader_epoch=leader_epoch,
         partition_epoch=0,
-        blank=len(isr) == 1 and state.older_brokers.isdisjoint(replicas) and state.image.features.is_upgraded,
+        blank=len(isr) == 1,
         directories=tuple(
             brokers[broker_id].default_directory if broker_id in brokers else DIRECTORY_MIGRATING
             for broker_id in replicas

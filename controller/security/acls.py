@@ -79,7 +79,6 @@ def check_can_have_acls(state: ControllerState) -> None:
     """Raises `WireError` if ACLs would have no effect, or if some node could not read them."""
     if not state.config.checks_acls:
         raise WireError(ErrorCode.SECURITY_DISABLED, "No Authorizer is configured.")
-    state.check_upgraded("ACLs")
 
 
 def _checked(asked: CreateAclsRequest.AclCreation) -> Acl:

@@ -127,7 +127,6 @@ def _check(state: ControllerState, context: RequestContext) -> TokenConfig:
         raise WireError(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
     if state.config.tokens is None:
         raise WireError(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED)
-    state.check_upgraded("delegation tokens")
     return state.config.tokens
 
 

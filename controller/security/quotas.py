@@ -66,7 +66,6 @@ def handle_alter_client_quotas(
 def _change(
     state: ControllerState, entity: Entity, changes: Sequence[AlterClientQuotasRequest.OpData]
 ) -> list[MetadataRecord]:
-    state.check_upgraded("quotas")
     most = _largest_values(entity)
     if len({change.key for change in changes}) < len(changes):
         raise _invalid(f"A quota is named twice for {_text(entity)}")

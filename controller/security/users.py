@@ -70,7 +70,6 @@ def _tokens_of_removed(state: ControllerState, records: list[MetadataRecord]) ->
 
 
 def _decide(state: ControllerState, change: Deletion | Upsertion) -> MetadataRecord:
-    state.check_upgraded("SCRAM")
     if not change.name:
         raise WireError(ErrorCode.UNACCEPTABLE_CREDENTIAL, "Username must not be empty")
     if change.mechanism not in SCRAM_MECHANISMS:

@@ -15,7 +15,6 @@ from barnabas.controller.state.broker_sessions import Heartbeats
 from barnabas.controller.state.suspicions import Suspicions
 from barnabas.metadata.cluster import BrokerRegistration
 from barnabas.metadata.configs import ConfigsImage
-from barnabas.metadata.features import BARNABAS_VERSION, Release
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.placement.new_partitions import Randomness
 from barnabas.metadata.records import DIRECTORY_LOST
@@ -53,7 +52,6 @@ class ControllerState:
         "loads",
         "new_uuid",
         "next_offset",
-        "older_brokers",
         "random",
         "suspicions",
     )
@@ -68,8 +66,6 @@ class ControllerState:
         self.heartbeats = Heartbeats(config.session_timeout, config.reconnect_grace)
         self.suspicions = Suspicions(config.node_id)
         self.loads = BrokerLoads(None if config.balancer is None else config.balancer.interval)
-        self.older_brokers: set[int] = set()
-        """The brokers whose release does not report the first records of blank partitions."""
         self.first_epoch = 0
         """The quorum's epoch in which the metadata log begins."""
         self.next_offset = 0
@@ -88,24 +84,6 @@ class ControllerState:
                 f"Expected broker epoch {broker.epoch}, but got broker epoch {broker_epoch}",
             )
         return broker
-
-    def check_upgraded(self, what: str) -> None:
-        """Raises UNSUPPORTED_VERSION if the cluster may still have nodes of the previous release, which cannot read
-        `what`.
-        """
-        if not self.image.features.is_upgraded:
-            text = f"The current metadata.version does not support {what}: run barnabas features upgrade"
-            raise WireError(ErrorCode.UNSUPPORTED_VERSION, text)
-
-    @property
-    def records_cuts(self) -> bool:
-        """Whether all brokers date the positions that they store (`metadata/log_cuts.py`).
-
-        This does not wait for `features upgrade`. Earlier releases skip the fields, so at worst a group repeats records
-        after a rollback.
-        """
-        brokers = self.image.cluster.brokers.values()
-        return self.image.features.has_release(Release.FOURTH) or all(BARNABAS_VERSION in b.features for b in brokers)
 
     def may_lead(self, partition: PartitionImage, broker_id: int) -> bool:
         """Whether the broker can serve the partition: it is active, and the directory of its replica works."""

@@ -38,7 +38,7 @@ class _Broker(msgspec.Struct):
     delay: float = 0.0
     """The longest delay of a fetch, fading with time."""
     hears: frozenset[int] | None = None
-    """None if it has not said, as brokers of older releases never do. Then it may hear everyone."""
+    """None if it has not said yet. Then it may hear everyone."""
     fell_silent_at: float = -inf
     probation: float = 0.0
     leads_from: float = -inf

@@ -47,7 +47,6 @@ class DescribeLogDirsResponse(ResponseMessage, kw_only=True):
     tiers: list[DescribeLogDirsResponse.TieredReplica] = []
     failing_apis: list[str] = []
     damaged: list[str] = []
-    disputed_starts: list[str] = []
     refusals: list[DescribeLogDirsResponse.Refusal] = []
     repairs: list[DescribeLogDirsResponse.Repair] = []
     losses: list[DescribeLogDirsResponse.Loss] = []
@@ -64,7 +63,6 @@ class DescribeLogDirsResponse(ResponseMessage, kw_only=True):
         ("tiers", "[]TieredReplica", (2, 32767), None, (2, 32767), 10004, (), True, True),
         ("failing_apis", "[]string", (2, 32767), None, (2, 32767), 10005, (), True, True),
         ("damaged", "[]string", (2, 32767), None, (2, 32767), 10006, (), True, True),
-        ("disputed_starts", "[]string", (2, 32767), None, (2, 32767), 10007, (), True, True),
         ("refusals", "[]Refusal", (2, 32767), None, (2, 32767), 10008, (), True, True),
         ("repairs", "[]Repair", (2, 32767), None, (2, 32767), 10009, (), True, True),
         ("losses", "[]Loss", (2, 32767), None, (2, 32767), 10010, (), True, True),

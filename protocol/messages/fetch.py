@@ -186,7 +186,6 @@ class FetchResponse(ResponseMessage, kw_only=True):
         aborted_transactions: list[FetchResponse.AbortedTransaction] | None = []
         preferred_read_replica: int = -1
         records: memoryview | None = None
-        offered_start: int = -1
         removed_below: int = 0
 
         if TYPE_CHECKING:  # decoded records are a memoryview, but any part can be sent
@@ -205,7 +204,6 @@ class FetchResponse(ResponseMessage, kw_only=True):
                 aborted_transactions: list[FetchResponse.AbortedTransaction] | None = ...,
                 preferred_read_replica: int = ...,
                 records: Part | None = ...,
-                offered_start: int = ...,
                 removed_below: int = ...,
             ) -> None: ...
 
@@ -221,7 +219,6 @@ class FetchResponse(ResponseMessage, kw_only=True):
             ("aborted_transactions", "[]AbortedTransaction", (4, 32767), (4, 32767), None, -1, (), True, True),
             ("preferred_read_replica", "int32", (11, 32767), None, None, -1, -1, False, True),
             ("records", "records", (0, 32767), (0, 32767), None, -1, None, False, True),
-            ("offered_start", "int64", (12, 32767), None, (12, 32767), 10000, -1, True, True),
             ("removed_below", "int64", (12, 32767), None, (12, 32767), 10001, 0, True, True),
         )
 

@@ -31,9 +31,9 @@ def consumer_protocol(parts: BrokerParts) -> Callable[[], bool]:
 
 
 def streams_protocol(parts: BrokerParts) -> Callable[[], bool]:
-    """Returns whether the cluster and this node have the protocol of KIP-1071."""
+    """Returns whether this node has the protocol of KIP-1071."""
     is_enabled = parts.config.has_streams_protocol
-    return lambda: is_enabled and parts.cache.image.features.has_streams_groups
+    return lambda: is_enabled
 
 
 def caller_of(request: Request) -> Caller:

@@ -42,7 +42,7 @@ class AlterShareGroupOffsetsHandler:
             if 0 <= partition.partition_index < len(topic)
         }
         try:
-            check_group(body.group_id, image)
+            check_group(body.group_id)
             outcomes = await self._offsets.alter(body.group_id, offsets)
         except WireError as refused:
             request.reply(

@@ -36,7 +36,7 @@ class DeleteShareGroupOffsetsHandler:
         body, image = request.body, self._image()
         ids = {topic.topic_name: image.topics.ids.get(topic.topic_name) for topic in body.topics}
         try:
-            check_group(body.group_id, image)
+            check_group(body.group_id)
             outcomes = await self._offsets.delete(body.group_id, [*filter(None, ids.values())])
         except WireError as refused:
             request.reply(

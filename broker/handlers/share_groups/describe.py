@@ -28,7 +28,7 @@ def _handle(parts: BrokerParts, request: Request[ShareGroupDescribeRequest]) -> 
     describe_each(
         parts.groups,
         request,
-        check=lambda group_id: check_group(group_id, parts.image()),
+        check=check_group,
         describe=_describe,
         failed=_failed,
         reply=lambda groups: request.reply(ShareGroupDescribeResponse(groups=groups)),

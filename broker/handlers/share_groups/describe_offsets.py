@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.groups.share_offsets import Progress
-from barnabas.broker.handlers.share_groups.share_requests import check_enabled
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.messages.describe_share_group_offsets import (
@@ -65,7 +64,6 @@ class DescribeShareGroupOffsetsHandler:
 
     async def _group(self, asked: _AskedGroup) -> tuple[_Group, Mapping[ShareKey, Progress]]:
         try:
-            check_enabled(self._image())
             topics = await self._all_topics(asked.group_id) if asked.topics is None else asked.topics
         except WireError as error:
             message = error.message or error.code.text

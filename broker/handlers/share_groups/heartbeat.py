@@ -15,7 +15,6 @@ from msgspec.structs import replace
 
 from barnabas.broker.groups.share_connections import ShareConnections
 from barnabas.broker.handlers.groups.group_requests import caller_of, submit
-from barnabas.broker.handlers.share_groups.share_requests import check_enabled
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import WireError
 from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse
@@ -43,7 +42,6 @@ class ShareGroupHeartbeatHandler:
     def handle(self, request: Request[ShareGroupHeartbeatRequest]) -> None:
         """Respond once the changes from the heartbeat are committed."""
         try:
-            check_enabled(self._parts.image())
             check_heartbeat(request.body)
         except WireError as error:
             _fail(request, error)

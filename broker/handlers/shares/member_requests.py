@@ -25,11 +25,9 @@ Batches = Mapping[TopicIdPartition, Sequence[AcknowledgementBatch]]
 Outcomes = dict[TopicIdPartition, WireError | None]
 
 
-def member_of(shares: Shares, request: Request[Any]) -> Member:
+def member_of(request: Request[Any]) -> Member:
     """The sender. WireError if the request cannot be served at all."""
     body = request.body
-    if not shares.image().features.has_share_groups:
-        raise WireError(ErrorCode.UNSUPPORTED_VERSION)
     if body.group_id is None or not 0 < len(body.member_id or "") <= _LONGEST_MEMBER_ID:
         raise WireError(ErrorCode.INVALID_REQUEST)
     return Member(body.group_id, body.member_id, str(request.principal))

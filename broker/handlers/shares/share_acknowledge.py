@@ -36,7 +36,7 @@ class ShareAcknowledgeHandler:
         """Respond once the acknowledgements are durable."""
         shares, body = self._shares, request.body
         try:
-            member = member_of(shares, request)
+            member = member_of(request)
             session = shares.sessions.resume(member, body.share_session_epoch)
         except WireError as error:
             request.reply(ShareAcknowledgeResponse(error_code=error.code))

@@ -78,7 +78,7 @@ class ShareFetchHandler:
 
     def _session(self, request: Request[ShareFetchRequest], batches: Batches) -> Session:
         shares, body = self._shares, request.body
-        member = member_of(shares, request)
+        member = member_of(request)
         fetches_too = body.max_bytes or body.min_bytes or body.max_records or body.max_wait_ms
         if (body.is_renew_ack and fetches_too) or body.share_acquire_mode not in (0, RECORD_LIMIT):
             raise WireError(ErrorCode.INVALID_REQUEST)

@@ -7,13 +7,11 @@ level of 0 is the same as no level. A feature is listed here once it works, neve
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from enum import IntEnum
 
 import msgspec
 
 from barnabas.metadata.maps import Map
 from barnabas.metadata.records import FeatureLevelRecord, FeatureRange, MetadataRecord
-from barnabas.protocol.errors import ErrorCode, WireError
 
 METADATA_VERSION = "metadata.version"
 KRAFT_VERSION = "kraft.version"
@@ -27,10 +25,7 @@ SHARE_VERSION = "share.version"
 STREAMS_VERSION = "streams.version"
 """1: streams groups (KIP-1071)."""
 BARNABAS_VERSION = "barnabas.version"
-"""Rises with a release that stores something for which Apache Kafka has no level.
-
-1: `Release.FOURTH`; 2: `Release.SIXTH`.
-"""
+"""Rises with a release that stores something for which Apache Kafka has no level (docs/internals/formats.md)."""
 
 FIRST_METADATA_VERSION = 30
 """The level of Apache Kafka 4.3. Earlier releases format clusters at this level."""
@@ -65,15 +60,8 @@ NEW_CLUSTER_LEVELS: Mapping[str, int] = {
 }
 """The levels that a new cluster starts with. The level of kraft.version is in the log's own control records."""
 
-
-class Release(IntEnum):
-    """The releases that store something which the one before cannot read, at the same `metadata.version`."""
-
-    THIRD = 3
-    """0.3: tiered topics and mirror links."""
-    FOURTH = 4
-    SIXTH = 6
-    """0.6: replicas compare their logs, in place of the election of the last known leader."""
+PREVIOUS_LEVELS: Mapping[str, int] = {METADATA_VERSION: 33, SHARE_VERSION: 2, STREAMS_VERSION: 1, BARNABAS_VERSION: 2}
+"""What the previous release supports. Nodes use all of it without a check, and the active controller finalises it."""
 
 
 class FeaturesImage(msgspec.Struct, frozen=True):
@@ -91,46 +79,14 @@ class FeaturesImage(msgspec.Struct, frozen=True):
         return {**self.levels, KRAFT_VERSION: 1}
 
     @property
-    def is_upgraded(self) -> bool:
-        """Whether all nodes can read the records of the latest `metadata.version`, which the first release cannot."""
-        return self.level(METADATA_VERSION) >= LATEST_METADATA_VERSION
-
-    def has_release(self, release: Release) -> bool:
-        """Whether a finalised level keeps the nodes of all earlier releases out (docs/internals/formats.md)."""
-        if self.level(BARNABAS_VERSION) >= (2 if release is Release.SIXTH else 1):
-            return True
-        return release is Release.THIRD and (self.has_share_groups or self.has_streams_groups)
-
-    def check_release(self, release: Release, what: str, code: ErrorCode = ErrorCode.UNSUPPORTED_VERSION) -> None:
-        """Raises `WireError` while the cluster can be rolled back to a release that does not know `what`."""
-        if not self.has_release(release):
-            text = f"The cluster can still be rolled back to a release without {what}: run barnabas features upgrade"
-            raise WireError(code, text)
-
-    @property
     def elr_enabled(self) -> bool:
         """Whether eligible leader replicas are kept (KIP-966)."""
         return self.level(ELIGIBLE_LEADER_REPLICAS_VERSION) >= 1
 
     @property
-    def compares_logs(self) -> bool:
-        """Whether the replicas of a partition without an ISR compare their logs, and repairs ask the coordinators."""
-        return self.has_release(Release.SIXTH)
-
-    @property
-    def has_share_groups(self) -> bool:
-        """Whether share groups may be used, and so whether their records may be written."""
-        return self.level(SHARE_VERSION) >= 1
-
-    @property
-    def has_dead_letter_topics(self) -> bool:
-        """Whether share groups may write to dead-letter topics."""
-        return self.level(SHARE_VERSION) >= 2
-
-    @property
-    def has_streams_groups(self) -> bool:
-        """Whether streams groups may be used, and so whether their records may be written."""
-        return self.level(STREAMS_VERSION) >= 1
+    def records_uploads(self) -> bool:
+        """False in the metadata of a cluster whose leaders may have uploaded without telling the controller."""
+        return self.level(BARNABAS_VERSION) >= 1
 
     def records(self) -> Iterator[MetadataRecord]:
         """The levels as records. `metadata.version` comes first, because it says whether the rest can be read."""

@@ -84,7 +84,7 @@ class MirrorTopicRecord(msgspec.Struct, frozen=True, kw_only=True):
     """A topic is, or once was, the copy of the topic with the same name in the link's source.
 
     `source_topic_id` is zero if the source has no topic ids. `notes_gaps`: every broker that copies it reports
-    skipped offsets. Those before `Release.FOURTH` do not.
+    skipped offsets. It is false for a copy that began before release 0.4.
     """
 
     TYPE: ClassVar[int] = 1003

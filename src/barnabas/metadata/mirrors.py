@@ -18,7 +18,7 @@ from barnabas.metadata.mirror_records import (
 )
 
 KNOWS_LINKS: Final = "barnabas.mirror.links"
-"""A name among the features of a node's registration: it can read the records. The cluster never gives it a level."""
+"""A name among the features of a node's registration: the controllers of 0.6 demand it. It never gets a level."""
 
 MirrorRecord = MirrorLinkRecord | RemoveMirrorLinkRecord | MirrorTopicRecord | MirrorPartitionRecord
 

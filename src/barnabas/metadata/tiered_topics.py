@@ -2,8 +2,7 @@
 
 A broker that has a bucket says so when it registers (`HAS_BUCKET`), so controllers need no setting of their own. A
 topic can be tiered only while every registered broker has a bucket, and a broker without one cannot register while a
-topic is tiered. Such a broker would serve only the local tail, and delete records that are not uploaded yet. The
-controllers of releases without tiers lack that rule, so the first tiered topic also waits for `features upgrade`.
+topic is tiered. Such a broker would serve only the local tail, and delete records that are not uploaded yet.
 """
 
 from __future__ import annotations
@@ -11,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from barnabas.metadata.features import Release
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.restored_topics import check_restore_settings
 from barnabas.metadata.topic_configs import BrokerConfigs, effective_value, topic_configs
@@ -54,8 +52,6 @@ def check_tiering(image: MetadataImage, topic: str, values: Mapping[str, str], b
     """Raises `WireError` INVALID_CONFIG if the topic may not get these settings, each of which is legal by itself."""
     if is_tiered(values):
         _check_buckets(image)
-        if not image.features.has_release(Release.THIRD) and not any(tiered_topics(image)):
-            image.features.check_release(Release.THIRD, "tiered topics", ErrorCode.INVALID_CONFIG)
         check_tiered_values(values, brokers)
         if topic in INTERNAL_TOPICS:
             raise _invalid(f"The internal topic {topic} cannot be configured with remote log storage.")

@@ -216,13 +216,6 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             for replica, directory in zip(self.replicas, held, strict=True)
         )
 
-    def needs_comparison(self, *, is_upgraded: bool) -> bool:
-        """Whether the replicas must compare their logs to find a leader.
-
-        Before `FeaturesImage.compares_logs`, they do so only if all that could be elected have lost durable records.
-        """
-        return not self.isr and (is_upgraded or not (self.elr or self.last_known_elr))
-
     def counts_on(self, broker_id: int) -> bool:
         """Whether this broker's replica may be elected because it is assumed to have the committed records."""
         return broker_id in self.isr or broker_id in self.elr or broker_id in self.last_known_elr

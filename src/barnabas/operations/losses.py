@@ -25,8 +25,8 @@ _TIERED: Final = "remote.storage.enable"
 _DEAD_LETTERS: Final = "errors.deadletterqueue.topic.name"
 _UNCLEAN: Final = "unclean.leader.election.enable"
 UNCLEAN_LOSS: Final = (
-    "lets a replica lead that lacks acknowledged records. These are lost, and running clients without KIP-320, or any "
-    "group before `barnabas features upgrade`, may skip the records that replace them"
+    "lets a replica lead that lacks acknowledged records. These are lost, and running clients without KIP-320 may "
+    "skip the records that replace them"
 )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 
 from barnabas.client.admin import Admin
 from barnabas.client.arguments.rules import instance_of
@@ -21,8 +21,6 @@ class Trim:
     before: int
     after: int
     error: ClientError | None = None
-    is_repeated: bool = field(default=False, compare=False, repr=False)
-    """The target names the leader's start, which another replica may have missed."""
 
     @property
     def offsets(self) -> int:
@@ -42,15 +40,13 @@ async def plan_trim(admin: Admin, wanted: Selection, target: Target) -> list[Tri
         raise ConfigurationError("wanted must name the topics to trim")
     partitions = sorted(await target_partitions(admin, target, wanted, {}))
     before = await offsets_of(admin, Target("earliest"), partitions, {})
-    repeated = {tp for tp in partitions if 0 < before[tp] == target.places.get(tp, target.offset)}
-    # A leader of 0.4 whose followers wait for the repeated trim may not tell its end.
-    after = before | await offsets_of(admin, target, [tp for tp in partitions if tp not in repeated], {})
-    return [Trim(it, before[it], max(after[it], before[it]), is_repeated=it in repeated) for it in partitions]
+    after = await offsets_of(admin, target, partitions, {})
+    return [Trim(it, before[it], max(after[it], before[it])) for it in partitions]
 
 
 async def execute_trim(admin: Admin, trims: Sequence[Trim]) -> list[Trim]:
     """Delete the records, and say where each log starts now."""
-    done = await admin.delete_records({each.place: each.after for each in trims if each.offsets or each.is_repeated})
+    done = await admin.delete_records({each.place: each.after for each in trims if each.offsets})
     outcomes = [done.get(each.place, each.after) for each in trims]
     return [
         replace(each, error=outcome) if isinstance(outcome, ClientError) else replace(each, after=outcome)

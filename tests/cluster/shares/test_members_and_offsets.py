@@ -5,19 +5,17 @@ from __future__ import annotations
 import trio
 
 from barnabas.broker.groups.lag import Position, share_positions
-from barnabas.metadata import features
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.delete_groups import DeleteGroupsRequest
 from barnabas.protocol.messages.describe_share_group_offsets import DescribeShareGroupOffsetsRequest
 from barnabas.protocol.messages.find_coordinator import FindCoordinatorRequest
 from barnabas.protocol.messages.share_group_describe import ShareGroupDescribeRequest
 from barnabas.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest
-from barnabas.protocol.messages.update_features import UpdateFeaturesRequest
 from barnabas.replicated.share_state.values import StateSummary
-from tests.cluster.shares.queues import SMALL, new_queue
-from tests.support.clusters.in_process import READY_SECONDS, in_process_cluster, until
+from tests.cluster.shares.queues import new_queue
+from tests.support.clusters.in_process import READY_SECONDS, until
 from tests.support.clusters.share_requests import ACCEPT, acquired
-from tests.support.coordinators.share_offset_requests import forget, offsets, reset
+from tests.support.coordinators.share_offset_requests import offsets, reset
 
 NOT_YET = (ErrorCode.NOT_COORDINATOR, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
 
@@ -98,24 +96,3 @@ async def test_lag_and_records_in_flight_follow_the_work_and_a_reset_brings_reco
         await member.fetch(epoch=-1)
         await ask(cluster, reset("g", {"jobs": {0: 0}}))
         assert acquired(await (await queue.member("b")).fetch()) == [(0, 9, 1)]
-
-
-async def test_nothing_is_written_until_the_cluster_has_the_feature(tmp_path, monkeypatch):
-    monkeypatch.setitem(features.NEW_CLUSTER_LEVELS, features.SHARE_VERSION, 0)
-    async with in_process_cluster(tmp_path, brokers=1, offsets_topic_replication_factor=1, **SMALL) as cluster:
-        await cluster.create_topic("jobs", 1, 1)
-        answers = [
-            await ask(cluster, request) for request in (beat(), reset("g", {"jobs": {0: 0}}), forget("g", "jobs"))
-        ]
-        answers += (await ask(cluster, offsets("g", {"jobs": [0]}))).groups
-        assert [answer.error_code for answer in answers] == [ErrorCode.UNSUPPORTED_VERSION] * 4
-        assert "barnabas features upgrade" in answers[0].error_message
-        assert (await cluster.metadata("__share_group_state", 1)).error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-        raised = UpdateFeaturesRequest.FeatureUpdateKey(feature=features.SHARE_VERSION, max_version_level=1)
-        assert not (await cluster.ask(1, UpdateFeaturesRequest(feature_updates=[raised]))).error_code
-        with trio.fail_after(READY_SECONDS):
-            while True:
-                answer = await ask(cluster, beat())
-                if not answer.error_code and partitions(answer):
-                    return
-                await trio.sleep(0.02)

@@ -6,6 +6,7 @@ Broker 2 was killed, all else was stopped in order.
 from __future__ import annotations
 
 import json
+import shutil
 from contextlib import closing
 from functools import partial
 
@@ -15,11 +16,14 @@ import trio
 from barnabas.client import Acl, AclOperation, AclResource, Admin, BrokerError, Consumer, Producer
 from barnabas.client.admin import TOPIC, QuotaEntity
 from barnabas.client.cluster import Cluster
+from barnabas.metadata.features import PREVIOUS_LEVELS
 from barnabas.net.http.client import exchange
 from barnabas.net.http.conversation import Request
 from barnabas.registry.process import run_registry
 from barnabas.registry.settings import RegistrySettings
+from tests.support.cli.command_harness import run_here
 from tests.support.releases.stored_nodes import copy_of, formats, running
+from tests.support.sql.engines import until
 
 pytestmark = pytest.mark.cluster
 
@@ -55,16 +59,15 @@ async def check_all_is_there(site, cluster):
         assert "payer" in [each.transactional_id for each in await admin.list_transactions()]
 
 
-@pytest.mark.parametrize("site", [1], indirect=True)
-async def test_the_cluster_is_raised_to_the_level_of_this_release(site):
-    async with running(site) as cluster, Admin(cluster) as admin:
-        before = (await admin.describe_features())["metadata.version"]
-        assert before.level < before.highest
-        await admin.update_features({"metadata.version": before.highest})
-        await check_all_is_there(site, cluster)
-    async with running(site) as cluster, Admin(cluster) as admin:
-        assert (await admin.describe_features())["metadata.version"].level == before.highest
-        await check_all_is_there(site, cluster)
+async def test_the_cluster_raises_its_features_by_itself(site):
+    async def levels():
+        found = await admin.describe_features()
+        return {name: found[name].level for name in PREVIOUS_LEVELS}
+
+    for _ in range(2):
+        async with running(site) as cluster, Admin(cluster) as admin:
+            await until(levels, PREVIOUS_LEVELS)
+            await check_all_is_there(site, cluster)
 
 
 async def test_everything_is_there_and_goes_on(site):
@@ -79,6 +82,19 @@ async def test_everything_is_there_and_goes_on(site):
         assert b"new" in await values(cluster, "orders", 2)
         committed = await values(cluster, "payments", isolation_level="read_committed")
         assert committed == [b"commit 0", b"commit 2", b"commit 3"]
+
+
+@pytest.mark.parametrize("site", formats(since=6), indirect=True)
+async def test_a_backup_of_the_metadata_is_restored(site):
+    controller = site.home / "controller-101"
+    shutil.rmtree(controller / "data")
+    file = site.home / "restored.properties"
+    file.write_text(f"{(controller / 'controller.properties').read_text()}log.dirs={controller / 'data'}\n")
+    restore = ("metadata", "restore", str(site.home / "backups" / "metadata.tar"), "--config", str(file), "--yes")
+    done = await trio.to_thread.run_sync(run_here, *restore)
+    assert done.returncode == 0, done.stderr
+    async with running(site) as cluster:
+        await check_all_is_there(site, cluster)
 
 
 def login(cluster, user, password, **more):

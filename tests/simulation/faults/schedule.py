@@ -351,7 +351,9 @@ class Nemesis:
         """
         if not node.is_broker or node.id in self.rotten:
             return True
-        if self.cluster.newest_image.features.compares_logs or (not self.rotten and self.all_in_sync()):
+        if self.cluster.newest_image.features.level("barnabas.version") >= 2 or (
+            not self.rotten and self.all_in_sync()
+        ):
             self.weak = None
         return (not self.rotten and self.weak in (None, node)) or self._overstep()
 

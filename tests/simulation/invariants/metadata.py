@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
-from barnabas.metadata.features import Release
+from barnabas.metadata.features import BARNABAS_VERSION
 from barnabas.metadata.records import LeaderRecoveryState
 from tests.simulation.invariants.balancer import BalancerInvariants
 from tests.simulation.invariants.logs import CommittedLog, Shadow
@@ -171,8 +171,8 @@ class MetadataInvariants:
         is_unclean = after.leader_recovery_state == LeaderRecoveryState.RECOVERING
         all_respond = all(map(image.cluster.is_active, before.replicas))
         all_respond |= (before.key, before.leader_epoch) in self._all_were_back
-        is_allowed = all_respond and (image.features.has_release(Release.SIXTH) or not before.last_known_elr)
-        return is_unclean and is_allowed
+        compares_always = image.features.level(BARNABAS_VERSION) >= 2  # below that, the release before may decide
+        return is_unclean and all_respond and (compares_always or not before.last_known_elr)
 
     def state_of(self, key: Key) -> Any:
         """A partition's committed state as far as anybody knows; None if it does not exist."""

@@ -93,7 +93,7 @@ def unexplained(files: Iterable[SimulatedFile], logs: Iterable[Any]) -> list[Sim
 def _files_of(segment: Any) -> Iterable[object]:
     """Those that a `Segment` has open."""
     indexes = [segment.offset_index, segment.time_index, segment.transaction_index]
-    indexes += [segment.gap_index] if hasattr(segment, "gap_index") else []  # earlier releases have none
+    indexes += [segment.gap_index]
     return (file for file in (segment._file, *(index._file for index in indexes)) if file is not None)
 
 

@@ -20,12 +20,13 @@ from tests.simulation.faults import schedule
 from tests.simulation.faults.buckets import trouble_bucket
 from tests.simulation.journeys.applications import QUEUE, Applications
 from tests.simulation.journeys.ledger import JOBS, KEYED, LETTERS, Entry, Ledger
+from tests.simulation.journeys.plan import LEVELS
 from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.world.anatomy import local_start_of
 from tests.simulation.world.bucket import MOODS, URL
 from tests.simulation.world.cluster import Cluster, Violation
 from tests.simulation.world.disk import Loss
-from tests.simulation.world.releases import Release, earlier_release
+from tests.simulation.world.releases import PreviousRelease, Release
 
 _SETTINGS = {
     "http.listener": "none",
@@ -135,7 +136,7 @@ class Journey:
             brokers=plan.brokers,
             clients=2,
             settings=settings,
-            releases=[earlier_release(release), Release()] if release else [Release()],
+            releases=[PreviousRelease(LEVELS[release]), Release()] if release else [Release()],
             cluster_id=uuid_text(b"the cluster no %d" % number),
             beside=first,
             prefix=f"site{number}-",
@@ -179,7 +180,7 @@ class Journey:
         if self.plan.has("tiers"):
             with suppress(NotFinalised):
                 await self.tier(self.home)
-        if self.plan.has("queue") and not self.has_queue and self.home.image.features.has_dead_letter_topics:
+        if self.plan.has("queue") and not self.has_queue and self.home.image.features.level("share.version") >= 2:
             await self.create_topics([LETTERS])
             self.apps.groups.append(QUEUE)
             await self.start_queue()

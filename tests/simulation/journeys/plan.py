@@ -7,17 +7,18 @@ from dataclasses import dataclass, replace
 
 from tests.simulation.faults import files, restarts
 from tests.simulation.faults.schedule import first_kinds, more_kinds
-from tests.support.releases.previous_release import (
-    FIRST_COMMIT,
-    FOURTH_COMMIT,
-    PREVIOUS_COMMIT,
-    SECOND_COMMIT,
-    THIRD_COMMIT,
-)
 
 _FEATURES = {"tiers": 0.7, "queue": 0.6, "transactions": 0.6, "compaction": 0.4, "trims": 0.3, "synced": 0.3}
 _SHAPES = {(1, 1, 1): 5, (1, 2, 1): 3, (1, 2, 2): 4, (1, 3, 2): 1, (3, 3, 3): 1}
-_RELEASES = (PREVIOUS_COMMIT, PREVIOUS_COMMIT, THIRD_COMMIT, FOURTH_COMMIT, SECOND_COMMIT, FIRST_COMMIT)
+LEVELS = {
+    "0.6": {},
+    "0.5": {"barnabas.version": 1},
+    "0.3": {"barnabas.version": 0},
+    "0.2": {"barnabas.version": 0, "share.version": 0, "streams.version": 0},
+    "0.1": {"barnabas.version": 0, "share.version": 0, "streams.version": 0, "metadata.version": 30},
+}
+"""What a cluster lacks that began on this release, and never ran `features upgrade`."""
+_RELEASES = ("0.6", "0.6", "0.3", "0.5", "0.2", "0.1")
 """Tests name seeds. With another length, each seed would draw another plan."""
 _OF_ANY_SHAPE = (
     "process crash",
@@ -44,7 +45,7 @@ class Plan:
     """Of the applications' topics. The coordinators' topics are on all brokers, so they may survive the records."""
     partitions: int = 1
     release: str = ""
-    """The commit on which the first cluster begins, if that is an earlier one."""
+    """If the first cluster begins with the code of the previous release, the key of its `LEVELS`."""
     protocols: tuple[str, ...] = ("classic",)
     faults: tuple[str, ...] = ("lost connections",)
     seconds: float = 2.0
@@ -61,7 +62,7 @@ class Plan:
 
 
 def drawn(seed, preset="journeys"):
-    """The preset `mirror` always has a link. `upgrades` has one large cluster of an earlier release, and no mishaps."""
+    """The preset `mirror` always has a link. `upgrades` has a large cluster of the previous release, and no mishaps."""
     rng = random.Random(f"{seed}/plan")
     features = tuple(name for name, chance in _FEATURES.items() if rng.random() < chance)
     shape = (3, 3, 3) if preset == "upgrades" else rng.choices(list(_SHAPES), list(_SHAPES.values()))[0]

@@ -21,7 +21,6 @@ from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.bucket import small_scale
 from tests.simulation.world.cluster import Violation
-from tests.support.releases.previous_release import FIRST_COMMIT, SECOND_COMMIT
 from tests.support.small_snapshots import small_snapshots
 
 
@@ -91,8 +90,7 @@ async def _travel(journey, done):
         journey.home.cluster.nursery.start_soon(Invariants(journey.home.cluster).watch, lambda: None)
     await journey.settle(journey.home)
     await journey.create_topics(journey.topics)
-    if plan.release not in (FIRST_COMMIT, SECOND_COMMIT):
-        await journey.use_features()
+    await journey.use_features()
     for step, following in zip_longest(plan.steps, plan.steps[1:]):
         await journey.apps.work(journey.home)
         if journey.rng.random() < 0.4:

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from tests.simulation.journeys.plan import Plan, drawn
+from tests.simulation.journeys.plan import LEVELS, Plan, drawn
 from tests.simulation.journeys.story import run_journey
 from tests.simulation.trace import Trace
-from tests.support.releases.previous_release import OLDER_COMMITS, PREVIOUS_COMMIT, THIRD_COMMIT, NoHistory
+from tests.support.releases.previous_release import NoHistory
 
 LOSSES = {
     "a rollback loses tiered records": (3190, "upgrade, rollback"),
@@ -37,14 +37,14 @@ def test_it_no_longer_happens_that(seed, steps):
 
 @pytest.mark.costly
 def test_groups_move_back_before_an_upgrade_is_finalised():
-    run(1, Plan(("upgrade", "empty disk"), ("queue",), brokers=2, release=THIRD_COMMIT))
+    run(1, Plan(("upgrade", "empty disk"), ("queue",), brokers=2, release="0.3"))
 
 
 @pytest.mark.costly
-@pytest.mark.turns("commit")
-@pytest.mark.parametrize("commit", [PREVIOUS_COMMIT, *OLDER_COMMITS])
-def test_a_cluster_is_upgraded_node_by_node(commit):
-    run(2, replace(drawn(2, "upgrades"), release=commit))
+@pytest.mark.turns("began_on")
+@pytest.mark.parametrize("began_on", LEVELS)
+def test_a_cluster_is_upgraded_node_by_node(began_on):
+    run(2, replace(drawn(2, "upgrades"), release=began_on))
 
 
 @pytest.mark.costly

@@ -6,14 +6,13 @@ from contextlib import nullcontext, suppress
 
 import trio
 
-from barnabas.client.admin import Admin, QuotaEntity
+from barnabas.client.admin import Admin
 from barnabas.client.errors import ClientError
-from barnabas.metadata.features import NEW_CLUSTER_LEVELS
+from barnabas.metadata.features import NEW_CLUSTER_LEVELS, PREVIOUS_LEVELS
 from barnabas.operations.features import upgrade_features
 from tests.simulation.faults import restarts
-from tests.simulation.journeys.journey import NotFinalised, until
+from tests.simulation.journeys.journey import until
 from tests.simulation.world.cluster import Violation
-from tests.support.releases.previous_release import FIRST_COMMIT
 
 _TIMEOUT = 10.0
 """Seconds for which the operator waits for a node, and for its replicas."""
@@ -23,15 +22,14 @@ async def upgrade(journey):
     site = journey.sites[0]
     await _roll(journey, site.cluster.nodes, site.cluster.releases[1], is_hasty=True)
     await journey.settle(site)
-    if journey.plan.release == FIRST_COMMIT:
-        await _check_no_quotas(journey, site)
+    await until(lambda: _has_levels(site, PREVIOUS_LEVELS), "the features stay below the previous release's levels")
     await journey.use_features()
 
 
 async def roll_back(journey):
     """Some nodes or all, and then forward again."""
     site = journey.sites[0]
-    if _is_finalised(site) and _has_new_levels(site):
+    if _has_levels(site, NEW_CLUSTER_LEVELS) and _has_new_levels(site):
         return
     nodes, (before, now) = site.cluster.nodes, site.cluster.releases
     nodes = journey.rng.choice([nodes, nodes, journey.rng.sample(nodes, 1)])
@@ -43,7 +41,7 @@ async def roll_back(journey):
 async def finalise(journey):
     site = journey.sites[0]
     await journey.command(site, "features upgrade", upgrade_features)
-    await until(lambda: _is_finalised(site), "the upgrade is not finalised")
+    await until(lambda: _has_levels(site, NEW_CLUSTER_LEVELS), "the upgrade is not finalised")
     await trio.sleep(1)
     await journey.use_features()
 
@@ -53,8 +51,8 @@ def _has_new_levels(site):
     return site.cluster.releases[0].module("metadata.features").NEW_CLUSTER_LEVELS != NEW_CLUSTER_LEVELS
 
 
-def _is_finalised(site):
-    return all(site.image.features.level(name) == level for name, level in NEW_CLUSTER_LEVELS.items())
+def _has_levels(site, levels):
+    return all(site.image.features.level(name) >= level for name, level in levels.items())
 
 
 async def _roll(journey, nodes, release, *, is_hasty=False):
@@ -83,10 +81,3 @@ async def _check_refused(site):
             async with site.client() as client:
                 await Admin(client).update_features(NEW_CLUSTER_LEVELS)
             raise Violation("the features were upgraded, while nodes have the release before")
-
-
-async def _check_no_quotas(journey, site):
-    quotas = {QuotaEntity(client_id="somebody"): {"producer_byte_rate": 1e9}}
-    with suppress(NotFinalised):
-        await journey.command(site, "quota set", lambda admin: admin.alter_quotas(quotas))
-        raise Violation("a quota was set, while nodes may go back to a release without quotas")

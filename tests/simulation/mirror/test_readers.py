@@ -13,7 +13,6 @@ from barnabas.client.consumer import Consumer
 from barnabas.client.network import connection_core
 from barnabas.client.producer import Producer
 from barnabas.client.queues.share_consumer import ShareConsumer
-from barnabas.controller.state.state import ControllerState
 from barnabas.operations import snapshot
 from barnabas.operations.doctor import partitions
 from barnabas.operations.doctor.finding import Examination
@@ -284,7 +283,7 @@ async def test_the_doctor_names_groups_that_no_broker_has_moved_back(site, other
     await write(site, b"lost", b"lost")
     await place_groups(site, 3)
     assert await findings() == []
-    with mock.patch.object(ControllerState, "records_cuts", new=False):
+    with mock.patch("barnabas.controller.partitions.partition_change.with_cut", lambda cuts, _: cuts):
         await restart(site, loses_power=True)
     assert await positions(site) == (3, 3)
     assert await findings() == [

@@ -49,16 +49,15 @@ def replicas_of(node: Node) -> Any:
 
 
 def copies_of(node: Node) -> list[Any]:
-    """The `PartitionLog` that a broker is filling in another log directory, if any. Early releases lack this part."""
-    log_dirs = getattr(parts_of(node), "log_dirs", None)
-    current = log_dirs and log_dirs.moves.current
+    """The `PartitionLog` that a broker is filling in another log directory, if any."""
+    current = parts_of(node).log_dirs.moves.current
     return [current[1]._copy] if current and current[1]._copy is not None else []
 
 
 def metadata_log_of(node: Node) -> Any:
     """The `PartitionLog` of the metadata."""
     quorum = quorum_of(node) if node.is_controller else parts_of(node).quorum
-    return node.release.metadata_log_of(quorum)
+    return quorum.metadata_log._log
 
 
 def local_start_of(log: Any) -> int:
@@ -89,7 +88,7 @@ def share_coordinators_of(node: Node) -> Any:
 
 def parts_of(node: Node) -> Any:
     """A broker's `BrokerParts`."""
-    return node.release.parts_of(node.handle)
+    return node.handle.ready.__self__._parts
 
 
 def balancer_of(node: Node) -> Any:

@@ -1,15 +1,14 @@
-"""The code that a simulated node runs: that of this release, or of an earlier one.
+"""The code that a simulated node runs: that of this release, or of the previous one.
 
 All run on the same network, disks and clocks. A node keeps its directories when it is started as another release.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from importlib import import_module
-from types import SimpleNamespace
-from typing import Any, ClassVar
+from typing import Any
 
 import msgspec
 
@@ -26,14 +25,7 @@ from barnabas.runtime.settings.settings import Settings
 from barnabas.server.startup.format import format_directory
 from barnabas.storage.bucket.errors import BucketError
 from tests.simulation.world.disk import Platter, SimulatedDisk
-from tests.support.releases.previous_release import (
-    FIRST_COMMIT,
-    FOURTH_COMMIT,
-    PREVIOUS_COMMIT,
-    SECOND_COMMIT,
-    THIRD_COMMIT,
-    before,
-)
+from tests.support.releases.previous_release import PREVIOUS_COMMIT, before
 
 
 class Release:
@@ -63,14 +55,6 @@ class Release:
             return partial(run_both_roles, settings)
         return partial(run_broker if "broker" in roles else run_controller, settings)
 
-    def parts_of(self, handle: Any) -> Any:
-        """The parts of a running broker, which has this handle, by the names that `BrokerParts` has for them."""
-        return handle.ready.__self__._parts
-
-    def metadata_log_of(self, quorum: Any) -> Any:
-        """The `PartitionLog` of a `Quorum`."""
-        return quorum.metadata_log._log
-
     def image(self, image: Any) -> Any:
         """A node's `MetadataImage` as this release has it."""
         return image
@@ -83,11 +67,9 @@ class Release:
 class PreviousRelease(Release):
     """The release before. NoHistory if the repository does not have it."""
 
-    commit = PREVIOUS_COMMIT
-    former_names: ClassVar[dict[str, str]] = {}
-    """The modules that have moved since, with the paths that they had."""
-
-    def __init__(self) -> None:
+    def __init__(self, levels: Mapping[str, int]) -> None:
+        """`levels`: the features that a new cluster has at lower levels, as if it had begun on an older release."""
+        self._levels = levels
         self.failure = self.module("runtime.failure").NodeFailure
         self._images: dict[int, tuple[Any, Any]] = {}
         """By the ids of the images of the release before: these, and what this release has for them."""
@@ -96,14 +78,16 @@ class PreviousRelease(Release):
         return "the release before"
 
     def module(self, name: str) -> Any:
-        return before(self.commit, self.former_names.get(name, name))
+        return before(PREVIOUS_COMMIT, name)
 
     def disk(self, platter: Platter, directory: str) -> SimulatedDisk:
         return SimulatedDisk(platter, directory, self.module("storage.disk.disk"))
 
     def format(self, settings: Settings, voters: VoterSet | None, **how: Any) -> None:
         format_then = self.module("server.startup.format").format_directory
-        format_then(self._settings(settings), initial_controllers=self._voters(voters), **how)
+        level = self.module("metadata.records").FeatureLevelRecord
+        records = [level(name=name, feature_level=each) for name, each in self._levels.items()] if voters else []
+        format_then(self._settings(settings), initial_controllers=self._voters(voters), records=records, **how)
 
     def runner(self, settings: Settings) -> Callable[..., Any]:
         role = "broker" if "broker" in settings.list("process.roles") else "controller"
@@ -131,9 +115,8 @@ class PreviousRelease(Release):
         """The same network, disks and clocks, in the class of the release."""
         kind = self.module("runtime.environment").Environment
         parts = {name: getattr(environment, name) for name in kind.__match_args__}
-        if "bucket" in parts:
-            errors = self.module("storage.bucket.errors")
-            parts["bucket"] = lambda location: _EarlierBucket(environment.bucket(location), errors)
+        errors = self.module("storage.bucket.errors")
+        parts["bucket"] = lambda location: _EarlierBucket(environment.bucket(location), errors)
         return kind(**parts)
 
     def _settings(self, settings: Settings) -> Any:
@@ -147,75 +130,16 @@ class PreviousRelease(Release):
         """The same voters, in the classes of the release."""
         if voters is None:
             return None
-        module, endpoint = self.module("raft.voters"), self._endpoint()
+        module = self.module("raft.voters")
         return module.VoterSet(
             tuple(
                 module.Voter(
                     module.ReplicaKey(voter.id, voter.key.directory_id),
-                    tuple(endpoint(each.name, each.host, each.port) for each in voter.endpoints),
+                    tuple(module.VoterEndpoint(each.name, each.host, each.port) for each in voter.endpoints),
                 )
                 for voter in voters.voters
             )
         )
-
-    def _endpoint(self) -> Any:
-        return self.module("raft.voters").VoterEndpoint
-
-
-class FourthRelease(PreviousRelease):
-    """The fourth release, whose brokers repaired no replica."""
-
-    commit = FOURTH_COMMIT
-
-
-class ThirdRelease(FourthRelease):
-    """The third release, which had no package `runtime`."""
-
-    commit = THIRD_COMMIT
-    former_names: ClassVar[dict[str, str]] = {
-        "runtime.environment": "server.environment",
-        "runtime.failure": "server.failure",
-        "runtime.settings.settings": "server.settings.settings",
-    }
-
-
-class SecondRelease(ThirdRelease):
-    """The second release, whose packages had few subpackages."""
-
-    commit = SECOND_COMMIT
-    former_names: ClassVar[dict[str, str]] = ThirdRelease.former_names | {
-        "broker.partitions.follower": "broker.partition_follower",
-        "broker.partitions.leader": "broker.partition_leader",
-        "runtime.settings.settings": "server.settings",
-        "server.startup.format": "server.format",
-        "storage.disk.disk": "storage.disk",
-        "storage.log.partition_log": "storage.log",
-    }
-
-    def parts_of(self, handle: Any) -> Any:
-        return handle.ready.__closure__[0].cell_contents
-
-
-class FirstRelease(SecondRelease):
-    """The first release, whose nodes kept their parts under other names."""
-
-    commit = FIRST_COMMIT
-
-    def parts_of(self, handle: Any) -> Any:
-        broker = handle.ready.__closure__[0].cell_contents
-        return SimpleNamespace(
-            replicas=broker._replicas,
-            quorum=broker._quorum,
-            cache=broker._cache,
-            groups=broker._groups,
-            transactions=broker._transactions,
-        )
-
-    def metadata_log_of(self, quorum: Any) -> Any:
-        return quorum._log._log
-
-    def _endpoint(self) -> Any:
-        return self.module("raft.voters").Endpoint
 
 
 class _EarlierBucket:
@@ -233,12 +157,6 @@ class _EarlierBucket:
         except BucketError as error:
             error.__class__ = getattr(self._errors, type(error).__name__)
             raise
-
-
-def earlier_release(commit: str) -> Release:
-    """The release of this commit."""
-    releases = (PreviousRelease, FourthRelease, ThirdRelease, SecondRelease, FirstRelease)
-    return {each.commit: each for each in releases}[commit]()
 
 
 def _read(image: Any, values: Iterable[bytes]) -> MetadataImage:

@@ -224,6 +224,12 @@ class ControllerHarness:
         assert response.topics[0].error_code == ErrorCode.NONE, response
         return response
 
+    def produce(self, name: str = "t") -> None:
+        """The leaders report their first records, so that no partition of the topic is blank."""
+        for each in self.topic(name):
+            written = BrokerHeartbeatRequest.Written(topic_id=each.topic_id, partition_index=each.index)
+            self.heartbeat(each.leader, written=[written])
+
     def configure(self, kind: int, name: str, key: str, value: str | None) -> int:
         """Sets one key, or deletes it; the error code."""
         change = IncrementalAlterConfigsRequest.AlterableConfig(

@@ -158,9 +158,6 @@ class Member:
         last = self.committed[-1]
         return EpochOffset(last.epoch, last.last_offset + 1), self.records
 
-    def may_trim(self) -> bool:
-        return True
-
     def read(self, end: EpochOffset, records: Sequence[bytes]) -> Callable[[], None]:
         whole = CommittedBatch(0, end.offset - 1, end.epoch, 0, list(map(memoryview, records)))
         return lambda: self.committed.__setitem__(slice(None), [whole])

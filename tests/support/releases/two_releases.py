@@ -31,7 +31,7 @@ class Node:
         self.release: Release = "previous"
         command = {"sql": ["sql", "server"], "connect": ["connect", "worker"]}.get(spec.role, [spec.role])
         self.arguments = [*command, "--config", str(spec.config_file)]
-        self._sources = sources
+        self.sources = sources
         self._process: subprocess.Popen[bytes] | None = None
 
     def start(self, release: Release, *, wait: bool = True) -> None:
@@ -39,7 +39,7 @@ class Node:
         command = [sys.executable, "-P", "-m", "barnabas.cli", *self.arguments]
         with self.spec.log_file.open("ab") as log:
             self._process = subprocess.Popen(
-                command, cwd=self.spec.directory, stdout=log, stderr=log, env=environment(self._sources, release)
+                command, cwd=self.spec.directory, stdout=log, stderr=log, env=environment(self.sources, release)
             )
         if wait:
             self.wait_ready()
@@ -94,6 +94,16 @@ class MixedCluster:
         self.nodes = [Node(spec, sources) for spec in layout.nodes]
         self.controllers = [node for node in self.nodes if node.spec.role == "controller"]
         self.brokers = [node for node in self.nodes if node.spec.role == "broker"]
+
+    def restart_with(self, sources: Path) -> None:
+        """All nodes stop. From now on, these sources are the previous release."""
+        for node in (*self.brokers, *self.controllers):
+            node.stop()
+            node.sources = sources
+        for node in self.nodes:
+            node.start("previous", wait=False)
+        for node in self.nodes:
+            node.wait_ready()
 
     def active_controller(self) -> Node:
         """The controller that decides; waits until there is one."""

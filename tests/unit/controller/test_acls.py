@@ -6,8 +6,6 @@ from typing import Any
 
 import pytest
 
-from barnabas.metadata.features import METADATA_VERSION
-from barnabas.metadata.records import FeatureLevelRecord
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.create_acls import CreateAclsRequest
 from barnabas.protocol.messages.delete_acls import DeleteAclsRequest
@@ -88,11 +86,3 @@ def test_without_an_authorizer_there_are_no_acls() -> None:
     with pytest.raises(WireError) as refused:
         create(ControllerHarness(), {})
     assert refused.value.code == ErrorCode.SECURITY_DISABLED
-
-
-def test_older_metadata_cannot_have_acls() -> None:
-    cluster = ControllerHarness(checks_acls=True)
-    cluster.controller.replay([FeatureLevelRecord(name=METADATA_VERSION, feature_level=30)], 99, 1)
-    with pytest.raises(WireError, match="barnabas features upgrade") as refused:
-        create(cluster, {})
-    assert refused.value.code == ErrorCode.UNSUPPORTED_VERSION

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from barnabas.controller.partitions.topics import place
-from barnabas.metadata import features
 from barnabas.metadata.records import NO_LEADER, LeaderRecoveryState, RegisterControllerRecord
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.broker_registration import BrokerRegistrationRequest
@@ -310,9 +309,7 @@ def test_a_restart_too_quick_to_be_noticed_counts_as_a_crash(cluster: Controller
     cluster.check()
 
 
-@pytest.mark.parametrize("level", [1, 2])
-def test_after_a_crash_of_all_the_last_known_leader_leads_only_until_the_upgrade(monkeypatch, level) -> None:
-    monkeypatch.setitem(features.NEW_CLUSTER_LEVELS, "barnabas.version", level)
+def test_after_a_crash_of_all_only_a_claim_elects_a_leader() -> None:
     cluster = ControllerHarness()
     cluster.start(1, 2, 3)
     cluster.create("t", [1, 2, 3], min_insync_replicas="2")
@@ -324,14 +321,11 @@ def test_after_a_crash_of_all_the_last_known_leader_leads_only_until_the_upgrade
     assert (partition.leader, partition.isr, partition.elr, partition.last_known_elr) == (NO_LEADER, (), (), (3,))
     cluster.heartbeat(1)
     assert cluster.partition().leader == NO_LEADER
-    claim = cluster.alter_isr("t", 0, 1, broker_id=1, leader_recovery_state=1) if level == 1 else None
-    assert claim is None or claim.error_code == ErrorCode.INVALID_REQUEST
     cluster.heartbeat(3)
-    if level == 2:
-        assert cluster.partition().leader == NO_LEADER
-        assert not cluster.alter_isr("t", 0, 1, broker_id=1, leader_recovery_state=1).error_code
+    assert cluster.partition().leader == NO_LEADER
+    assert not cluster.alter_isr("t", 0, 1, broker_id=1, leader_recovery_state=1).error_code
     partition = cluster.partition()
-    assert (partition.leader, partition.isr) == ((3, (3,)) if level == 1 else (1, (1,)))
+    assert (partition.leader, partition.isr) == (1, (1,))
     assert partition.leader_recovery_state == LeaderRecoveryState.RECOVERING
     cluster.check()
 

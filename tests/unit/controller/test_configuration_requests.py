@@ -25,6 +25,7 @@ from barnabas.metadata.records import (
     ResourceType,
     TopicRecord,
 )
+from barnabas.metadata.topic_configs import effective_value
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.allocate_producer_ids import AllocateProducerIdsRequest
 from barnabas.protocol.messages.alter_configs import AlterConfigsRequest
@@ -175,9 +176,9 @@ def test_values_of_brokers_are_checked(cluster: ControllerHarness) -> None:
     assert {config.name: config.value for config in result.configs}["retention.ms"] == "5"
 
 
-def test_a_list_is_stored_without_its_last_comma(cluster):
+def test_a_list_may_end_with_a_comma(cluster):
     assert alter(cluster, ("log.cleanup.policy", SET, "compact,"), kind=BROKER, name="")[0] == 0
-    assert cluster.image.configs.of_all_brokers()["log.cleanup.policy"] == "compact"
+    assert effective_value("cleanup.policy", {}, cluster.controller.state.broker_configs()) == ["compact"]
 
 
 # -- min.insync.replicas and eligible leader replicas -----------------------------------------------------------------

@@ -169,6 +169,7 @@ def test_an_empty_replica_is_never_elected_for_what_the_replaced_disk_held(
     if not elr:
         write(cluster, FeatureLevelRecord(name="eligible.leader.replicas.version", feature_level=0))
     cluster.create("t", [1])
+    cluster.produce("t")
     cluster.kill(1)
     start_with(cluster, 1, NEW, clean=clean)
     assert cluster.partition().directory(1) == DIRECTORY_LOST
@@ -219,7 +220,7 @@ def test_a_replica_may_ask_to_lead_a_partition_without_an_isr(cluster, emptied, 
     for broker_id in back:
         cluster.heartbeat(broker_id)
     before = cluster.partition()
-    assert (before.leader, before.needs_comparison(is_upgraded=False)) == (NO_LEADER, len(emptied) == 2)
+    assert (before.leader, before.isr) == (NO_LEADER, ())
     assert cluster.alter_isr("t", 0, asker, broker_id=asker, leader_recovery_state=1, **fields).error_code == error
     found = cluster.partition()
     if error:
@@ -279,6 +280,7 @@ def test_one_of_several_disks_is_replaced(cluster: ControllerHarness) -> None:
     cluster.kill(1)
     cluster.start(1, log_dirs=[NEW, OTHER])
     cluster.create("t", [1], [1], [1], [1])
+    cluster.produce("t")
     cluster.assign(1, NEW, ("t", 0))
     cluster.assign(1, OTHER, ("t", 1))
     cluster.kill(1)

@@ -58,15 +58,6 @@ def state(cluster, name="t"):
     return cluster.image.mirrors.topics[cluster.topic(name).id].state
 
 
-def test_earlier_releases_and_links_keep_each_other_out(cluster):
-    with pytest.raises(WireError, match="need a later release"):
-        cluster.register(3)
-    older = ControllerHarness()
-    older.start(1)
-    with pytest.raises(WireError, match="later release on broker 1"):
-        older.request(Link(link="old", bootstrap_servers="kafka:9092"))
-
-
 def test_credentials_never_go_to_another_address(cluster):
     cluster.request(Link(action=LinkAction.ALTER, link="old", throttle=5))
     assert cluster.image.mirrors.links["old"].source == (("sasl_password", '"hush"'),)

@@ -117,10 +117,10 @@ def test_an_unclean_shutdown_takes_a_replica_out_of_isr_and_elr() -> None:
     assert (after.isr, after.elr) == ((1,), (3,))
 
 
-def test_the_last_known_leader_is_elected_when_isr_and_elr_are_empty() -> None:
+def test_the_last_known_leader_leads_without_a_comparison_only_in_an_unclean_election() -> None:
     before = partition(isr=(), elr=(), leader=NO_LEADER, last_known_elr=(2,))
-    assert change_partition(before, rules(1, 3)) is None
-    after = changed(before, rules(1, 2, 3))
+    assert change_partition(before, rules(1, 2, 3)) is None
+    after = changed(before, rules(1, 2, 3, election=Election.UNCLEAN))
     assert (after.leader, after.isr, after.last_known_elr) == (2, (2,), ())
     assert after.leader_recovery_state == LeaderRecoveryState.RECOVERING
 

@@ -7,9 +7,7 @@ from math import inf, nan
 import pytest
 
 from barnabas.metadata.delta import MetadataDelta
-from barnabas.metadata.features import METADATA_VERSION
 from barnabas.metadata.image import EMPTY_IMAGE
-from barnabas.metadata.records import FeatureLevelRecord
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_client_quotas import AlterClientQuotasRequest as Request
 from barnabas.protocol.messages.create_partitions import CreatePartitionsRequest
@@ -96,11 +94,6 @@ def test_of_two_changes_the_first_counts(cluster: ControllerHarness) -> None:
     twice = entry({"user": "bob"}, producer_byte_rate=1.0)
     twice.ops *= 2
     assert alter(cluster, twice) == [ErrorCode.INVALID_REQUEST]
-
-
-def test_nodes_of_an_older_release_get_no_quotas(cluster: ControllerHarness) -> None:
-    cluster.controller.replay([FeatureLevelRecord(name=METADATA_VERSION, feature_level=30)], 10**6, 1)
-    assert alter(cluster, entry(ALICE, producer_byte_rate=1.0)) == [ErrorCode.UNSUPPORTED_VERSION]
 
 
 def limited_cluster() -> ControllerHarness:

@@ -5,8 +5,6 @@ from __future__ import annotations
 import pytest
 
 from barnabas.controller.partitions.topics import check_assignment
-from barnabas.metadata.features import METADATA_VERSION
-from barnabas.metadata.records import FeatureLevelRecord
 from barnabas.metadata.topics import PartitionImage
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.alter_partition_reassignments import AlterPartitionReassignmentsRequest
@@ -46,12 +44,6 @@ def ongoing(cluster: ControllerHarness, *topics: tuple[str, list[int]]) -> dict[
         ]
         for topic in response.topics
     }
-
-
-def test_nothing_moves_before_the_features_are_upgraded(cluster: ControllerHarness) -> None:
-    cluster.controller.replay([FeatureLevelRecord(name=METADATA_VERSION, feature_level=30)], 10**6, 1)
-    with pytest.raises(WireError, match="barnabas features upgrade"):
-        cluster.reassign("t", 0, [1, 2, 4])
 
 
 def test_a_replica_moves_once_the_new_one_is_in_sync(cluster: ControllerHarness) -> None:

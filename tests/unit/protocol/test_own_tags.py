@@ -12,7 +12,9 @@ from barnabas.protocol.messages import message_class
 from barnabas.protocol.schema import load_own_tags
 
 RELEASED = json.loads(Path(__file__).with_name("released_tags.json").read_text())
-"""Messages with a value in every tag, and the bytes that release 0.4 wrote for them. Never change one."""
+"""Messages with a value in every tag, and the bytes that a release wrote for them. Never change one."""
+RETIRED = {"FetchResponse.PartitionData": [10_000], "DescribeLogDirsResponse": [10_007]}
+"""Released tags that no field has any more. Their numbers are never used again."""
 
 
 def kafkas_fields(of):
@@ -47,6 +49,7 @@ def test_they_stay_apart_from_kafkas_fields():
     assert max(field.get("tag", 0) for message in kafkas for field in kafkas_fields(message)) < 10_000
     in_responses = {field["name"] for each in kafkas if each["type"] == "response" for field in kafkas_fields(each)}
     for place, tags in load_own_tags().items():
-        assert [tag["tag"] for tag in tags] == list(range(10_000, 10_000 + len(tags))), place
+        numbers = sorted([*(tag["tag"] for tag in tags), *RETIRED.get(place, ())])
+        assert numbers == list(range(10_000, 10_000 + len(numbers))), place
         if "Response" in place:
             assert not in_responses & {tag["name"] for tag in tags}, "the comparison with Kafka skips ours by name"

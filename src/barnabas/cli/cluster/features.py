@@ -61,7 +61,6 @@ def upgrade(
     validate_only: Annotated[
         bool, typer.Option("--dry-run", "--validate-only", help="Only check that it could be done.")
     ] = False,
-    no_verify: Annotated[bool, typer.Option("--no-verify", help="Has no effect; see `topic verify`.")] = False,
     yes: Yes = False,
     as_json: AsJson = False,
     *,

@@ -10,15 +10,12 @@ from barnabas.cli.connection.access import Access
 from barnabas.cli.terminal.output import error_json, show_failures, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.operations.trim import Trim
-from barnabas.operations.wording import counted, listed, name_of
+from barnabas.operations.wording import counted, name_of
 
 
 def confirm(access: Access, trims: Sequence[Trim]) -> None:
     """Ask whether to delete these records. Raises CommandError if the response is no."""
     offsets, partitions = sum(each.offsets for each in trims), sum(each.offsets > 0 for each in trims)
-    if repeated := [name_of(each.place) for each in trims if each.is_repeated]:
-        question = f"Delete what other copies of {listed(repeated)} may have before the leader's start, for good?"
-        ask(question, otherwise="nothing was deleted")
     if not offsets:
         return
     for each in trims:

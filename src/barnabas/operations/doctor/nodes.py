@@ -132,15 +132,6 @@ def _disks(seen: Examination) -> Iterator[Finding]:
                 f"repair or mount the disk, and the broker uses it again; {READ_LOG}",
                 ails=frozenset({broker}),
             )
-        for reason in disks.disputed_starts:
-            yield Finding(
-                Severity.ERROR,
-                "disputed-start",
-                f"broker {broker}",
-                reason,
-                "depending on who leads, readers miss records or get deleted ones",
-                "keep the copy with the earlier start until you know which is right",
-            )
         yield from _almost_full(seen, broker, disks)
     yield from _quarantined_logs(seen)
 

@@ -24,15 +24,6 @@ def check(seen: Examination) -> Iterator[Finding]:
         yield from (_repairs(broker, each) for each in alike.values())
         for loss in disks.losses:
             losses[loss.topic].append(loss)
-        if disks.damaged and not disks.repairs:
-            yield Finding(
-                Severity.ERROR,
-                "damaged-log",
-                f"broker {broker}",
-                f"has {counted(len(disks.damaged), 'corrupt log')}: {listed(disks.damaged)}",
-                "consumers, followers and coordinators cannot read past such a batch",
-                "upgrade the brokers, which repair their logs since release 0.5",
-            )
     for waits_for, waiting in leaderless.items():
         names = sorted({f"{each.topic}-{each.partition}" for each in waiting})
         yield Finding(

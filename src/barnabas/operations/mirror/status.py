@@ -241,7 +241,7 @@ async def list_links(
             return [_link(link, responses) for link in base.links]
         error = next(iter(outcomes.values()), None)
         if isinstance(error, BrokerError) and error.code == ErrorCode.UNSUPPORTED_VERSION:
-            raise NoMirrorLinks("this cluster has no mirror links: it is not Barnabas, or an earlier release")
+            raise NoMirrorLinks("this cluster has no mirror links: it is not Barnabas")
         if isinstance(error, ClientError) and (brokers or not error.retriable):
             raise error.again()
         await backoff.wait(error or "no broker is live")

@@ -102,7 +102,6 @@ OF_BALANCER: Final = frozenset(
 """The active controller reads these from the defaults of all brokers."""
 
 SCRUB_RATE: Final = "barnabas.log.scrub.bytes.per.second"
-EARLIER_BUCKET: Final = "barnabas.remote.storage.earlier.url"
 REMOTE_COPIERS: Final = "remote.log.manager.copier.thread.pool.size"
 REMOTE_COPY_RATE: Final = "remote.log.manager.copy.max.bytes.per.second"
 REMOTE_READS: Final = (
@@ -146,7 +145,6 @@ CHANGEABLE: Final = frozenset(
         DEAD_LETTER_CREATION,
         DEAD_LETTER_PREFIX,
         *OF_BALANCER,
-        EARLIER_BUCKET,
         SCRUB_RATE,
         REMOTE_COPIERS,
         REMOTE_COPY_RATE,

@@ -42,10 +42,6 @@ class ImageSnapshots:
         self._learn(self._epochs)
         return end, map(encode_record, replace(image, log_epochs=self._epochs).records())
 
-    def may_trim(self) -> bool:
-        """The previous release reads the log from its beginning, so keep it all until the upgrade is final."""
-        return self._current().features.is_upgraded
-
     def read(self, end: EpochOffset, records: Sequence[bytes]) -> Callable[[], None]:
         """Make the image, in a thread. Raises MetadataRecordError."""
         return self._prepare(read_image(end, records))

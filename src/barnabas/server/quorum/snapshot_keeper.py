@@ -49,10 +49,6 @@ class SnapshotSource(Protocol):
         """
         ...
 
-    def may_trim(self) -> bool:
-        """Whether every node can begin with a snapshot instead of the whole log."""
-        ...
-
     def read(self, end: EpochOffset, records: Sequence[bytes]) -> Callable[[], None]:
         """Build the state from a snapshot, in a thread. Returns a function that installs it on the event loop."""
         ...
@@ -143,9 +139,7 @@ class SnapshotKeeper:
         self._since = trio.current_time()
         self._log.begin_segment(self._clock_ms())
         log.info("snapshot written", offset=end.offset, bytes=kept.size, seconds=round(self._since - began, 3))
-        trim_to = None
-        if self._source.may_trim():
-            trim_to = self._limits.new_start(self._files.kept, self._log.segment_sizes(), self._clock_ms())
+        trim_to = self._limits.new_start(self._files.kept, self._log.segment_sizes(), self._clock_ms())
         self._feed(SnapshotWritten(end, trim_to))
         return True
 

@@ -125,7 +125,6 @@ def _end_to_wire(request: raft.EndQuorumEpochRequest) -> end_quorum_epoch.EndQuo
 
 
 def _fetch_to_wire(request: raft.FetchRequest, max_bytes: int) -> fetch.FetchRequest:
-    # A leader on an earlier release sends a batch anyway.
     max_bytes = max_bytes if request.wants_records else 0
     partition = fetch.FetchRequest.FetchPartition(
         partition=0,

@@ -112,7 +112,6 @@ class PartitionLog:
         "config",
         "directory",
         "disk",
-        "doubts_leader",
         "epochs",
         "findings",
         "fresh_from",
@@ -175,8 +174,6 @@ class PartitionLog:
         self.producers = producers
         self.snapshots = folder.snapshots
         self.markers = folder.markers
-        self.doubts_leader = False
-        """The replica follows a leader whose start says nothing about the bucket."""
         self.is_changing = False
         """Whether a rewind is under way."""
         self.is_moving = False
@@ -774,9 +771,7 @@ class PartitionLog:
         start, old_start = first.base_offset, self.log_start_offset
         works: list[Work] = [self._sync_identity] if self.is_new else []
         works.append(self._pin(Pin(old_start, 0, 0, 0)))
-        if self.may_be_tiered and self.doubts_leader and start > old_start:
-            works.append(partial(self.markers.move, DOUBTED_START, start))
-        elif self.may_be_tiered and (start > old_start or start <= self.certain_start):
+        if self.may_be_tiered and (start > old_start or start <= self.certain_start):
             works.append(partial(self.markers.order_start, start))
         works.append(partial(self._empty_files, self._segments, first))
 

@@ -8,17 +8,39 @@ import trio
 from barnabas.client.admin import Admin
 from barnabas.client.producer import Producer
 from barnabas.operations.replica_comparison import compare_replicas
-from tests.simulation.mirror.sites import TIMEOUT
+from barnabas.storage.disk.checkpoint import RECOVERY_POINTS
+from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.mirror.test_copies import PLACE, trim, values, write
-from tests.simulation.mirror.test_tiered_sites import TIERED, offloaded, roll
-from tests.simulation.scripted.disks.test_inherited_starts import kill, lead, run
+from tests.simulation.mirror.test_tiered_sites import SETTINGS, TIERED, offloaded, roll
 from tests.simulation.scripted.disks.test_removed_files import disk_of
-from tests.simulation.scripted.script import until
-from tests.simulation.scripted.tiers.test_releases import settled
+from tests.simulation.scripted.script import play, until
 from tests.simulation.world.cluster import START_MS
-from tests.simulation.world.releases import Release
 
 COMPACTED = {"cleanup_policy": "compact", "min_cleanable_dirty_ratio": 0}
+
+
+def run(script, *, brokers=2, **configs):
+    """The script gets 40 records, and the brokers with the leader first."""
+
+    async def main(cluster):
+        site = Site(cluster)
+        cluster.start()
+        await until(cluster.is_ready, TIMEOUT, "the cluster is not ready")
+        await site.create("t", **configs)
+        await write(site, *[b"v"] * 40, key=b"a")
+        await settled(site)
+        await script(site, *(cluster.brokers[each - 1] for each in site.topic("t").partitions[0].replicas))
+
+    play(1, main, controllers=1, brokers=brokers, settings=SETTINGS)
+
+
+async def settled(site):
+    await until(lambda: site.is_settled(*PLACE), TIMEOUT, "the replicas differ")
+
+
+async def kill(site, node):
+    await node.kill()
+    await until(lambda: node.id not in site.topic("t").partitions[0].isr, TIMEOUT, "a dead broker is in sync")
 
 
 async def compared(site, field="problem", days=0):
@@ -36,14 +58,15 @@ async def compact(site, value=b"b"):
     await until(lambda: all(each.log.size < 500 for each in site.replicas(*PLACE)), TIMEOUT, "nothing is compacted")
 
 
-async def upgrade(site, nodes, damage=lambda: None):
-    """The first node leads again."""
+async def imported(site, nodes, damage):
+    """The directories return without checksums, as from Apache Kafka. The first node leads again."""
     for node in reversed(nodes):
         await node.stop()
-        node.release = Release()
+        disk_of(node).write_file(RECOVERY_POINTS, disk_of(node).read_file(RECOVERY_POINTS).rstrip() + b"\n")
     damage()
     for node in nodes:
-        await lead(site, node)
+        node.start()
+        await until(lambda: site.leader(*PLACE), TIMEOUT, "nobody leads")
     await settled(site)
 
 
@@ -60,7 +83,7 @@ def test_a_batch_has_moved_within_a_gap(damaged, kind):
         await compact(site, None if kind == "tombstone" else b"b")
         await write(site, b"v", key=b"b" if kind == "replaced" else b"c")
         await settled(site)
-        await upgrade(site, nodes, lambda: move_batch(nodes[damaged]))
+        await imported(site, nodes, lambda: move_batch(nodes[damaged]))
         assert await compared(site) == {
             each.id: f"the record at offset 40 of broker {(nodes[0] if damaged else each).id}"
             f" is at 42 of broker {nodes[damaged].id}"
@@ -94,7 +117,6 @@ def test_replicas_agree_while_they_compact_and_transactions_end():
                 site.replicas(*PLACE)[number % 11 == 0].log.roll(START_MS)
 
     async def script(site, leader, follower, third):
-        await upgrade(site, (leader, follower, third))
         async with trio.open_nursery() as nursery:
             nursery.start_soon(load, site)
             while nursery.child_tasks:
@@ -110,7 +132,6 @@ def test_only_local_records_are_compared():
         roll(site)
         await write(site, b"v")
         await offloaded(site)
-        await upgrade(site, (leader, follower))
         assert await compared(site, "records") == {follower.id: 1}
         assert await compared(site, "note") == {follower.id: "earlier records are in the bucket"}
 
@@ -119,28 +140,17 @@ def test_only_local_records_are_compared():
 
 def test_a_leader_that_shows_deleted_records_is_named():
     async def script(site, leader, follower):
-        await trim(site, 10)
-        await leader.stop()
-        await follower.stop()
-        for node in follower, leader:
-            await lead(site, node)
-        await settled(site)
         await trim(site, 30)
-        await leader.stop()
-        await kill(site, follower, 10)
-        for node in follower, leader:
-            await lead(site, node)
-        await settled(site)
-        assert await compared(site, "note") == {leader.id: f"broker {follower.id} begins earlier, at offset 10"}
-        assert await compared(site) == {leader.id: f"only broker {follower.id} has offset 10"}
-        assert await compared(site, days=8) == {leader.id: None}, "retention may have removed them"
+        site.leader(*PLACE).log.log_start_offset = 10
+        assert await compared(site, "note") == {follower.id: f"broker {leader.id} begins earlier, at offset 10"}
+        assert await compared(site) == {follower.id: f"only broker {leader.id} has offset 10"}
+        assert await compared(site, days=8) == {follower.id: None}, "retention may have removed them"
 
     run(script)
 
 
 def test_without_retention_a_later_start_is_a_difference():
     async def script(site, leader, follower):
-        await upgrade(site, (leader, follower))
         [copy] = (each.log for each in site.replicas(*PLACE) if not each.leader)
         copy.log_start_offset = 40
         assert await compared(site) == {follower.id: f"only broker {leader.id} has offset 39"}
@@ -160,7 +170,7 @@ def test_a_follower_lacks_a_tombstone_whose_value_both_still_have():
             data = disk_of(follower).read_file(path := f"t-0/{0:020d}.log")
             disk_of(follower).write_file(path, data[:cut] + data[rest:])
 
-        await upgrade(site, (leader, follower), damage)
+        await imported(site, (leader, follower), damage)
         assert await compared(site) == {follower.id: f"only broker {leader.id} has offset 40"}
 
     run(script, **COMPACTED)
@@ -169,7 +179,6 @@ def test_a_follower_lacks_a_tombstone_whose_value_both_still_have():
 @pytest.mark.parametrize("stuck", [[True], [False], [True, False]], ids=["leader", "follower", "both"])
 def test_a_replica_has_an_open_transaction(stuck):
     async def script(site, leader, follower):
-        await upgrade(site, (leader, follower))
         stable = property(lambda it: 0 if bool(it.leader) in stuck else it.high_watermark)
         with mock.patch.object(type(site.leader(*PLACE)), "last_stable_offset", stable):
             [problem], [note] = (await compared(site)).values(), (await compared(site, "note")).values()
@@ -183,7 +192,6 @@ def test_a_replica_has_an_open_transaction(stuck):
 
 def test_a_replica_that_cannot_be_read_does_not_pass():
     async def script(site, leader, follower):
-        await upgrade(site, (leader, follower))
         await kill(site, follower)
         assert await compared(site) == {follower.id: f"not compared: broker {follower.id} is not in sync"}
 
@@ -193,7 +201,7 @@ def test_a_replica_that_cannot_be_read_does_not_pass():
 def test_an_only_replica_is_not_called_the_same():
     async def script(site, node):
         await compact(site)
-        await upgrade(site, [node], lambda: move_batch(node))
+        await imported(site, [node], lambda: move_batch(node))
         assert await compared(site, "note") == {None: "there is no other replica"}
 
     run(script, brokers=1, **COMPACTED)

@@ -34,7 +34,6 @@ async def test_a_session_that_is_barely_longer_than_the_interval_outlasts_the_wa
 
     async with trio.open_nursery() as nursery:
         parts = SimpleNamespace(
-            image=lambda: SimpleNamespace(features=SimpleNamespace(has_share_groups=True)),
             groups=FakeCoordinators(h),
             share_offsets=SimpleNamespace(initialize=lambda _: trio.Event()),
             spawn=lambda *arguments: nursery.start_soon(spawned, *arguments),

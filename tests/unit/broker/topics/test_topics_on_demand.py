@@ -14,7 +14,6 @@ from barnabas.broker.channels.forwarding import Origin
 from barnabas.broker.handlers.cluster.metadata import MetadataHandler
 from barnabas.broker.topics.auto_creation import AutoTopicCreation
 from barnabas.broker.topics.internal_topics import internal_topics
-from barnabas.metadata.records import FeatureLevelRecord
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.framing import RequestHeader
 from barnabas.protocol.message import RequestMessage, ResponseMessage
@@ -176,10 +175,9 @@ async def test_internal_topics_get_the_configuration_of_their_coordinators(autoj
     assert house.controller.origins[0].client_id == "broker-1"
 
 
-async def test_the_share_coordinators_topic_is_created_once_the_cluster_has_share_groups(autojump_clock):
+async def test_the_share_coordinators_topic_is_created_with_its_settings(autojump_clock):
     async with trio.open_nursery() as nursery:
         house = House(nursery)
-        house.source.replay(FeatureLevelRecord(name="share.version", feature_level=1))
         await house.creation.create(["__share_group_state"])
     assert house.controller.created == [("__share_group_state", 50, 3)]
     assert {config.name: config.value for config in house.controller.asked[0].topics[0].configs} == {

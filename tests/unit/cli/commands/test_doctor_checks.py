@@ -338,16 +338,6 @@ def test_logs_that_are_set_aside_and_directories_that_are_offline() -> None:
     assert aside.problem == ("4 logs that no replica uses, 8 MB in all: /a/t-0.x-stray, /a/t-1.x-stray and 2 more")
 
 
-def test_each_disputed_start_is_an_error() -> None:
-    findings = nodes.check(seen(HEALTHY, disks={2: BrokerDisks([], disputed_starts=["t-0", "t-1"])}))
-    assert list(map(str, findings)) == [f"error disputed-start: broker 2: t-{index}" for index in (0, 1)]
-
-
-def test_a_damaged_log() -> None:
-    (finding,) = judge(seen(HEALTHY, disks={2: BrokerDisks([], damaged=["/a/t-0/0.log: at byte 5"])}))
-    assert str(finding) == "error damaged-log: broker 2: has 1 corrupt log: /a/t-0/0.log: at byte 5"
-
-
 @pytest.mark.parametrize(
     ("waits_for", "severity", "advice"),
     [

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from barnabas.metadata.features import METADATA_VERSION, FeaturesImage
 from barnabas.metadata.image import EMPTY_IMAGE
 from barnabas.metadata.log_epochs import LogEpochs
-from barnabas.metadata.maps import Map
 from barnabas.server.quorum.image_snapshots import ImageSnapshots, read_image
 
 
@@ -23,11 +21,3 @@ def test_a_later_snapshot_knows_epochs_that_only_the_one_before_it_found_in_the_
     epochs = read_image(end, list(records)).log_epochs
     assert (epochs.epochs, epochs.start_offsets) == ((5, 6, 7), (0, 10, 15))
     assert learned[-1] == epochs
-
-
-def test_the_log_is_trimmed_only_when_the_previous_release_cannot_come_back() -> None:
-    images = [replace(EMPTY_IMAGE, features=FeaturesImage(Map({METADATA_VERSION: level}))) for level in (30, 33)]
-    snapshots = ImageSnapshots(lambda: images[0], lambda _: lambda: None)
-    assert not snapshots.may_trim()
-    del images[0]
-    assert snapshots.may_trim()

@@ -2,34 +2,31 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
 from barnabas.controller import features
-from barnabas.controller.state.state import ControllerState
 from barnabas.metadata import records
 from tests.simulation.journeys.plan import Plan
 from tests.simulation.journeys.story import run_journey
-from tests.simulation.mutants.mutant import Mutant, Patch, nothing
-from tests.support.releases.previous_release import FIRST_COMMIT
-
-
-def _upgrade(seed: int) -> None:
-    run_journey(seed, Plan(("upgrade",), brokers=3, release=FIRST_COMMIT))
-
+from tests.simulation.mutants.mutant import Mutant, Patch
 
 MUTANTS: Final = (
     Mutant(
-        "the controllers write new records before the features are upgraded",
-        (Patch(ControllerState, "check_upgraded", nothing),),
-        promise="a quota was set, while",
+        "the controller leaves the features at the levels of an older release",
+        (Patch(features, "PREVIOUS_LEVELS", {}),),
+        promise="the features stay below",
         seed=2,
-        alone=_upgrade,
+        alone=partial(run_journey, plan=Plan(("upgrade",), release="0.5")),
     ),
     Mutant(
-        "the features are upgraded while nodes have the release before",
-        (Patch(features, "_reason_not_supported", nothing), Patch(records, "_OWN_LEVEL_TYPES", {1: 12, 2: 12})),
-        promise="the features were upgraded, while nodes have",
+        "the controller raises the features in a record that the previous release cannot read",
+        (
+            Patch(records, "_OWN_LEVEL_TYPES", {1: 1007}),
+            Patch(records, "_LAYOUTS", records._LAYOUTS | {1007: records._LAYOUTS[1006]}),
+        ),
+        promise="newer",
         seed=2,
-        alone=_upgrade,
+        alone=partial(run_journey, plan=Plan(("upgrade", "rollback"), release="0.5")),
     ),
 )

@@ -8,14 +8,12 @@ from typing import Final
 from msgspec.structs import replace
 
 from barnabas.broker.shares.dead_letters import DeadLetters
-from barnabas.controller.state.state import ControllerState
-from barnabas.metadata.features import FeaturesImage
+from barnabas.controller.partitions import partition_change
 from barnabas.operations.tier import closing
 from barnabas.storage.remote import decisions
 from tests.simulation.journeys.plan import Plan
 from tests.simulation.journeys.story import run_journey
 from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
-from tests.support.releases.previous_release import SECOND_COMMIT
 
 
 async def _drops_after_an_obstacle(original, letters, share, spans, offset):
@@ -32,12 +30,6 @@ def _bug(name, patch, plan, seed=1, **more):
 
 MUTANTS: Final = (
     _bug(
-        "a topic is tiered while the cluster can go back to a release without tiers",
-        Patch(FeaturesImage, "check_release", nothing),
-        Plan(("upgrade", "faults", "rollback"), ("tiers",), release=SECOND_COMMIT),
-        promise="has lost .* records|controller answered UNSUPPORTED_VERSION",
-    ),
-    _bug(
         "an old disk overrules the bucket",
         Patch(decisions, "is_behind", nothing),
         Plan(("old disk",), ("tiers", "transactions")),
@@ -53,7 +45,7 @@ MUTANTS: Final = (
     ),
     _bug(
         "a queue stays beyond the end of a log that has lost records",
-        Patch(ControllerState, "records_cuts", wrong=False),
+        Patch(partition_change, "with_cut", lambda cuts, _: cuts),
         Plan(("empty disk",), ("queue",), brokers=2, protocols=()),
         promise="group workers never gets",
         in_ci=True,

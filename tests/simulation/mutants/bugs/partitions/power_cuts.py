@@ -2,8 +2,6 @@
 
 from functools import partial
 
-from msgspec.structs import replace
-
 from barnabas.broker.log_dirs.lost_ends import LostEnds
 from barnabas.broker.repair import rules
 from barnabas.broker.repair.latecomers import Latecomers
@@ -27,9 +25,12 @@ def _drawn(name, patch, promise, **more):
     return Mutant(name, (patch,), promise=promise, seed=1, kinds=("power loss",), replicas=(3, 2), pause=3.0, **more)
 
 
-_LAST_LEADER = wrapped(
-    partition_change, "_elect", lambda original, state, isr, it: original(state, isr, replace(it, compares_logs=False))
-)
+def _elects_the_last_leader(original, state, in_sync, rules):
+    last = () if in_sync.isr or in_sync.elr else [*filter(rules.may_lead, state.last_known_elr)]
+    return (last[0], False) if last else original(state, in_sync, rules)
+
+
+_LAST_LEADER = wrapped(partition_change, "_elect", _elects_the_last_leader)
 _NO_BOOT_ID = Patch(LostEnds, "_has_lost_power", lambda *_: False)
 _ABORTS_ALONE = Patch(LostRecords, "report", _tell_nobody)
 
