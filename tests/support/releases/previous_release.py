@@ -45,7 +45,7 @@ def previous_sources(commit: str, directory: Path) -> Path:
     """The import path of a release, whose files go to `directory`."""
     try:
         archive = subprocess.run(
-            ["git", "archive", commit, ":!tests", ":!docs"],
+            ["git", "archive", commit, ":!tests", ":!docs", ":!deploy/container"],
             cwd=REPOSITORY,
             capture_output=True,
             check=False,

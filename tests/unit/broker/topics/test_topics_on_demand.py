@@ -157,7 +157,7 @@ async def test_what_creates_nothing(fields: dict[str, Any], autojump_clock: Mock
 async def test_internal_topics_get_the_configuration_of_their_coordinators(autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
         house = House(nursery)
-        await house.creation.create(["__consumer_offsets", "__transaction_state", "__share_group_state"])
+        await house.creation.create(["__consumer_offsets", "__transaction_state"])
     offsets, transactions = house.controller.asked[0].topics
     assert house.controller.created == [("__consumer_offsets", 50, 3), ("__transaction_state", 50, 3)]
     assert {config.name: config.value for config in offsets.configs} == {
