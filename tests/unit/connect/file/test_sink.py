@@ -104,6 +104,16 @@ def test_by_default_captured_values_keep_the_form_of_their_records(out):
     assert out.read_text() == "a,b\n19753,Alg=\n"
 
 
+def test_no_row_is_appended_to_a_table_in_another_encoding(out):
+    out.write_text("a,b\n1,2\n", "utf-16-be")
+    with (
+        pytest.raises(ConnectError, match=r"out\.txt is not UTF-8 text; save it as UTF-8"),
+        SinkDriver(FileSink, {"file": out, "format": "csv"}) as driver,
+    ):
+        driver.send("t", [{"a": 3, "b": 4}])
+    assert out.read_text("utf-16-be") == "a,b\n1,2\n"
+
+
 def test_a_single_column_takes_no_null_for_empty_text(out):
     records = [captured(at, a=(Schema("string", optional=True), value)) for at, value in enumerate(["", None])]
     assert "column a" in refusals(SinkDriver(FileSink, {"file": out, "format": "csv"}, tolerant=True), *records)[1]

@@ -71,7 +71,7 @@ def test_it_goes_on_from_an_offset_that_java_or_a_user_has_stored(log):
 @given(
     lines=st.lists(st.text("a é\x85\u2028\u0a0a😀", max_size=5), max_size=8),
     end=st.sampled_from(["\n", "\r\n"]),
-    encoding=st.sampled_from(["utf-8-sig", "utf-16", "utf-32"]),
+    encoding=st.sampled_from(["utf-8-sig", "utf-16", "utf-32", "utf-16-be"]),
     step=st.integers(1, 9),
 )
 def test_lines_arrive_once_however_the_bytes_are_written_and_the_task_restarts(
@@ -79,7 +79,7 @@ def test_lines_arrive_once_however_the_bytes_are_written_and_the_task_restarts(
 ):
     log, data = tmp_path_factory.mktemp("lines") / "log", "".join(line + end for line in lines).encode(encoding)
     values = []
-    with source(log, batch_size=2) as driver:
+    with source(log, batch_size=2, file_encoding=encoding) as driver:
         for start in range(0, len(data), step):
             append(log, data[start : start + step])
             values += [record.value for record in driver.poll()]
@@ -231,9 +231,11 @@ SAVED = {
     "no last line end": PLAIN[:-1],
     "byte order mark": PLAIN.encode("utf-8-sig"),
     "semicolons": SEMICOLONS,
-    "Excel's Unicode text": SEMICOLONS.replace(";", "\t").encode("utf-16"),
+    "tabs": SEMICOLONS.replace(";", "\t"),
     "Excel's hint": "sep=;\n" + SEMICOLONS,
     "titles": "Customers;;\nexported today, at noon\n;;\n" + SEMICOLONS,
+    "a title right above": "Customers,,\n" + PLAIN,
+    "a title of two cells": "Exported,today,\n\n" + PLAIN,
     "empty rows and columns": 'id,name,note,,\n\n1,"Zoë, Jr",,,\n,,,,\n2,"a ""b""","x\ny",,\n\n',
     "spaces": 'id, name, note\n1, "Zoë, Jr", \n2, "a ""b""", "x\ny"\n',
     "short rows": PLAIN.replace('Jr",', 'Jr"'),
@@ -308,8 +310,8 @@ def test_settings_overrule_what_a_file_seems_to_show(log):
     [
         ("a,b\n1,2\n3,4\n5,6,7\n", "line 4: it has 3 cells, but there are 2 columns"),
         ("a,b,c\n1,2,3\n1 row\n", "line 3: it has one cell"),
-        ("tags\na;b\nc;d\n", "a title or the header of one column: set csv.skip.lines"),
-        ("price\n1,5\n2,5\n", "line 2: it has 2 cells"),
+        ('id,"name\n1,"ann"\n2,bob\n', "line 1: a quote is never closed"),
+        ('id,"name\n' + "1,ann\n" * 150, "line 1: a quote is never closed"),
         ('a,b\n1,"2\n3,4\n', "line 2: a quote is never closed"),
         (b"a,b\n1,\xe9\n", "line 2: .* set file.encoding"),
     ],
@@ -317,6 +319,89 @@ def test_settings_overrule_what_a_file_seems_to_show(log):
 def test_a_table_that_cannot_be_read_says_where_and_why(log, content, problem):
     with source(saved(log, content), format="csv") as driver, pytest.raises(DataError, match=problem):
         drain(driver)
+
+
+@pytest.mark.parametrize("tolerant", [False, True])
+@pytest.mark.parametrize(
+    ("content", "line"),
+    [
+        ("id,name,,\n1,ann,x,y\n2,bob,x,y\n3,cy,x,y\n", 1),
+        ("id,name,,\n1,ann,x,y\n", 1),
+        ("id,name\n1,ann,x,y\n2,bob,x,y\n", 1),
+        ("id,,,\n\n1,ann,x,y\n2,bob,x,y\n", 1),
+        ("name,city,,\n\nann,rome,x,y\nbob,oslo,x,y\n", 1),
+        ("name,age,,\nann,n/a,x,y\nbob,3,x,y\n", 1),
+        ("sep=;\n\nname;;\nann;rome;x\nbob;oslo;y\n", 3),
+        ("name\nDoe, John\nRoe, Jane\n", 1),
+        ("tags\na;b\nc;d\n", 1),
+        ("price\n1,5\n2,5\n", 1),
+        ("1,ann\n2,bob\n", 1),
+        ("ann,2026-01-31\n", 1),
+    ],
+)
+def test_no_row_is_lost_to_a_guess_about_the_header(log, content, line, tolerant):
+    with source(saved(log, content), format="csv", tolerant=tolerant) as driver:
+        with pytest.raises(DataError, match=rf"app\.log, line {line}: .*csv\.skip\.lines={line - 1}\b"):
+            drain(driver)
+        assert driver.offsets.get({"filename": str(log)}) is None
+
+
+@pytest.mark.parametrize(
+    ("content", "skip", "row"),
+    [
+        ("id,name,,,\n1,ann,x,y,\n", 0, {"id": "1", "name": "ann", "column_3": "x", "column_4": "y"}),
+        ("People,\nname,city\nann,rome\n", 1, {"name": "ann", "city": "rome"}),
+        ("People,\n,\nname,city\nann,rome\n", None, {"name": "ann", "city": "rome"}),
+        ("city,2025\nrome,7\n", 0, {"city": "rome", "2025": "7"}),
+    ],
+)
+def test_the_setting_or_the_file_settles_which_line_is_the_header(log, content, skip, row):
+    config = {} if skip is None else {"csv_skip_lines": skip}
+    with source(saved(log, content), format="csv", **config) as driver:
+        assert drain(driver) == [row]
+
+
+def test_a_title_is_no_doubt_while_the_first_row_is_still_to_come(log):
+    append(log, "People,\nid,name\n")
+    with source(log, format="csv", last_line_wait_ms=-1) as driver:
+        assert drain(driver) == []
+        append(log, "1,ann\n")
+        assert drain(driver) == [{"id": "1", "name": "ann"}]
+
+
+@pytest.mark.parametrize(
+    ("written", "mark", "named"),
+    [
+        ("utf-16-le", "\ufeff", "utf-8"),
+        ("utf-16-be", "\ufeff", "utf-8"),
+        ("utf-32-be", "\ufeff", "utf-8"),
+        ("utf-16-le", "", "utf-8"),
+        ("utf-16-be", "", "cp1252"),
+        ("utf-8", "\ufeff", "cp1252"),
+        ("utf-16-be", "\ufeff", "utf-16-le"),
+        ("utf-16-be", "", "utf-16"),
+    ],
+)
+def test_a_file_that_contradicts_its_encoding_is_refused(log, written, mark, named):
+    saved(log, f"{mark}one\ntwo\n".encode(written))
+    with source(log, file_encoding=named) as driver, pytest.raises(DataError, match=r"app\.log, .*set file\.encoding"):
+        drain(driver)
+
+
+@pytest.mark.parametrize("written", ["utf-16-le", "utf-16-be"])
+def test_a_stored_offset_in_utf_16_is_still_right(log, written):
+    offsets = Offsets()
+    offsets.set({"filename": str(log)}, {"position": len("\ufeffa\tb\n1\t2\n".encode(written))})
+    saved(log, "\ufeffa\tb\n1\t2\n3\té\n".encode(written))
+    with source(log, format="csv", offsets=offsets) as driver, pytest.raises(DataError, match=r"file\.encoding"):
+        drain(driver)
+    with source(log, format="csv", offsets=offsets, file_encoding="utf-16") as driver:
+        assert drain(driver) == [{"a": "3", "b": "é"}]
+
+
+def test_a_log_that_was_truncated_under_its_writer_is_read(log):
+    with source(saved(log, b"\0" * 20 + b"one\ntwo\n")) as driver:
+        assert drain(driver)[1:] == ["two"]
 
 
 def test_a_stray_quote_costs_a_tolerant_source_only_its_own_line(log):

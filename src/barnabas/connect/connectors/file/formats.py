@@ -8,8 +8,7 @@ from typing import Any, Final, Protocol
 
 import msgspec
 
-from barnabas.client.text_files import BYTE_ORDER_MARK
-from barnabas.connect.connectors.file.text import is_readable, readable
+from barnabas.connect.connectors.file.text import BYTE_ORDER_MARK, is_readable, readable
 from barnabas.connect.data import DataError, Schema
 
 NOTHING: Final = object()

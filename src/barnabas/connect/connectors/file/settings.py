@@ -39,7 +39,7 @@ class FileSourceSettings(FileSettings):
     file: str = setting("The file to read. Without it, the standard input.", default="", importance="high")
     topic: str = setting("The topic to write to.")
     batch_size: int = setting("The most records of one poll.", default=2000, minimum=1, importance="low")
-    file_encoding: str = setting("The encoding of a file that does not show its own.", default="utf-8")
+    file_encoding: str = setting("The file's encoding, such as `cp1252` or `utf-16`.", default="utf-8")
     max_record_bytes: int = setting("The longest line or row.", default=64 * 1024 * 1024, minimum=1, importance="low")
     last_line_wait_ms: int | None = setting(
         "How long the file must be quiet before a last line without a line end counts. -1 is for ever. By default "
@@ -49,7 +49,7 @@ class FileSourceSettings(FileSettings):
         importance="low",
     )
     csv_skip_lines: int | None = setting(
-        "The lines above the header. By default titles are recognised.", default=None, minimum=0, group="CSV"
+        "The lines above the header. By default, clear titles are skipped.", default=None, minimum=0, group="CSV"
     )
     csv_columns: list[str] = setting("The names of the columns, if the file has no header.", default=[], group="CSV")
 

@@ -94,8 +94,11 @@ class FileSink(Sink[FileSinkSettings]):
             self._columns, self._first_row = [], []
         elif not self._columns:
             head = os.pread(file, _HEAD, 0)
-            lines = Text(head, "utf-8").lines(head)[0]
-            table = Table(lines, self.settings.delimiter)
+            try:
+                lines = Text(head, "utf-8").lines(head)[0]
+                table = Table(lines, self.settings.delimiter)
+            except DataError:
+                raise ConnectError(f"{self.settings.file} is not UTF-8 text; save it as UTF-8, or rename it") from None
             self._first_row = next(csv.reader(lines, delimiter=self.settings.delimiter or ","), [])
             self._columns, self._delimiter = table.columns, table.delimiter
 
@@ -106,7 +109,7 @@ class FileSink(Sink[FileSinkSettings]):
         value = self._values.value(record)
         if not isinstance(value, dict) or not value:
             raise DataError("a row of CSV needs a value with fields")
-        if value.keys() - self._columns and not value.keys() - self._first_row:  # `Table` has guessed wrongly
+        if value.keys() - self._columns and not value.keys() - self._first_row:  # the record settles the header
             self._columns, self._delimiter = self._first_row, self.settings.delimiter or ","
         known = schema.fields if (schema := known_schema(record)) else {}
         columns = self._columns or list((record.value_schema and known) or {**value, **known})

@@ -80,7 +80,10 @@ class FileSource(Source[FileSourceSettings]):
     def _read(self, tail: Tail | StandardInput, data: bytes, is_at_end: bool) -> list[SourceRecord]:
         is_all = is_at_end and (tail.is_finished or tail.quiet_for() >= self._timeout_seconds())
         if self._reader is None or tail.position == 0:
-            self._reader = self._reader_for(tail.head(_HEAD), is_all)
+            try:
+                self._reader = self._reader_for(tail.head(_HEAD), is_all)
+            except DataError as error:
+                raise DataError(f"{self._name}, {error}") from None
         if self._reader is None:
             return []
         text, format = self._reader
@@ -133,8 +136,10 @@ class FileSource(Source[FileSourceSettings]):
             return text, PlainLines() if settings.format == "lines" else JsonLines()
         lines, rest = text.lines(head)
         lines += [rest] if rest and is_all else []
-        table = Table(lines, settings.delimiter, settings.csv_skip_lines, settings.csv_columns, may_ask=True)
+        table = Table(lines, settings.delimiter, settings.csv_skip_lines, settings.csv_columns)
         has_rows = settings.csv_columns or any(line.strip() for line in lines[table.preamble :])
+        if table.doubt and (has_rows or is_all):
+            raise DataError(table.doubt)
         if not (table.columns and has_rows):
             return None
         _log.info("a table is read", file=settings.file, columns=table.columns, lines_above_rows=table.preamble)
@@ -156,12 +161,15 @@ class FileSource(Source[FileSourceSettings]):
             self._waits_at = position
             _log.warning("a file's last line waits for its rest", file=self.settings.file, reason=str(error))
 
+    @property
+    def _name(self) -> str:
+        return self.settings.file or "the standard input"
+
     def _where(self, position: int, lines: int) -> str:
-        name = self.settings.file or "the standard input"
         return (
-            f"{name}, line {lines + 1} after byte {position}"
+            f"{self._name}, line {lines + 1} after byte {position}"
             if self._line is None
-            else f"{name}, line {self._line + lines + 1}"
+            else f"{self._name}, line {self._line + lines + 1}"
         )
 
     def check_offsets(self, offsets: Offsets) -> None:

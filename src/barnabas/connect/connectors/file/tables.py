@@ -11,54 +11,51 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
-from barnabas.client.text_files import BYTE_ORDER_MARK
 from barnabas.connect.connectors.file.formats import NOT_TEXT, NOTHING, PADDING
-from barnabas.connect.connectors.file.text import is_readable
+from barnabas.connect.connectors.file.text import BYTE_ORDER_MARK, is_readable
 from barnabas.connect.data import DataError, Schema
 
 _DELIMITERS: Final = "\t;,|"
 _HINT: Final = re.compile(r'"?sep=(.)"?\s*', re.IGNORECASE)
 """Excel's way to name the delimiter in a first line."""
-_NUMBER: Final = re.compile(r"[\d.,+-]*")
+_NUMBER: Final = re.compile(r"[+-]?\d[\d.,:/ TZ+-]*")
+"""Also a date or a time."""
 _SAMPLE: Final = 100
 _TEXT: Final = Schema("string", optional=True)
-Row = tuple[int, list[str]]
-"""The number of lines up to its end, and its cells."""
 
 csv.field_size_limit(2**31 - 1)  # the source has a limit of its own
 
 
+class _Row(NamedTuple):
+    start: int
+    """The number of lines before it."""
+    end: int
+    cells: list[str]
+
+
 class Table:
     def __init__(
-        self,
-        head: Sequence[str],
-        delimiter: str | None = None,
-        skip: int | None = None,
-        columns: Sequence[str] = (),
-        *,
-        may_ask: bool = False,
+        self, head: Sequence[str], delimiter: str | None = None, skip: int | None = None, columns: Sequence[str] = ()
     ) -> None:
-        """`head` has the file's first lines. With `columns` it has no header. Raises DataError if it is not text,
-        or if it `may_ask` for csv.skip.lines to settle a doubt."""
+        """`head` has the file's first lines. With `columns` it has no header. Raises DataError if it is not text."""
         head = [line.lstrip(BYTE_ORDER_MARK) for line in head[: (skip or 0) + _SAMPLE]]
         hint = _HINT.fullmatch(head[0]) if head else None
-        start = bool(hint) if skip is None else skip
+        start = int(hint is not None) if skip is None else skip
         self.delimiter: Final = delimiter or (
-            hint[1]
-            if hint
-            else _delimiter(head[start:], has_header=not columns, may_have_titles=skip is None, may_ask=may_ask)
+            hint[1] if hint else _delimiter(head[start:], has_header=not columns, may_have_titles=skip is None)
         )
-        rows = _rows(head[start:], self.delimiter)
-        if skip is None and not columns:
-            rows = _without_titles(rows)
-        end, header = (0, []) if columns or not rows else rows[0]
+        rows = [] if columns else _rows(head, self.delimiter, start)
+        at, doubt = _find_header(rows) if rows and skip is None else (0, None)
+        line, end, header = rows[at] if rows else _Row(start, start, [])
         if not all(map(is_readable, header)):
-            raise DataError(f"the header: {NOT_TEXT}")
-        self.preamble: Final = start + end
+            raise DataError(f"line {line + 1}: {NOT_TEXT}")
+        self.doubt: Final = _open_quote(head, rows[: at + 1], self.delimiter) or doubt
+        """Why the header may be the wrong one, so that rows would be lost, and what settles it."""
+        self.preamble: Final = end
         """The lines up to the first row."""
-        self.columns: Final = list(columns) or _names(header)
+        self.columns: Final = list(columns) or _names(header, rows[1:] if skip is not None else [])
         self.schema: Final = Schema.struct(dict.fromkeys(self.columns, _TEXT))
         self._header: Final = _trimmed(header)
         self._is_spaced: Final = len(header) > 1 and all(cell[:1] == " " for cell in header[1:] if cell)
@@ -97,45 +94,85 @@ class Table:
         return {name: cell or None for name, cell in zip(self.columns, cells, strict=False)}
 
 
-def _rows(lines: Sequence[str], delimiter: str) -> list[Row]:
+def _rows(lines: Sequence[str], delimiter: str, skip: int = 0) -> list[_Row]:
     """Those that are not empty."""
-    reader, rows = csv.reader(lines, delimiter=delimiter), list[Row]()
+    reader, rows, start = csv.reader(lines[skip:], delimiter=delimiter), list[_Row](), skip
     with suppress(csv.Error):
-        rows.extend((reader.line_num, cells) for cells in reader if _trimmed(cells))
+        for cells in reader:
+            if _trimmed(cells):
+                rows.append(_Row(start, skip + reader.line_num, cells))
+            start = skip + reader.line_num
     return rows
 
 
-def _delimiter(lines: Sequence[str], *, has_header: bool, may_have_titles: bool, may_ask: bool) -> str:
+def _delimiter(lines: Sequence[str], *, has_header: bool, may_have_titles: bool) -> str:
     """Values such as a|b or a;b under a header of one cell must not turn that header into a title."""
     best = max(_DELIMITERS, key=lambda it: _fit(lines, it))
-    if best not in ";|" or not has_header or any(len(cells) > 1 for _, cells in _rows(lines, ",")):
+    if best not in ";|" or not has_header or any(len(row.cells) > 1 for row in _rows(lines, ",")):
         return best
     rows = _rows(lines, best)
-    first = next((at for at, (_, cells) in enumerate(rows) if len(cells) > 1), 0)
-    if first == 0 or (may_have_titles and not lines[rows[first - 1][0]].strip(PADDING + best)):
-        return best  # an empty line sets a title apart
-    if best == ";" and may_have_titles:
-        if not may_ask:
-            return best
-        raise DataError("the first line may be a title or the header of one column: set csv.skip.lines, 0 for a header")
+    first = next((at for at, row in enumerate(rows) if len(row.cells) > 1), 0)
+    if first == 0 or (may_have_titles and (best == ";" or rows[first - 1].end < rows[first].start)):
+        return best  # `_find_header` judges the title
     return ","
 
 
 def _fit(lines: Sequence[str], delimiter: str) -> tuple[int, int]:
     """How many rows this delimiter splits into the same number of cells, and that number."""
-    widths = Counter(len(cells) for _, cells in _rows(lines, delimiter) if len(cells) > 1)
+    widths = Counter(len(row.cells) for row in _rows(lines, delimiter) if len(row.cells) > 1)
     return max(((count, width) for width, count in widths.items()), default=(0, int(delimiter == ",")))
 
 
-def _without_titles(rows: list[Row]) -> list[Row]:
-    """A title fills at most half of the columns, and what follows it is no row of numbers."""
-    widths = Counter(len(_trimmed(cells)) for _, cells in rows)
-    width = max(widths, key=lambda each: (each > 1 and widths[each] > 1, widths[each], each), default=0)
-    for index, (_, cells) in enumerate(rows):
-        filled = sum(1 for cell in cells if cell.strip(PADDING))
-        if filled > width // 2 or len(_trimmed(cells)) >= width:
-            return rows if all(map(_NUMBER.fullmatch, _trimmed(cells))) else rows[index:]
-    return rows
+def _find_header(rows: Sequence[_Row]) -> tuple[int, str | None]:
+    """The index of the likeliest header, and any doubt about it.
+
+    A line with fewer names than the table has columns is a title, or else a header such as `id,name,,`. A mistake would
+    cost the first row. So a title needs two of three signs: it has one cell, an empty line follows it, and the header
+    has a name above a column of numbers.
+    """
+    widths = Counter(len(_trimmed(row.cells)) for row in rows)
+    width = max(widths, key=lambda each: (each > 1 and widths[each] > 1, widths[each], each))
+    at = next(index for index, row in enumerate(rows) if not _may_be_title(row.cells, width))
+    first, header, names = rows[0], rows[at], _trimmed(rows[at].cells)
+    has_numbers = any(map(_NUMBER.fullmatch, names))
+    as_header = f"line {first.start + 1}: if this is the header, set csv.skip.lines={first.start}"
+    if at == 0:
+        return 0, f"{as_header}; it has numbers, so if it is a row, set csv.columns" if has_numbers else None
+    signs = (
+        all(_filled(row.cells) == 1 for row in rows[:at]),
+        rows[at - 1].end < header.start,
+        any(name and _is_numeric(rows[at + 1 :], column) for column, name in enumerate(names)),
+    )
+    if sum(signs) >= 2 and not has_numbers:
+        return at, None
+    as_title = f"if it is a title above the header in line {header.start + 1}, set csv.skip.lines={header.start}"
+    return 0 if all(map(_NUMBER.fullmatch, names)) else at, f"{as_header}; {as_title}"
+
+
+def _may_be_title(cells: Sequence[str], width: int) -> bool:
+    """A spreadsheet pads a title with empty cells."""
+    return len(_trimmed(cells)) < width and (_filled(cells) <= width // 2 or len(cells) >= width)
+
+
+def _filled(cells: Sequence[str]) -> int:
+    return sum(1 for cell in cells if cell.strip(PADDING))
+
+
+def _is_numeric(rows: Sequence[_Row], column: int) -> bool:
+    """Whether most of the column's values are numbers."""
+    values = [value for row in rows for value in _trimmed(row.cells)[column : column + 1] if value]
+    return 2 * sum(1 for value in values if _NUMBER.fullmatch(value)) > len(values)
+
+
+def _open_quote(lines: Sequence[str], rows: Sequence[_Row], delimiter: str) -> str | None:
+    """A stray quote in a title or the header would swallow the rows below it."""
+    for start, end, _ in rows:
+        if end > start + 1:
+            try:
+                next(csv.reader(lines[start:end], delimiter=delimiter, strict=True))
+            except csv.Error:
+                return f"line {start + 1}: a quote is never closed"
+    return None
 
 
 def _trimmed(cells: Sequence[str]) -> list[str]:
@@ -146,9 +183,11 @@ def _trimmed(cells: Sequence[str]) -> list[str]:
     return trimmed
 
 
-def _names(header: Sequence[str]) -> list[str]:
+def _names(header: Sequence[str], rows: Sequence[_Row]) -> list[str]:
+    """An empty cell at the header's end is a column only if one of `rows` fills it."""
+    width = max(len(_trimmed(cells)) for cells in (header, *(row.cells for row in rows)) if len(cells) <= len(header))
     names: list[str] = []
-    for number, cell in enumerate(_trimmed(header), 1):
+    for number, cell in enumerate((each.strip(PADDING) for each in header[:width]), 1):
         name = (cell[1:-1] if len(cell) > 1 and cell[0] == cell[-1] == '"' else cell) or f"column_{number}"
         while name in names:
             name = f"{name}_{number}"

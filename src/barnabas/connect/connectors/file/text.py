@@ -8,18 +8,26 @@ from collections.abc import Sequence
 from io import StringIO
 from typing import Final
 
-from barnabas.client.text_files import encoding_of
+from barnabas.connect.data import DataError
 
+BYTE_ORDER_MARK: Final = "\ufeff"
+_MARKS: Final = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 _UNREADABLE: Final = re.compile("[\ud800-\udfff]")
 
 
 class Text:
     def __init__(self, head: bytes, encoding: str) -> None:
-        """A file that shows its encoding, by a byte order mark or as UTF-16 does, overrules `encoding`."""
-        shown, named = encoding_of(head), codecs.lookup(encoding).name
-        is_shown = shown != "utf-8" or head.startswith(codecs.BOM_UTF8)
-        plain = {"utf-8-sig": "utf-8", "utf-16": "utf-16-le", "utf-32": "utf-32-le"}.get(named, named)
-        self.encoding: Final = shown if is_shown else plain
+        """Raises DataError if the file's first bytes contradict `encoding`, because every line would be wrong."""
+        name = codecs.lookup(encoding).name.removesuffix("-sig")
+        needs_mark = name in ("utf-16", "utf-32")
+        if needs_mark:  # only a file's first piece has the mark that gives the order of its bytes
+            name += "-be" if head.startswith(BYTE_ORDER_MARK.encode(f"{name}-be")) else "-le"
+        start = head[:8].decode(name, "replace")[:2]
+        lacks_own_mark = (needs_mark or head.startswith(_MARKS)) and not start.startswith(BYTE_ORDER_MARK)
+        has_zero = "\0" in start and any(head[:4])  # a log that was truncated under its writer begins with many
+        if len(head) >= 4 and (lacks_own_mark or has_zero):
+            raise DataError(f"line 1: it is not {encoding} text: set file.encoding, for example to utf-16")
+        self.encoding: Final = name
         self._errors: Final = "surrogatepass" if self.encoding.startswith(("utf-16", "utf-32")) else "surrogateescape"
 
     def lines(self, data: bytes) -> tuple[list[str], str]:
