@@ -86,9 +86,9 @@ async def _pasted(visit: Visit) -> Draft:
     try:
         found = read_pasted(text) if len(text) <= _MAX_CHARACTERS else None
     except json.JSONDecodeError as error:
-        what = error.msg.removesuffix(" at").removesuffix(" starting")
-        raise Problem(f"Line {error.lineno}, column {error.colno}: {what}.") from None
+        raise Problem(f"Line {error.lineno}, column {error.colno}: {error.msg}.") from None
     if found is None or len(found.config) > _MAX_SETTINGS:
         raise Problem("This is too much for a form. Use `barnabas connector create --file`.", 413)
     await worker.definitions(found.config["connector.class"])  # the form cannot mend an unknown class
-    return Draft(found.config, {}, await all_definitions(worker, found.config), found.initial_state, found.notes)
+    definitions = await all_definitions(worker, found.config)
+    return Draft(found.config, {}, definitions, found.initial_state or "RUNNING", list(found.warnings))

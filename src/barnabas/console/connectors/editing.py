@@ -8,9 +8,9 @@ from dataclasses import replace
 from typing import Final
 
 from barnabas.connect.client import ConnectClient, WorkerError
+from barnabas.connect.connector_files import INITIAL_STATES
 from barnabas.console.connectors.drafts import Draft, draft_of, keep, worker_for_edits
 from barnabas.console.connectors.form import PREFIX, Inputs, unused_notes
-from barnabas.console.connectors.pasted import STATES
 from barnabas.console.connectors.worker import all_definitions, parts_of
 from barnabas.console.frame import AS_USER, Action, Field, Form, Plan, Problem, Visit
 from barnabas.console.frame.plans import about
@@ -40,7 +40,7 @@ async def _prepare(visit: Visit, form: Form) -> tuple[Form, Problem | None]:
         old,
         config=config,
         definitions=await all_definitions(worker, config),
-        initial_state=form.choice("initial_state", STATES, old.initial_state),
+        initial_state=form.choice("initial_state", INITIAL_STATES, old.initial_state),
         secret=frozenset(filter(old.masker.is_secret, config)),
     )
     items = [("draft", keep(visit, draft)), ("_class", config["connector.class"])]

@@ -8,8 +8,8 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, Final
 
+from barnabas.connect.connector_files import INITIAL_STATES
 from barnabas.console.connectors.drafts import Draft
-from barnabas.console.connectors.pasted import STATES
 from barnabas.console.connectors.worker import CHAINS, Part, aliases_of, parts_of
 from barnabas.console.frame import Field, Form, Problem
 from barnabas.service.masking import MASK, shown_names
@@ -52,7 +52,7 @@ class Inputs:
         if passwords := [name for name in self._shown if self._is_password(name)]:
             yield Field("remove", "Remove secrets", "checkboxes", choices=passwords, section=_OTHER)
         if not draft.stored:
-            states = [(state, state.lower()) for state in STATES]
+            states = [(state, state.lower()) for state in INITIAL_STATES]
             yield Field("initial_state", "It begins", "select", draft.initial_state, choices=states, section=_OTHER)
 
     def _of_part(self, part: Part, names: list[str], plugins: Sequence[Any]) -> Iterator[Field]:
