@@ -6,7 +6,6 @@ import sys
 import pytest
 
 from barnabas.registry.settings import read_settings
-from barnabas.service.access import passwords
 from barnabas.service.access.credentials import Credentials
 from barnabas.service.access.users_file import has_password, read_users
 from barnabas.service.sources import provided
@@ -51,10 +50,10 @@ def test_forms_of_passwords(tmp_path, stored, right, wrong, roles):
     assert users["anna"].has_one_of(frozenset({"**"}))
 
 
-def test_both_encodings_of_a_login(tmp_path):
+def test_a_login_is_utf_8(tmp_path):
     users = users_of(tmp_path, "anna=größe")
     assert logs_in(users, "anna:größe")
-    assert logs_in(users, "anna:größe", "latin-1")
+    assert not logs_in(users, "anna:größe", "latin-1")
     assert Credentials.of_header("Basic ä") is None
 
 
@@ -101,11 +100,7 @@ def test_config_providers(monkeypatch, prefix):
     assert read_settings(provided(given, "kafkastore.")).bootstrap == "b:1"
 
 
-@pytest.mark.parametrize("missing", ["passlib", "libcrypt"])
-def test_crypt_needs_only_one_library(missing, monkeypatch):
-    if missing == "passlib":
-        monkeypatch.setitem(sys.modules, "passlib.hash", None)
-    else:
-        monkeypatch.setattr(passwords, "_system_crypt", lambda: None)
-    password = passwords.parse_password("CRYPT:annYgPvQx.Avs")
-    assert [password.matches("grö,ße"), password.matches("other")] == [True, False]
+def test_crypt_names_the_package_that_it_lacks(tmp_path, monkeypatch):
+    monkeypatch.setitem(sys.modules, "passlib.hash", None)
+    with pytest.raises(ValueError, match=r"line 2: .*pip install passlib"):
+        users_of(tmp_path, "anna: CRYPT:anU6XuURgdBAE")

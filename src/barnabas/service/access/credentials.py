@@ -39,7 +39,7 @@ class Credentials:
 
     @classmethod
     def of_header(cls, header: str) -> Credentials | None:
-        """None if the Authorization header is empty or malformed."""
+        """None if the Authorization header is empty or malformed, or its login is not UTF-8."""
         scheme, _, given = header.partition(" ")
         scheme, given = scheme.lower(), given.strip()
         if len(given) > _LONGEST or not _TOKEN.fullmatch(given):
@@ -47,13 +47,9 @@ class Credentials:
         if scheme == "bearer":
             return cls.of_token(given)
         try:
-            login = base64.b64decode(given, validate=True)
+            text = base64.b64decode(given, validate=True).decode()
         except ValueError:
             return None
-        try:
-            text = login.decode()
-        except UnicodeDecodeError:
-            text = login.decode("latin-1")  # as Python's requests sends it
         name, _, password = text.partition(":")
         return cls(name, password) if scheme == "basic" and name and password else None
 

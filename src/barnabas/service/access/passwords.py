@@ -86,28 +86,11 @@ def _digest(algorithm: str, digits: str) -> Password:
 def _crypt(stored: str) -> Password:
     if not re.fullmatch(r"[./0-9A-Za-z]{13}", stored):
         raise ValueError("CRYPT: must be followed by 13 letters, digits, dots or slashes")
-    crypt, salt = _system_crypt() or _passlib_crypt(), stored[:2].encode()
-    return Password(stored.encode(), lambda given: b"" if b"\0" in given else crypt(given[:8], salt))
-
-
-def _system_crypt() -> Callable[[bytes, bytes], bytes] | None:
-    import ctypes  # noqa: PLC0415 - few files have such hashes
-
-    for library in ("libcrypt.so.1", "libcrypt.so.2", None):
-        with suppress(OSError, AttributeError):
-            crypt = ctypes.PyDLL(library).crypt  # PyDLL keeps other threads away from the function's one buffer
-            crypt.restype = ctypes.c_char_p
-            if crypt(b"secret", b"an") == b"anU6XuURgdBAE":  # some systems turn DES off
-                return crypt
-    return None
-
-
-def _passlib_crypt() -> Callable[[bytes, bytes], bytes]:
     try:
-        des = import_module("passlib.hash").des_crypt
+        des = import_module("passlib.hash").des_crypt.using(salt=stored[:2])  # few files need it, and it takes 0.1 s
     except ModuleNotFoundError:
-        raise ValueError("CRYPT: needs another package on this system: pip install passlib") from None
-    return lambda given, salt: des.using(salt=salt.decode()).hash(given).encode()
+        raise ValueError("CRYPT: needs another package: pip install passlib") from None
+    return Password(stored.encode(), lambda given: b"" if b"\0" in given else des.hash(given[:8]).encode())
 
 
 def _revealed(text: str) -> bytes:

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.runtime.settings.properties import parse_properties
 from barnabas.service.access.passwords import Password, is_plain, parse_password
 
@@ -37,9 +36,9 @@ def read_users(path: Path | str, *, may_be_empty: bool = False) -> dict[str, Use
     Raises ValueError if the file is malformed or has no users, and OSError if it cannot be read.
     """
     try:
-        text = read_text(path, otherwise="latin-1")
-    except UnreadableText as error:
-        raise ValueError(f"line {error.line} is not text") from None
+        text = Path(path).read_text("utf-8-sig")
+    except UnicodeDecodeError:
+        raise ValueError("the file is not UTF-8 text; save it as UTF-8") from None
     properties, malformed = parse_properties(_ESCAPE.sub(lambda found: found[0].replace("\\,", _KEPT_COMMA), text))
     if malformed:
         raise ValueError(f"line {malformed[0].line}: {malformed[0].reason}")
