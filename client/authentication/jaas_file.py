@@ -20,7 +20,6 @@ from barnabas.client.authentication.jaas import (
     parse_sections,
 )
 from barnabas.client.authentication.kafka_opts import system_property
-from barnabas.client.text_files import UnreadableText, read_text
 
 JAAS_FILE: Final = "java.security.auth.login.config"
 
@@ -71,7 +70,7 @@ def jaas_section(*names: str, environment: Mapping[str, str] = os.environ) -> Se
         return None
     try:
         path = _path(_expanded(named.removeprefix("="), environment))
-        sections = parse_sections(read_text(path, otherwise="latin-1"))
+        sections = parse_sections(path.read_text("utf-8-sig"))
         name = next((name for name in names if sections.get(name)), None)
         if name is None:
             return None
@@ -81,7 +80,9 @@ def jaas_section(*names: str, environment: Mapping[str, str] = os.environ) -> Se
         ]
     except OSError as error:
         raise ValueError(f"-D{JAAS_FILE}={named}: {error.strerror}") from None
-    except (ValueError, UnreadableText) as error:
+    except UnicodeDecodeError:
+        raise ValueError(f"-D{JAAS_FILE}={named}: the file is not UTF-8 text; save it as UTF-8") from None
+    except ValueError as error:
         raise ValueError(f"-D{JAAS_FILE}={named}: {error}") from None
     return Section(f"{path}, section {name}", modules)
 

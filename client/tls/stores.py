@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, Literal, TypeAlias
 
-from barnabas.client.text_files import UnreadableText, decode_text
 from barnabas.client.tls.certificates import Certificate
 from barnabas.client.tls.entries import BadStore, KeyEntry, Store, WrongKeyPassword
 from barnabas.client.tls.jks import is_jks, read_jks
@@ -145,7 +144,7 @@ def _open(source: str, password: str | None, key_password: str | None, *, with_k
         return read_pkcs12(content, password, key_password, with_keys=with_keys)
     text = _text(content)
     if not is_pem(text):
-        raise BadStore("is neither a PEM file nor a PKCS12 or JKS store")
+        raise BadStore("is neither a PEM file nor a PKCS12 or JKS store; save a PEM file as UTF-8")
     return text
 
 
@@ -158,7 +157,5 @@ def _content(path: str) -> bytes:
 
 
 def _text(content: bytes) -> str:
-    try:
-        return decode_text(content, otherwise="latin-1")
-    except UnreadableText:
-        return ""
+    """Empty for a binary file. Only the ASCII between BEGIN and END counts: OpenSSL writes other bytes around it."""
+    return "" if b"\0" in content else content.decode("utf-8-sig", "replace")

@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import Final
 
 from barnabas.cli.failures import UsageError
-from barnabas.client.text_files import UnreadableText, read_text
 
 _SEPARATORS: Final = ",;\t"
 _COMMENT: Final = re.compile(r"(?:^|\s)\s*#.*")
@@ -50,11 +49,11 @@ def read_rows(path: Path, columns: Sequence[str], *, optional: Sequence[str] = (
     UsageError says which line cannot be read, and why.
     """
     try:
-        text = read_text(path)
+        text = path.read_text("utf-8-sig")
     except OSError as error:
         raise UsageError(f"{path} cannot be read: {error.strerror}") from None
-    except UnreadableText as error:
-        raise UsageError(f"{path}, {error}") from None
+    except UnicodeDecodeError:
+        raise UsageError(f"{path} is not UTF-8 text; save it as UTF-8") from None
     lengths = {len(columns), len(columns) + len(optional)}
     lines = max(
         (_split(path, text, separator) for separator in _SEPARATORS),
@@ -67,7 +66,9 @@ def read_rows(path: Path, columns: Sequence[str], *, optional: Sequence[str] = (
 def _split(path: Path, text: str, separator: str) -> list[_Line]:
     lines: list[_Line] = []
     for number, line in enumerate(text.split("\n"), start=1):
-        line = _COMMENT.sub("", line)
+        line = _COMMENT.sub("", line.lstrip("\ufeff"))  # joined files repeat their byte order mark
+        if "\0" in line:
+            raise UsageError(f"{path}, line {number}: it has a zero byte; save the file as UTF-8")
         try:
             cells = [cell.strip() for cell in next(csv.reader([line], delimiter=separator, skipinitialspace=True), [])]
         except csv.Error as error:
@@ -90,8 +91,8 @@ def _header(
                 which = " and ".join(repr(c) for c, name in zip(line.cells, names, strict=True) if name == twice)
                 raise UsageError(f"{path}, line {line.number}: which column is the {twice}? There are {which}")
             return index + 1, names
-        if len(line.cells) in (len(columns), len(columns) + len(optional)):
-            break
+        if len(line.cells) in (len(columns), len(columns) + len(optional)) or sum(map(str.isdecimal, line.cells)) > 1:
+            break  # it may be a row, so it must not be skipped as a title
     return 0, None
 
 

@@ -18,7 +18,6 @@ from barnabas.cli.connection.access import Asked
 from barnabas.cli.failures import EXIT_FAILED, UsageError
 from barnabas.cli.terminal.output import on_one_line, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
-from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.connect.client import ConnectClient
 from barnabas.connect.connector_files import ConnectorFile, read_connector_file
 from barnabas.runtime.settings.repeats import combined
@@ -252,10 +251,12 @@ app.command()(verify)
 
 def _offsets_in(file: Path) -> list[Any]:
     try:
-        return list(json.loads(read_text(file))["offsets"])
+        return list(json.loads(file.read_text("utf-8-sig"))["offsets"])
     except OSError as error:
         raise UsageError(f"{file}: {error.strerror}") from None
-    except (UnreadableText, ValueError, TypeError, KeyError):
+    except UnicodeDecodeError:
+        raise UsageError(f"{file} is not UTF-8 text; save it as UTF-8") from None
+    except (ValueError, TypeError, KeyError):
         raise UsageError(f'{file} is not like {{"offsets": [{{"partition": ..., "offset": ...}}]}}') from None
 
 

@@ -30,7 +30,6 @@ from typing import TYPE_CHECKING, Any, Final
 from barnabas.cli.connection.local_cluster import find_local_cluster
 from barnabas.cli.failures import UsageError
 from barnabas.client.errors import ConfigurationError
-from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.runtime.settings.provided_values import hidden
 
 if TYPE_CHECKING:
@@ -186,13 +185,13 @@ class _Profiles:
         home = Path(env.get("XDG_CONFIG_HOME") or Path(env.get("HOME") or "~").expanduser() / ".config")
         path = home / "barnabas" / "config.toml"
         try:
-            content = tomllib.loads(read_text(path))
+            content = tomllib.loads(path.read_text("utf-8-sig"))
         except (FileNotFoundError, NotADirectoryError):
             return cls(path)
         except OSError as error:
             raise UsageError(f"{path} cannot be read: {error.strerror}") from None
-        except UnreadableText as error:
-            raise UsageError(f"{path}, {error}") from None
+        except UnicodeDecodeError:
+            raise UsageError(f"{path} is not UTF-8 text; save it as UTF-8") from None
         except tomllib.TOMLDecodeError as error:
             raise UsageError(f"{path}: {error}") from None
         _check_names(path, content, ("profile", "profiles"))
@@ -250,7 +249,7 @@ def read_client_properties(path: Path) -> Settings:
     except OSError as error:
         raise UsageError(f"{path} cannot be read: {error.strerror}") from None
     if malformed:
-        raise UsageError(f"{path}, line {malformed[0].place}: {malformed[0].reason}")
+        raise UsageError(f"{path}, line {malformed[0].line}: {malformed[0].reason}")
     for warning in overridden_lines(properties):
         print(f"barnabas: {path}: {warning}", file=sys.stderr)
     values = _resolved(path, {entry.name: entry.value.strip() for entry in properties})

@@ -65,7 +65,12 @@ def read_file(path: Path, group: str | None = None) -> dict[TopicPartition, int]
             if others
             else f"{path} has no lines of topic,partition,offset"
         )
-    return {(row.cells["topic"], row.number("partition")): row.number("offset") for row in own}
+    offsets: dict[TopicPartition, int] = {}
+    for row in own:
+        topic, index, offset = row.cells["topic"], row.number("partition"), row.number("offset")
+        if offsets.setdefault((topic, index), offset) != offset:
+            raise UsageError(f"{row.place}: {topic}-{index} has another offset in an earlier line; keep one of the two")
+    return offsets
 
 
 def show_plan(plan: Sequence[OffsetChange], *, executed: bool, as_json: bool, before: str = "committed") -> None:

@@ -14,7 +14,6 @@ from barnabas.cli.kafka_tools.connection import access_of
 from barnabas.cli.kafka_tools.options import Options
 from barnabas.client.admin import Admin
 from barnabas.client.errors import raise_first, successes
-from barnabas.client.text_files import read_text
 from barnabas.operations.losses import election_skips, leaderless
 from barnabas.operations.wording import partitions_text
 from barnabas.protocol.errors import ErrorCode
@@ -86,9 +85,11 @@ def _names(partitions: Sequence[TopicPartition]) -> str:
 def _read(path: Path, *numbers: str) -> dict[TopicPartition, Any]:
     """The entries of `partitions`. Each has a topic, a partition, and these further numbers."""
     try:
-        content = json.loads(read_text(path))
+        content = json.loads(path.read_text("utf-8-sig"))
     except OSError as error:
         raise UsageError(f"{path} cannot be read: {error.strerror}") from None
+    except UnicodeDecodeError:
+        raise UsageError(f"{path} is not UTF-8 text; save it as UTF-8") from None
     except ValueError as error:
         raise UsageError(f"{path} is not JSON: {error}") from None
     fields = {"topic": str, **dict.fromkeys(("partition", *numbers), int)}

@@ -65,7 +65,7 @@ def read_file(path: Path | str | None, *, warns: bool = True) -> dict[str, str]:
     except OSError as error:
         raise UsageError(f"{path} cannot be read: {error.strerror}") from None
     if malformed:
-        raise UsageError(f"{path}, line {malformed[0].place}: {malformed[0].reason}")
+        raise UsageError(f"{path}, line {malformed[0].line}: {malformed[0].reason}")
     for warning in overridden_lines(properties) if warns else ():
         print(f"barnabas: {path}: {warning}", file=sys.stderr)
     return {entry.name: entry.value for entry in properties}

@@ -11,7 +11,6 @@ from typing import Final
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.client.errors import SchemaRegistryError
 from barnabas.client.schemas.schema import Reference, Schema
-from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.schemas.texts import parse_reference
 from barnabas.schemas.avro.parser import without_comments
@@ -35,15 +34,15 @@ def read_schema(path: Path, kind: SchemaType | None, references: Sequence[str]) 
     if found is None:
         raise UsageError(f"{path}: files of schemas end in {', '.join(_TYPES)}; for others, give --type")
     try:
-        text = read_text(path)
+        text = path.read_text("utf-8-sig")
         if found != "PROTOBUF":
             json.loads(without_comments(text) if found == "AVRO" else text)
     except json.JSONDecodeError as error:
         raise CommandError(f"{path}, line {error.lineno}, column {error.colno}: {error.msg}") from None
     except RecursionError:
         raise CommandError(f"{path}: it is nested too deeply") from None
-    except UnreadableText as error:
-        raise CommandError(f"{path}, {error}") from None
+    except UnicodeDecodeError:
+        raise CommandError(f"{path} is not UTF-8 text; save it as UTF-8") from None
     return Schema(text, found, tuple(map(_reference, references)))
 
 

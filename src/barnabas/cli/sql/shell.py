@@ -6,6 +6,7 @@ directory, an engine in this process. An option that names a cluster always mean
 
 from __future__ import annotations
 
+import io
 import os
 import sys
 from collections.abc import AsyncIterator
@@ -22,7 +23,6 @@ from barnabas.cli.terminal.streams import write_stdout
 from barnabas.cli.terminal.wrapping import width_of
 from barnabas.client.admin import Admin
 from barnabas.client.security import SecuritySettings
-from barnabas.client.text_files import UnreadableText, decode_text
 from barnabas.sql.client import SqlClient
 from barnabas.sql.shell import program
 from barnabas.sql.shell.output import Output, Screen
@@ -64,9 +64,9 @@ def _on_server(server: SqlClient, task: program.Task) -> tuple[AbstractAsyncCont
 
 def _standard_input() -> str:
     try:
-        return decode_text(sys.stdin.buffer.read())
-    except UnreadableText as error:
-        raise UsageError(f"standard input, {error}") from None
+        return io.TextIOWrapper(io.BytesIO(sys.stdin.buffer.read()), "utf-8-sig").read()
+    except UnicodeDecodeError:
+        raise UsageError("standard input is not UTF-8 text; save it as UTF-8") from None
 
 
 def _of_development_cluster(access: Access) -> SqlClient | None:

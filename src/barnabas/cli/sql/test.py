@@ -10,7 +10,6 @@ import typer
 
 from barnabas.cli.failures import CommandError
 from barnabas.cli.sql.extra import require_extra
-from barnabas.client.text_files import UnreadableText, read_text
 
 
 def run_test(
@@ -58,8 +57,8 @@ def run_test(
 
 def _read(file: Path) -> str:
     try:
-        return read_text(file)
+        return file.read_text("utf-8-sig")
     except OSError as error:
         raise CommandError(f"cannot read {file}: {error.strerror}") from None
-    except UnreadableText as error:
-        raise CommandError(f"{file}: {error}") from None
+    except UnicodeDecodeError:
+        raise CommandError(f"{file} is not UTF-8 text; save it as UTF-8") from None

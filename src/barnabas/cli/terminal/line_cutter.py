@@ -1,52 +1,39 @@
 """Cuts the bytes of standard input into lines. A pure core; `streams` feeds it.
 
-The bytes of a line are data and stay unchanged, whatever their encoding. Two things are not data. The first is a byte
-order mark at the start of the input; a UTF-16 mark also says how to read the rest. The second is Windows line endings,
-if the first line has one.
+The bytes of a line are data and stay unchanged, whatever their encoding. Two things are not data: UTF-8's byte order
+mark at the start of the input, and Windows line endings, if the first line has one.
 """
 
 from __future__ import annotations
 
-import codecs
-from typing import Final
-
-_MARKS: Final = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+from codecs import BOM_UTF8
 
 
 class LineCutter:
-    """Call `cut` for each chunk and `finish` at the end. Invalid UTF-16 raises UnicodeDecodeError."""
+    """Call `cut` for each chunk and `finish` at the end."""
 
     def __init__(self) -> None:
         self.begun_bytes = 0
         """The length of the unfinished line."""
         self._begun: list[bytes] = []
-        self._beginning: bytes | None = b""  # None once the encoding is known
-        self._decoder: codecs.IncrementalDecoder | None = None
+        self._beginning: bytes | None = b""  # None once it cannot be a part of the mark
         self._end: bytes | None = None
 
     def cut(self, chunk: bytes) -> list[bytes]:
         """The lines that this chunk completes, without their line endings."""
         if self._beginning is not None:
             chunk = self._beginning + chunk
-            if any(mark.startswith(chunk) and mark != chunk for mark in _MARKS):
+            if BOM_UTF8.startswith(chunk) and chunk != BOM_UTF8:
                 self._beginning = chunk
                 return []
             self._beginning = None
-            chunk = self._begin(chunk)
-        return self._split(chunk if self._decoder is None else self._decoder.decode(chunk).encode())
+            chunk = chunk.removeprefix(BOM_UTF8)
+        return self._split(chunk)
 
     def finish(self) -> list[bytes]:
         """The last line, if the input does not end with a newline."""
-        rest = b"" if self._decoder is None else self._decoder.decode(b"", final=True).encode()
-        lines = self._split((self._beginning or b"") + rest)
+        lines = self._split(self._beginning or b"")
         return [*lines, b"".join(self._begun)] if self.begun_bytes else lines
-
-    def _begin(self, chunk: bytes) -> bytes:
-        if chunk.startswith(codecs.BOM_UTF8):
-            return chunk[len(codecs.BOM_UTF8) :]
-        if chunk.startswith(_MARKS):
-            self._decoder = codecs.getincrementaldecoder("utf-16")()
-        return chunk
 
     def _split(self, chunk: bytes) -> list[bytes]:
         first, *others = chunk.split(b"\n")

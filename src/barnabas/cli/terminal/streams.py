@@ -27,19 +27,14 @@ async def stdin_lines() -> AsyncGenerator[list[bytes], None]:
     lock.
     """
     descriptor, cutter = sys.stdin.fileno(), LineCutter()
-    try:
-        while chunk := await trio.to_thread.run_sync(
-            system.read_input, descriptor, _CHUNK_BYTES, abandon_on_cancel=True
-        ):
-            lines = cutter.cut(chunk)
-            if cutter.begun_bytes > _MAX_LINE_BYTES:
-                raise CommandError(f"a line of standard input is longer than {_MAX_LINE_BYTES} bytes")
-            if lines:
-                yield lines
-        if lines := cutter.finish():
+    while chunk := await trio.to_thread.run_sync(system.read_input, descriptor, _CHUNK_BYTES, abandon_on_cancel=True):
+        lines = cutter.cut(chunk)
+        if cutter.begun_bytes > _MAX_LINE_BYTES:
+            raise CommandError(f"a line of standard input is longer than {_MAX_LINE_BYTES} bytes")
+        if lines:
             yield lines
-    except UnicodeDecodeError:
-        raise CommandError("standard input begins as UTF-16 but is not valid UTF-16; save it as UTF-8") from None
+    if lines := cutter.finish():
+        yield lines
 
 
 async def write_stdout(lines: Iterable[bytes]) -> None:

@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.operations.errors import InvalidInput
 from barnabas.service.masking import MASK
 
@@ -213,11 +212,11 @@ def yaml_text(document: Mapping[str, Any]) -> str:
 
 def _text_of(path: Path) -> str:
     try:
-        return read_text(path)
+        return path.read_text("utf-8-sig")
     except OSError as error:
         raise Mistake(f"{path}: {error.strerror}") from None
-    except UnreadableText as error:
-        raise Mistake(f"{path}, {error}") from None
+    except UnicodeDecodeError:
+        raise Mistake(f"{path} is not UTF-8 text; save it as UTF-8") from None
 
 
 def _plain(word: str) -> str:

@@ -4,20 +4,17 @@
 
 An entry may also name a log directory for each replica: "log_dirs": ["/data/second", "any", "any"].
 
-Another form names only topics, as input for a new plan: {"version": 1, "topics": [{"topic": "orders"}]}. People edit
-these files, so comments (//, /* */, #) and commas before a closing bracket are skipped, as are byte order marks.
+Another form names only topics, as input for a new plan: {"version": 1, "topics": [{"topic": "orders"}]}.
 """
 
 from __future__ import annotations
 
 import json
-import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.metadata.placement.hosts import leaves_out_a_host, shared_host
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.reassignment.directories import Directories
@@ -27,10 +24,6 @@ from barnabas.protocol.types import TopicPartition
 Plan = Mapping[TopicPartition, Sequence[int]]
 """The brokers of each partition, preferred leader first."""
 
-_SKIPPED: Final = re.compile(
-    r'"(?:[^"\\\n]|\\.)*"|(?P<comment>//[^\n]*|#[^\n]*|/\*.*?\*/)|(?P<comma>,)(?=(?:\s|//[^\n]*|#[^\n]*|/\*.*?\*/)*[]}])',
-    re.DOTALL,
-)
 _ANY_DIRECTORY: Final = "any"
 
 
@@ -103,27 +96,21 @@ def save_plan(path: Path | str, plan: Plan) -> None:
 
 def _document(path: Path) -> dict[str, Any]:
     try:
-        text = read_text(path)
+        text = path.read_text("utf-8-sig")
     except OSError as error:
         raise InvalidInput(f"{path} cannot be read: {error.strerror}") from error
-    except UnreadableText as error:
-        raise InvalidInput(f"{path}, {error}") from error
+    except UnicodeDecodeError:
+        raise InvalidInput(f"{path} is not UTF-8 text; save it as UTF-8") from None
     try:
-        document = json.loads(_SKIPPED.sub(_blank, text))
+        document = json.loads(text)
     except json.JSONDecodeError as error:
-        raise InvalidInput(f"{path}, line {error.lineno}, column {error.colno}: no JSON: {error.msg}") from error
+        place = f"{path}, line {error.lineno}, column {error.colno}"
+        raise InvalidInput(f"{place}: no JSON, which has no comments or trailing commas: {error.msg}") from error
     if not isinstance(document, dict):
         raise InvalidInput(f'{path}: expected {{"version": 1, "partitions": [...]}}')
     if document.get("version", 1) != 1:
-        raise InvalidInput(f"{path} has version {document['version']}; only version 1 is known")
+        raise InvalidInput(f"{path} has version {json.dumps(document['version'])}; only version 1 is known")
     return document
-
-
-def _blank(found: re.Match[str]) -> str:
-    """Blank out a match, but keep its length and line breaks so that errors report the right position."""
-    if found["comment"] is None and found["comma"] is None:
-        return found[0]
-    return re.sub(r"[^\n]", " ", found[0])
 
 
 def _list_of(document: dict[str, Any], field: str, path: Path) -> list[Any]:

@@ -22,7 +22,6 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from barnabas.client.authentication.kafka_opts import as_option, system_property
-from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.java import regexes
 from barnabas.metadata.setting_values import list_items
 from barnabas.runtime.settings.properties import read_properties
@@ -82,12 +81,14 @@ def _file(parameters: Mapping[str, str], environment: Mapping[str, str]) -> Look
 
     def value(path: str, key: str, from_request: bool) -> str:
         try:
-            entries, _ = read_properties(allowed.file(path, "", from_request))
+            entries, malformed = read_properties(allowed.file(path, "", from_request))
         except OSError as error:
             raise ValueError(f"{path}: {error.strerror}") from None
         for entry in reversed(entries):
             if entry.name == key:
                 return entry.value
+        if malformed:
+            raise ValueError(f"{path}, line {malformed[0].line}: {malformed[0].reason}")
         raise ValueError(f"{path} has no {key}")
 
     return value
@@ -100,11 +101,12 @@ def _directory(parameters: Mapping[str, str], environment: Mapping[str, str]) ->
         if key in ("", ".", "..") or "/" in key:
             raise ValueError(f"{key} is not the name of a file in {path}")
         try:
-            return read_text(allowed.file(path, key, from_request)).removesuffix("\n")  # most editors add one
+            text = allowed.file(path, key, from_request).read_text("utf-8-sig")
         except OSError as error:
             raise ValueError(f"{Path(path, key)}: {error.strerror}") from None
-        except UnreadableText:  # its text shows a part of the file
-            raise ValueError(f"{Path(path, key)} is not UTF-8 text") from None
+        except UnicodeDecodeError:
+            raise ValueError(f"{Path(path, key)} is not UTF-8 text; save it as UTF-8") from None
+        return text.removesuffix("\n")  # most editors add one
 
     return value
 

@@ -14,14 +14,13 @@ from typing import Final
 
 import msgspec
 
-from barnabas.client.text_files import UnreadableText, read_text
-
 _SPACE: Final = " \t\f"
 _ESCAPES: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 _ESCAPE: Final = re.compile(r"\\(u[0-9a-fA-F]{4}|.|$)", re.DOTALL)
 _NAME: Final = re.compile(r"(?:[^\\=: \t\f]|\\.)*", re.DOTALL)
 _SEPARATOR: Final = re.compile(r"[ \t\f]*[=:]?[ \t\f]*")
 _PLAIN_WORDS: Final = re.compile(r"[a-z-]*")
+_NOT_TEXT: Final = "the file is not UTF-8 text; save it as UTF-8"
 BACKSLASH_HINT: Final = "in a value of several lines, each but the last ends with a backslash"
 
 
@@ -34,32 +33,24 @@ class Property(msgspec.Struct, frozen=True):
 
 
 class Malformed(msgspec.Struct, frozen=True):
-    """A line that cannot be read, and the reason. `column` counts from 1, if it is known."""
+    """A line that cannot be read, and the reason."""
 
     line: int
     reason: str
-    column: int | None = None
-
-    @property
-    def place(self) -> str:
-        """`line` or `line:column`, which editors accept after a file's name."""
-        return str(self.line) if self.column is None else f"{self.line}:{self.column}"
 
 
 def read_properties(path: Path | str) -> tuple[list[Property], list[Malformed]]:
-    """Like `parse_properties`, for a file. OSError if it cannot be read.
-
-    Java reads every file as ISO-8859-1. Here that encoding is used only if the file is not UTF-8, and does not name
-    another encoding.
-    """
+    """Like `parse_properties`, for a file. OSError if it cannot be read."""
     try:
-        return parse_properties(read_text(path, otherwise="latin-1"))
-    except UnreadableText as error:
-        return [], [Malformed(error.line, error.reason, error.column)]
+        return parse_properties(Path(path).read_text("utf-8-sig"))
+    except UnicodeDecodeError as error:
+        return [], [Malformed(error.object.count(b"\n", 0, error.start) + 1, _NOT_TEXT)]
 
 
 def parse_properties(text: str) -> tuple[list[Property], list[Malformed]]:
     """The entries in order, and the malformed lines. See `repeats` for a name that occurs more than once."""
+    if "\0" in text:  # its names would be unknown ones, which clients ignore
+        return [], [Malformed(text.count("\n", 0, text.index("\0")) + 1, _NOT_TEXT)]
     found: list[Property] = []
     malformed: list[Malformed] = []
     for number, line in _logical_lines(text):
@@ -86,7 +77,7 @@ def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
     lines = re.split(r"\r\n|\n|\r", text)
     index = 0
     while index < len(lines):
-        number, line = index + 1, lines[index].lstrip(_SPACE)
+        number, line = index + 1, lines[index].lstrip(f"{_SPACE}\ufeff")  # joined files repeat their mark
         index += 1
         if not line or line[0] in "#!":
             continue

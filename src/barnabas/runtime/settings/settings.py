@@ -394,7 +394,7 @@ def from_file(path: Path | str) -> Iterator[Given]:
     found = [
         (entry.line, Given(entry.name, entry.value, f"{path}:{entry.line}", line=entry.line)) for entry in properties
     ]
-    found += [(entry.line, Given("", "", f"{path}:{entry.place}", entry.reason)) for entry in malformed]
+    found += [(entry.line, Given("", "", f"{path}:{entry.line}", entry.reason)) for entry in malformed]
     for _, entry in sorted(found, key=itemgetter(0)):
         yield entry
 

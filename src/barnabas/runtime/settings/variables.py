@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from pathlib import Path
 from typing import Final, NamedTuple
 
-from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.runtime.settings.bitnami_variables import apache_name
 from barnabas.runtime.settings.definitions import node_definitions
 from barnabas.runtime.settings.properties import parse_properties
@@ -110,10 +110,11 @@ def password_files(environment: Mapping[str, str]) -> Iterator[Variable]:
 def read_password(path: str) -> str:
     """ValueError does not quote the path, because the variable may hold the password itself by mistake."""
     try:
-        found, malformed = parse_properties(f"password={read_text(path, otherwise='latin-1')}")
-    except (OSError, UnreadableText) as error:
-        why = error.strerror if isinstance(error, OSError) else error.reason
-        raise ValueError(f"must name a file in {SECRETS} that holds the password: {why}") from None
+        found, malformed = parse_properties("password=" + Path(path).read_text("utf-8-sig"))
+    except OSError as error:
+        raise ValueError(f"must name a file in {SECRETS} that holds the password: {error.strerror}") from None
+    except UnicodeDecodeError:
+        raise ValueError("names a file that is not UTF-8 text; save it as UTF-8") from None
     if malformed:
         raise ValueError(f"names a file that cannot be read: {malformed[0].reason}")
     return found[0].value

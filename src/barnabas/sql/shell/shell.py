@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Final, Protocol
 
 import trio
+from rich.cells import cell_len
 
 from barnabas import __version__
 from barnabas.client.errors import ClientError
-from barnabas.client.text_files import read_text
 from barnabas.sql.client import Entity, Rows, SqlRefused
 from barnabas.sql.errors import SqlError
 from barnabas.sql.language import statements
@@ -20,7 +20,7 @@ from barnabas.sql.language.scripts import Piece
 from barnabas.sql.language.tokens import lines_of, scan
 from barnabas.sql.shell.directives import is_directive, pieces_of
 from barnabas.sql.shell.output import Output
-from barnabas.sql.shell.tables import breadth, harmless
+from barnabas.sql.shell.tables import harmless
 
 _OWN: Final = ("SET", "UNSET", "DEFINE", "UNDEFINE", "RUN", "SPOOL")
 """The shell parses only these. Another server may know statements that our grammar does not."""
@@ -79,7 +79,9 @@ class Shell:
     async def run_file(self, path: Path) -> None:
         """Raises Failed."""
         try:
-            script = read_text(path)
+            script = await trio.Path(path).read_text("utf-8-sig")
+        except UnicodeDecodeError:
+            raise Failed(f"{path} is not UTF-8 text; save it as UTF-8.") from None
         except (OSError, ValueError) as error:
             raise Failed(f"{path} cannot be read: {getattr(error, 'strerror', None) or error}") from None
         real = Path(await trio.Path(path).resolve())
@@ -190,4 +192,4 @@ def _report(message: str, script: str, piece: Piece, origin: str) -> str:
         return f"{origin}, line {piece.line}: {message}" if origin else message
     line, at = lines[int(location[1]) - 1].rstrip().replace("\t", " "), max(int(location[2]) - 1, 0)
     before, after = harmless(line[max(0, at - _AROUND) : at]), harmless(line[at : at + _AROUND])
-    return f"{origin}{', ' * bool(origin)}{message}\n  {before}{after}\n  {' ' * breadth(before)}^"
+    return f"{origin}{', ' * bool(origin)}{message}\n  {before}{after}\n  {' ' * cell_len(before)}^"

@@ -98,15 +98,16 @@ def test_a_plan_that_does_not_fit_the_cluster(
     assert admin.calls == []
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_files_as_people_save_them(plan: Path, encoding: str) -> None:
-    text = """// moves away from broker 1
-    {"version": 1, # the only one
-     "partitions": [/* "none" */ {"topic": "a//b#c", "partition": 0, "replicas": [2, 3,],},
-    ]}
-    """
-    plan.write_bytes(text.replace("\n", "\r\n").encode(encoding))
-    assert read_plan(plan) == {("a//b#c", 0): (2, 3)}
+def test_a_file_from_windows(plan: Path) -> None:
+    plan.write_text('{"partitions":\r\n[{"topic": "t", "partition": 0, "replicas": [2, 3]}]}', "utf-8-sig")
+    assert read_plan(plan) == {("t", 0): (2, 3)}
+
+
+@pytest.mark.parametrize("line", ['// moves\n"partitions": []}', '"partitions": [],}'])
+def test_comments_and_trailing_commas_are_refused_with_their_line(run: Run, plan: Path, line: str) -> None:
+    plan.write_text('{"version": 1,\n' + line)
+    said = " ".join(run("reassign", "verify", str(plan)).err.split())
+    assert ("line 2, column" in said, "no comments or trailing commas" in said) == (True, True)
 
 
 def test_a_file_that_is_no_json_is_shown_its_place(run: Run, plan: Path) -> None:

@@ -94,28 +94,27 @@ def test_a_properties_file_that_cannot_be_followed_is_refused(tmp_path: Path, li
     assert complaint in str(refused.value)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "latin-1"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
 def test_files_as_editors_save_them(tmp_path: Path, encoding: str, end: str) -> None:
     file = tmp_path / "client.properties"
     file.write_bytes(f"bootstrap.servers=file:1 {end}# größer{end}client.id=a\\{end}  b{end}".encode(encoding))
     assert resolve(Asked(command_config=file), env(tmp_path)) == Access("file:1", 15.0, "ab")
-    if encoding != "latin-1":  # TOML is UTF-8
-        (tmp_path / "barnabas").mkdir()
-        (tmp_path / "barnabas/config.toml").write_bytes(
-            f"profile='a'{end}[profiles.a]{end}bootstrap='a:1'".encode(encoding)
-        )
-        assert resolve(Asked(), env(tmp_path, XDG_CONFIG_HOME=str(tmp_path))).bootstrap == "a:1"
+    (tmp_path / "barnabas").mkdir()
+    (tmp_path / "barnabas/config.toml").write_bytes(
+        f"profile='a'{end}[profiles.a]{end}bootstrap='a:1'".encode(encoding)
+    )
+    assert resolve(Asked(), env(tmp_path, XDG_CONFIG_HOME=str(tmp_path))).bootstrap == "a:1"
 
 
 def test_files_that_are_no_text_are_refused_with_the_place(tmp_path: Path) -> None:
     file = tmp_path / "client.properties"
     file.write_bytes(b"client.id=a\nbootstrap.servers=b\0:1")
-    with pytest.raises(UsageError, match=r"client.properties, line 2:20: a zero byte"):
+    with pytest.raises(UsageError, match=r"client.properties, line 2: the file is not UTF-8 text"):
         resolve(Asked(command_config=file), env(tmp_path))
     (tmp_path / "barnabas").mkdir()
     (tmp_path / "barnabas/config.toml").write_bytes(b"# gr\xfcn")
-    with pytest.raises(UsageError, match=r"config.toml, line 1, column 5: byte 0xfc is not UTF-8"):
+    with pytest.raises(UsageError, match=r"config.toml is not UTF-8 text; save it as UTF-8"):
         resolve(Asked(), env(tmp_path, XDG_CONFIG_HOME=str(tmp_path)))
 
 

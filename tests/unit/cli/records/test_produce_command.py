@@ -32,7 +32,7 @@ def test_lines_longer_than_what_is_read_at_once(run: Run, producer: FakeProducer
     [
         (b"one\r\ntwo\r\r\n", [b"one", b"two\r"]),
         (b"\xef\xbb\xbfone\n\xef\xbb\xbftwo\n", [b"one", b"\xef\xbb\xbftwo"]),
-        ("eins\r\nfünf".encode("utf-16"), [b"eins", "fünf".encode()]),
+        (b"\xff\xfea\0\nb", [b"\xff\xfea\0", b"b"]),
         (b"\xff", [b"\xff"]),
         (b"\xef\xbb", [b"\xef\xbb"]),
         (b"\xef\xbb\xbf", []),
@@ -42,12 +42,6 @@ def test_lines_longer_than_what_is_read_at_once(run: Run, producer: FakeProducer
 def test_files_from_windows(run: Run, producer: FakeProducer, stdin: bytes, values: list[bytes]) -> None:
     assert run("produce", "t", stdin=stdin).code == 0
     assert [record.value for record in producer.sent] == values
-
-
-def test_input_that_is_cut_off_in_utf_16(run: Run, producer: FakeProducer) -> None:
-    result = run("produce", "t", stdin="one\ntwo".encode("utf-16")[:-1])
-    assert (result.code, [record.value for record in producer.sent]) == (1, [b"one"])
-    assert result.err == "barnabas: standard input begins as UTF-16 but is not valid UTF-16; save it as UTF-8\n"
 
 
 def test_keys_headers_and_nulls(run: Run, producer: FakeProducer) -> None:

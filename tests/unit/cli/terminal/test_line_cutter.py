@@ -10,12 +10,9 @@ from barnabas.cli.terminal.line_cutter import LineCutter
 BYTES = st.lists(st.sampled_from([b"a", b"\r", b"\n", b"\xef\xbb\xbf", b"\xff\xfe", b"\0", b"\xff"]), max_size=12)
 
 
-def cut(chunks: list[bytes]) -> list[bytes] | str:
+def cut(chunks: list[bytes]) -> list[bytes]:
     cutter = LineCutter()
-    try:
-        return [line for chunk in chunks for line in cutter.cut(chunk)] + cutter.finish()
-    except UnicodeDecodeError:
-        return "no text"
+    return [line for chunk in chunks for line in cutter.cut(chunk)] + cutter.finish()
 
 
 @given(BYTES)

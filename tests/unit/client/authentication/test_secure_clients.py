@@ -74,7 +74,7 @@ async def test_with_both_and_a_certificate_of_ours(brokers: FakeCluster, ca: str
     await send_and_read(brokers, **settings, ssl_cafile=ca, ssl_certfile=str(mine))
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "latin-1"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
 async def test_certificates_as_editors_save_them(
     brokers: FakeCluster, ca: str, tmp_path: Path, encoding: str, end: str
@@ -84,7 +84,7 @@ async def test_certificates_as_editors_save_them(
     mine = tmp_path / "mine.pem"
     authority().issue_cert("me").private_key_and_cert_chain_pem.write_to_path(str(mine))
     for path in (Path(ca), mine):
-        path.write_bytes(path.read_text().replace("\n", end).encode(encoding))
+        path.write_bytes(f"{path.read_text()}friendlyName: Zoë\n".replace("\n", end).encode(encoding))
     await send_and_read(brokers, security_protocol="SSL", ssl_cafile=ca, ssl_certfile=str(mine))
 
 

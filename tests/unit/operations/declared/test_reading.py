@@ -36,7 +36,7 @@ def test_a_variable_is_filled_in_once_and_never_shown(read):
     assert "s3cret" not in repr(found)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_anchors_in_a_file_from_windows(read, encoding):
     text = (
         "x-a: &a {partitions: 2}\r\nx-b: &b {partitions: 3, replicas: 3}\r\ntopics:\r\n no: {replicas: 1, <<: [*a, *b]}"

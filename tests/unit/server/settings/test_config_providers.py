@@ -88,3 +88,12 @@ def test_a_clients_file(place: Path) -> None:
     file.write_text("\n".join([*lines, "client.id=${env:NOTHING}"]))
     with pytest.raises(UsageError, match="no environment variable NOTHING"):
         resolve(Asked(command_config=file), {})
+
+
+@pytest.mark.parametrize(("kind", "reference"), [("File", "{}/secret:key"), ("Directory", "{}:secret")])
+def test_a_secret_that_is_not_utf_8(tmp_path: Path, kind: str, reference: str) -> None:
+    (tmp_path / "secret").write_text("key=größe", "latin-1")
+    provider = f"org.apache.kafka.common.config.provider.{kind}ConfigProvider"
+    providers = ConfigProviders({"config.providers": "p", "config.providers.p.class": provider})
+    with pytest.raises(ValueError, match=r"secret.* is not UTF-8 text; save it as UTF-8"):
+        providers.resolve(f"${{p:{reference.format(tmp_path)}}}")

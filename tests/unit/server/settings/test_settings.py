@@ -164,24 +164,21 @@ def test_what_nothing_reads_is_known(tmp_path: Path) -> None:
     ]
 
 
-def test_latin_1_files_are_read(tmp_path: Path) -> None:
-    path = tmp_path / "broker.properties"
-    path.write_bytes("broker.rack=Zürich".encode("latin-1"))
-    assert Settings.load(path).str("broker.rack") == "Zürich"
-
-
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_files_as_editors_save_them(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "broker.properties"
-    path.write_bytes("node.id=7\r\nbroker.rack=Zürich\r\n".encode(encoding))
+    path.write_bytes("node.id=7\r\n".encode(encoding) + "broker.rack=Zürich\r\n".encode(encoding))
     settings = Settings.load(path)
     assert (settings.int("node.id"), settings.str("broker.rack")) == (7, "Zürich")
 
 
-def test_a_file_that_is_no_text_is_one_mistake(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("encoding", "line"), [("latin-1", 2), ("utf-16", 1), ("utf-16-le", 1)])
+def test_a_file_that_is_not_utf_8_is_one_mistake(tmp_path: Path, encoding: str, line: int) -> None:
     path = tmp_path / "broker.properties"
-    path.write_bytes(b"node.id=7\nlog.dirs=/a\0")
-    with pytest.raises(SettingsError, match=r"^\S+broker.properties:2:12: a zero byte, which no text file has$"):
+    path.write_text("node.id=7\nbroker.rack=" + ("Zürich" if encoding == "latin-1" else "a"), encoding)
+    with pytest.raises(
+        SettingsError, match=rf"^\S+broker.properties:{line}: the file is not UTF-8 text; save it as UTF-8$"
+    ):
         Settings.load(path)
 
 

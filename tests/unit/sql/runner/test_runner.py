@@ -161,7 +161,7 @@ def test_a_stream_without_a_key_does_not_take_it_from_another_on_its_topic():
 
 
 @pytest.mark.parametrize("end", ["\r", "\r\n"])
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_files_as_other_editors_save_them(tmp_path, capsys, encoding, end):
     files = {tmp_path / "fares.sql": f"-- fares\n{SQL}", tmp_path / "trips.json": f"// trips\n{INPUT}"}
     for file, text in files.items():

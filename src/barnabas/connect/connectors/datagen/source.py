@@ -126,4 +126,7 @@ class Datagen(Source[DatagenSettings]):
 def _text_of(file: Path) -> str:
     if file.stat().st_size > _LARGEST_FILE or not file.is_file():
         raise ValueError(f"{file} is not a regular file of at most {_LARGEST_FILE:,} bytes")
-    return file.read_text("utf-8-sig")
+    try:
+        return file.read_text("utf-8-sig")
+    except UnicodeDecodeError:
+        raise ValueError(f"{file} is not UTF-8 text; save it as UTF-8") from None
