@@ -110,7 +110,7 @@ class Partition:
         """Its state as a follower. Has no meaning while it leads."""
         self.held_back = False
         """Whether the metadata is older than the log, so that the replica takes no role
-        (`broker/restore/leader_claims.py`).
+        (`broker/metadata_restore/leader_claims.py`).
         """
         self.awaits_bucket = False
         """Whether it leads with a log that may be short, and serves nothing until it has asked the bucket."""

@@ -29,6 +29,7 @@ from barnabas.broker.logs.deletion import Removals
 from barnabas.broker.logs.disk_space import DiskSpace
 from barnabas.broker.logs.flusher import LogFlusher
 from barnabas.broker.logs.start_offsets import LogStarts
+from barnabas.broker.metadata_restore.agreed_offsets import CertainEnds
 from barnabas.broker.partitions.first_records import FirstRecords
 from barnabas.broker.partitions.isr import IsrChange
 from barnabas.broker.partitions.mirrored import needs_leader
@@ -38,7 +39,6 @@ from barnabas.broker.partitions.statistics import ReplicaStatistics
 from barnabas.broker.partitions.used_buckets import UsedBuckets
 from barnabas.broker.replicas.backlog import Backlog
 from barnabas.broker.replicas.rewinds import Rewinds
-from barnabas.broker.restore.agreed_offsets import CertainEnds
 from barnabas.compiled import compiled
 from barnabas.metadata.full_replicas import full_replicas
 from barnabas.protocol.errors import ErrorCode, WireError

@@ -3,7 +3,7 @@
 Each broker records how far the metadata log was committed. When it starts, the controllers may no longer have all of
 that, or they may say that they were restored since, or one of its logs may know a later leader epoch than the metadata.
 Then the broker logs a warning and holds back all its replicas, until it is known which broker has the best log of each
-(`broker/restore/leader_claims.py`).
+(`broker/metadata_restore/leader_claims.py`).
 
 A leader commits without a follower only once the checkpoint covers the change that allows it. So a broker that has
 acknowledged records which an older ISR lacks notices the restore. If the checkpoint is late, it warns and commits.
@@ -24,9 +24,9 @@ import trio
 from barnabas.backoff import ExponentialBackoff
 from barnabas.broker.channels.controller_channel import ControllerChannel, ControllerUnavailable
 from barnabas.broker.channels.peer_channels import PeerChannels, PeerUnavailable
+from barnabas.broker.metadata_restore.agreed_offsets import decode, encode
+from barnabas.broker.metadata_restore.leader_claims import LogEnd, Verdict, epoch_to_claim, judge
 from barnabas.broker.replicas.metadata_changes import ReplicaChanges
-from barnabas.broker.restore.agreed_offsets import decode, encode
-from barnabas.broker.restore.leader_claims import LogEnd, Verdict, epoch_to_claim, judge
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_partition import AlterPartitionRequest, AlterPartitionResponse

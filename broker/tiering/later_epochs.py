@@ -2,7 +2,7 @@
 
 Usually the leader is out of date, and soon learns so. But if the controllers were restored and no log remembers the
 later epochs, no election would ever pass them. So the leader claims the partition, as a replica does after a restore
-(`broker/restore/leader_claims.py`). The controller refuses that to a leader that is out of date.
+(`broker/metadata_restore/leader_claims.py`). The controller refuses that to a leader that is out of date.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.channels.controller_channel import ControllerUnavailable
-from barnabas.broker.restore.leader_claims import LEAP
+from barnabas.broker.metadata_restore.leader_claims import LEAP
 from barnabas.broker.tiering.other_replicas import follows
 from barnabas.protocol.messages.alter_partition import AlterPartitionRequest
 from barnabas.runtime.logging import get_logger

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import trio
 from msgspec import UNSET
 
-from barnabas.broker.restore.leader_claims import is_claimed
+from barnabas.broker.metadata_restore.leader_claims import is_claimed
 from barnabas.broker.tiering.resources import Resources, Superseded, check_unchanged
 from barnabas.broker.tiering.uploads import outline, segments_after
 from barnabas.protocol.errors import ErrorCode, WireError

@@ -2,7 +2,7 @@
 
 After the controllers were restored from a backup, a broker's logs may be newer than the metadata. Then the broker
 claims the partition with the same request. It names itself as the only replica in sync, and a leader epoch that no log
-knows yet (`broker/restore/leader_claims.py` chooses the broker).
+knows yet (`broker/metadata_restore/leader_claims.py` chooses the broker).
 
 If no running replica is known to be complete, the one with the best log asks for an unclean election in the same way,
 in the current epochs (`broker/repair/unclean_recovery.py`).

@@ -1,7 +1,5 @@
 """The public names of all operations. A command imports only the one module that it needs, and so starts sooner."""
 
-from barnabas.operations.backup.archive import Backup
-from barnabas.operations.backup.restore import Restore, prepare_restore
 from barnabas.operations.balance.load import ClusterLoad
 from barnabas.operations.balance.moves import carry_out
 from barnabas.operations.balance.planning import Share, left_alone, look_at_idle, plan_for, plan_to_fill, shares
@@ -27,6 +25,8 @@ from barnabas.operations.errors import (
     TooFewBrokers,
 )
 from barnabas.operations.events import LeftMoving, Notice, Progress
+from barnabas.operations.metadata_backup.archive import Backup
+from barnabas.operations.metadata_backup.restore import Restore, prepare_restore
 from barnabas.operations.offset_resets import OffsetChange, Target, reset_offsets, reset_share_offsets
 from barnabas.operations.reassignment.moves import (
     Proposal,

@@ -13,9 +13,9 @@ from barnabas.backup.saving import lock
 from barnabas.cli.secure.backup_settings import BACKUP_GRANTS
 from barnabas.client.blocking import Admin, Producer
 from barnabas.local.services.grants import acls_of
-from barnabas.operations.backup.archive import Backup
-from barnabas.operations.backup.status import TOPIC
+from barnabas.operations.backup_status import TOPIC
 from barnabas.operations.events import ignore
+from barnabas.operations.metadata_backup.archive import Backup
 from barnabas.protocol.acls import Acl, AclOperation, AclPermission, AclResource
 from barnabas.testing import kafka
 from tests.support.cli.command_harness import run_here

@@ -13,7 +13,7 @@ import pytest
 
 from barnabas.local.layout import Layout, NodeSpec
 from barnabas.local.probe import probe_ready
-from barnabas.operations.backup.files import MetadataFiles
+from barnabas.operations.metadata_backup.files import MetadataFiles
 from barnabas.testing.processes import free_base_port
 from tests.support.cli.command_harness import Result, Run, run_command
 from tests.support.cli.dev_harness import COMMAND, SECONDS, Dev, node

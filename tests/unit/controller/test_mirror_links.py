@@ -5,7 +5,7 @@ import pytest
 from barnabas.metadata.features import supported_features
 from barnabas.metadata.mirror_records import MirrorState, StopReason
 from barnabas.metadata.mirrors import KNOWS_LINKS
-from barnabas.operations.backup.archive import losses
+from barnabas.operations.metadata_backup.archive import losses
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.alter_mirror_link import AlterMirrorLinkRequest as Link
 from barnabas.protocol.messages.alter_mirror_partitions import AlterMirrorPartitionsRequest as Report

@@ -15,7 +15,7 @@ from barnabas.backup.restoring.services import Pair, describes_its_cluster, is_s
 from barnabas.backup.restoring.settings import longer_retention, restored_settings
 from barnabas.client.service_topics import WAITING_PREFIX
 from barnabas.metadata.topic_configs import BrokerConfigs
-from barnabas.operations.backup.status import LINK_PREFIX
+from barnabas.operations.backup_status import LINK_PREFIX
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.wording import listed
 from barnabas.protocol.acls import Acl

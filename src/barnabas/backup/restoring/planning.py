@@ -29,7 +29,7 @@ from barnabas.client.errors import BrokerError
 from barnabas.client.offsets import required_offsets
 from barnabas.client.service_topics import is_service_topic
 from barnabas.metadata.topic_configs import BrokerConfigs, validate_topic_configs
-from barnabas.operations.backup.status import LINK_PREFIX
+from barnabas.operations.backup_status import LINK_PREFIX
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.mirror.status import LinkStatus, list_links
 from barnabas.operations.tier.access import BucketFailed, bucket_failures, for_all

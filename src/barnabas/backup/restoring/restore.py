@@ -29,7 +29,7 @@ from barnabas.client.admin import TOPIC, Admin, QuotaEntity
 from barnabas.client.background import Background
 from barnabas.client.errors import ClientError, raise_first
 from barnabas.metadata.mirror_records import MirrorState
-from barnabas.operations.backup.status import RaisedRetention, write_raised
+from barnabas.operations.backup_status import RaisedRetention, write_raised
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Progress, Report, ignore
 from barnabas.operations.mirror.links import LinkSettings, Source, change_link, delete_link, store_link, unreached_by

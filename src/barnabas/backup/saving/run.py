@@ -31,10 +31,10 @@ from barnabas.backup.saving.survey import Survey
 from barnabas.backup.store import Store
 from barnabas.client.admin import Admin
 from barnabas.client.background import Background
-from barnabas.operations.backup.archive import Backup
-from barnabas.operations.backup.files import FOLDER
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report, ignore
+from barnabas.operations.metadata_backup.archive import Backup
+from barnabas.operations.metadata_backup.files import FOLDER
 from barnabas.operations.tier.access import BucketFailed, bucket_failures, sizes_in
 from barnabas.operations.wording import listed_partitions
 

@@ -11,7 +11,7 @@ from barnabas.backup.saving.settings import BackupSettings
 from barnabas.backup.store import open_store
 from barnabas.client.admin import Admin
 from barnabas.client.errors import ClientError
-from barnabas.operations.backup.status import Outcome, read_status, write_outcome
+from barnabas.operations.backup_status import Outcome, read_status, write_outcome
 from barnabas.operations.errors import OperationError
 from barnabas.operations.events import Notice, Report
 from barnabas.operations.wording import listed

@@ -20,7 +20,7 @@ from barnabas.client.errors import BrokerError, ClientError, TimedOut
 from barnabas.client.groups.committed import fetch_committed
 from barnabas.client.metadata import NO_LEADER
 from barnabas.client.offsets import OffsetSpec, list_offsets
-from barnabas.operations.backup import status
+from barnabas.operations import backup_status
 from barnabas.operations.events import Notice, Report
 from barnabas.operations.snapshot import is_gone
 from barnabas.operations.wording import listed_partitions
@@ -35,7 +35,7 @@ _TOPICS_AT_ONCE: Final = 100
 _OFFSETS_TOPIC: Final = "__consumer_offsets"
 _OF_ONE_CLUSTER: Final = frozenset(
     {_OFFSETS_TOPIC, "__transaction_state", "__share_group_state", "__remote_log_metadata", "__cluster_metadata"}
-    | {status.TOPIC}
+    | {backup_status.TOPIC}
 )
 _NOT_OFFERED: Final = (ErrorCode.SECURITY_DISABLED, ErrorCode.UNSUPPORTED_VERSION)
 

@@ -15,7 +15,7 @@ from barnabas.cli.kafka_tools.connection import access_of, cluster_id_of
 from barnabas.cli.kafka_tools.options import Options
 from barnabas.client.admin import Admin, QuorumDescription, QuorumReplica
 from barnabas.net.addresses import host_port_text
-from barnabas.operations.backup.archive import owner_of
+from barnabas.operations.metadata_backup.archive import owner_of
 from barnabas.protocol.types import uuid_text
 from barnabas.runtime.settings.endpoints import advertised_listeners, controller_listener_names
 from barnabas.runtime.settings.properties import read_properties

@@ -47,7 +47,7 @@ def storage(arguments: Sequence[str]) -> list[str] | None:
 
 def _show_directories(config: Path) -> None:
     """Raises CommandError if a directory is not formatted. Scripts use that to decide whether to format."""
-    from barnabas.operations.backup.archive import owner_of  # noqa: PLC0415 - 95 ms
+    from barnabas.operations.metadata_backup.archive import owner_of  # noqa: PLC0415 - 95 ms
 
     settings = Settings.load(config, overrides=list(_settings_of_the_container(config)))
     owners = {directory: owner_of(Path(directory)) for directory in log_directories(settings)}

@@ -20,9 +20,9 @@ from barnabas.cli.log.secrets import shown_setting, without_secrets
 from barnabas.cli.terminal.wrapping import say
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import MetadataRecordError, ResourceType
-from barnabas.operations.backup.archive import Backup
-from barnabas.operations.backup.files import MetadataFiles
-from barnabas.operations.backup.restore import prepare_restore
+from barnabas.operations.metadata_backup.archive import Backup
+from barnabas.operations.metadata_backup.files import MetadataFiles
+from barnabas.operations.metadata_backup.restore import prepare_restore
 from barnabas.operations.records.coordinators import readable
 from barnabas.operations.wording import counted
 

@@ -11,12 +11,12 @@ from barnabas.client.admin import Admin
 from barnabas.client.errors import raise_first
 from barnabas.local.secure.access import MECHANISM
 from barnabas.local.secure.files import new_password
+from barnabas.operations import backup_status
 from barnabas.operations.access.users import copy_permissions, remove_passwords
-from barnabas.operations.backup import status
 from barnabas.operations.notify import settings
 from barnabas.protocol.acls import AclFilter
 
-_TOPICS: Final = {NOTIFY: settings.TOPIC, BACKUP: status.TOPIC}
+_TOPICS: Final = {NOTIFY: settings.TOPIC, BACKUP: backup_status.TOPIC}
 
 
 async def create_users(admin: Admin, plan: Plan, roles: Sequence[str]) -> dict[str, Login]:

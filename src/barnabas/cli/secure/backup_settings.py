@@ -10,7 +10,7 @@ from barnabas.backup.store import as_url
 from barnabas.cli.failures import UsageError
 from barnabas.cli.secure.hosts import Host
 from barnabas.local.services.grants import Grant
-from barnabas.operations.backup.status import TOPIC
+from barnabas.operations.backup_status import TOPIC
 from barnabas.storage.bucket.location import BucketLocation, LocationError
 
 BACKUP_GRANTS: Final = (

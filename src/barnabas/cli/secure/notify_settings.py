@@ -11,7 +11,7 @@ from barnabas.cli.secure.hosts import Host
 from barnabas.client.errors import ConfigurationError
 from barnabas.client.service_topics import WAITING_PREFIX
 from barnabas.local.services.grants import Grant
-from barnabas.operations.backup import status
+from barnabas.operations import backup_status
 from barnabas.operations.notify.settings import HEARTBEAT_URL, HOST, HOSTS, TOPIC, URL, check_url
 
 NOTIFY_GRANTS: Final = (
@@ -19,7 +19,7 @@ NOTIFY_GRANTS: Final = (
     Grant("TOPIC", "*", "DESCRIBE DESCRIBE_CONFIGS"),
     Grant("GROUP", "*", "DESCRIBE DESCRIBE_CONFIGS"),
     Grant("TOPIC", TOPIC, "CREATE READ WRITE"),
-    Grant("TOPIC", status.TOPIC, "READ"),  # to see how the last backup ended
+    Grant("TOPIC", backup_status.TOPIC, "READ"),  # to see how the last backup ended
     Grant("TOPIC", WAITING_PREFIX, "READ", is_prefix=True),  # to see whether a record is due while no forwarder runs
 )
 

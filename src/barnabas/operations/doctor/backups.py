@@ -12,7 +12,7 @@ import trio
 from barnabas.client.admin import Admin
 from barnabas.client.errors import BrokerError, ClientError
 from barnabas.client.offsets import OffsetSpec, ask_for_offsets
-from barnabas.operations.backup.status import TOPIC, BackupStatus, read_status
+from barnabas.operations.backup_status import TOPIC, BackupStatus, read_status
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
 from barnabas.operations.notation import duration_text
 from barnabas.operations.snapshot import Snapshot

@@ -9,7 +9,7 @@ from enum import Enum
 from barnabas.client.admin import BrokerDisks, QuorumDescription
 from barnabas.client.admin_types import ClockReading
 from barnabas.delays import Overdue
-from barnabas.operations.backup.status import BackupStatus
+from barnabas.operations.backup_status import BackupStatus
 from barnabas.operations.mirror.status import LinkStatus
 from barnabas.operations.snapshot import Snapshot
 from barnabas.operations.tier.status import TopicTiers

@@ -7,7 +7,7 @@ from typing import Final
 
 from barnabas.client.admin import Admin, BrokerDisks
 from barnabas.client.errors import ClientError
-from barnabas.operations.backup.status import LINK_PREFIX
+from barnabas.operations.backup_status import LINK_PREFIX
 from barnabas.operations.doctor.finding import Examination, Finding, Severity
 from barnabas.operations.mirror.status import LinkStatus, NoMirrorLinks, list_links
 from barnabas.operations.notation import duration_text

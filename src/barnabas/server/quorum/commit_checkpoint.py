@@ -1,9 +1,9 @@
 """A broker's checkpoint beside its copy of the metadata log: how far it is committed, and which replicas are in doubt.
 
 At its next start, the broker uses the offset to detect whether the controllers went back to an older copy of their log.
-If they did, the leaders of some replicas have to be found (`broker/restore/leader_claims.py`). The checkpoint lists the
-replicas that are not settled yet. A broker that stops in the meantime resumes with these replicas, and doubts no
-others.
+If they did, the leaders of some replicas have to be found (`broker/metadata_restore/leader_claims.py`). The checkpoint
+lists the replicas that are not settled yet. A broker that stops in the meantime resumes with these replicas, and doubts
+no others.
 
     0
     3

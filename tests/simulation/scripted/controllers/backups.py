@@ -7,7 +7,7 @@ from copy import deepcopy
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from barnabas.operations.backup.archive import Backup
+from barnabas.operations.metadata_backup.archive import Backup
 from tests.simulation.world.cluster import Node
 from tests.simulation.world.disk import Folder, Platter, SimulatedDisk
 

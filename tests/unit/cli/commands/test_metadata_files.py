@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from barnabas.metadata.log_epochs import LogEpochs
 from barnabas.metadata.records import ConfigRecord, MetadataRecord, encode_record
-from barnabas.operations.backup.archive import Backup, losses
-from barnabas.operations.backup.files import MetadataFiles
 from barnabas.operations.errors import OperationError
+from barnabas.operations.metadata_backup.archive import Backup, losses
+from barnabas.operations.metadata_backup.files import MetadataFiles
 from barnabas.protocol.records.builder import build_batch
 from barnabas.raft.checkpoint import FIRST, checkpoint_name, encode_checkpoint
 from barnabas.raft.log_view import EpochOffset

@@ -5,11 +5,11 @@ from __future__ import annotations
 from functools import partial
 from typing import Any, Final
 
+from barnabas.broker.metadata_restore.leader_claims import judge
 from barnabas.broker.replicas import restored_metadata
 from barnabas.broker.replicas.replica_manager import ReplicaManager
 from barnabas.broker.replicas.restored_metadata import RestoredMetadata
-from barnabas.broker.restore.leader_claims import judge
-from barnabas.operations.backup.archive import Backup
+from barnabas.operations.metadata_backup.archive import Backup
 from tests.simulation.mutants.mutant import Mutant, Patch
 from tests.simulation.scripted.controllers.restored import LastCopyAfterStop, LastCopyTooLate, run_restored
 

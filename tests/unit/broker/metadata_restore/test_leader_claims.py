@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from barnabas.broker.restore.leader_claims import LEAP, LogEnd, Verdict, epoch_to_claim, judge
+from barnabas.broker.metadata_restore.leader_claims import LEAP, LogEnd, Verdict, epoch_to_claim, judge
 
 
 @dataclass(frozen=True)

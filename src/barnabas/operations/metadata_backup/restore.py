@@ -8,10 +8,10 @@ from pathlib import Path
 
 from barnabas.metadata.records import MetadataRecordError
 from barnabas.net.transport import TcpNetwork
-from barnabas.operations.backup.archive import Backup, losses
-from barnabas.operations.backup.files import FOLDER, MetadataFiles
 from barnabas.operations.errors import InvalidInput, OperationError
 from barnabas.operations.events import Notice, Report, ignore
+from barnabas.operations.metadata_backup.archive import Backup, losses
+from barnabas.operations.metadata_backup.files import FOLDER, MetadataFiles
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.quorum.metadata_directory import metadata_home

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from math import inf
 
-from barnabas.broker.restore.agreed_offsets import CertainEnds, decode, encode
-from barnabas.broker.restore.leader_claims import LEAP
+from barnabas.broker.metadata_restore.agreed_offsets import CertainEnds, decode, encode
+from barnabas.broker.metadata_restore.leader_claims import LEAP
 from barnabas.metadata.maps import Map
 from barnabas.metadata.records import PartitionRecord
 from barnabas.metadata.topics import PartitionImage, Topic

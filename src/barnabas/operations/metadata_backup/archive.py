@@ -23,8 +23,8 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.mirrors import MirrorsImage
 from barnabas.metadata.records import MetadataRecord, MetadataRecordError, PartitionRecord, decode_record, encode_record
-from barnabas.operations.backup.files import FOLDER, MetadataFiles
 from barnabas.operations.errors import InvalidInput, OperationError
+from barnabas.operations.metadata_backup.files import FOLDER, MetadataFiles
 from barnabas.operations.wording import listed
 from barnabas.protocol.errors import RemoteProtocolError
 from barnabas.raft.checkpoint import (

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from barnabas.broker.restore.leader_claims import is_claimed
+from barnabas.broker.metadata_restore.leader_claims import is_claimed
 from barnabas.protocol.types import TopicIdPartition, parse_uuid, uuid_text
 from barnabas.storage.disk.checkpoint import CorruptCheckpoint, format_checkpoint, parse_checkpoint
 

@@ -1,1 +1,0 @@
-"""Tests of `barnabas.broker.restore`."""
