@@ -15,12 +15,14 @@ from cygen.extension import BuildExtensions, DataPath
 
 # src/barnabas links to these folders, for type checkers, editors and editable installs. A zip archive or a checkout on
 # Windows turns the links into text files. The build then takes the folders themselves.
-AT_THE_TOP = ("broker", "client", "controller", "protocol")
+AT_THE_TOP = ("broker", "client", "controller", "deploy", "protocol")
 unlinked = {f"barnabas.{folder}": folder for folder in AT_THE_TOP if not Path("src/barnabas", folder).is_dir()}
 
 packages = {*find_namespace_packages("src"), *unlinked}
 for package, folder in unlinked.items():
     packages.update(f"{package}.{below}" for below in find_namespace_packages(folder))
+# The other folders of deploy/ hold data. pyproject.toml names the files that a wheel needs.
+packages = {it for it in packages if not it.startswith("barnabas.deploy.") or it.split(".")[2] in ("install", "secure")}
 
 # A Python without the global interpreter lock has no stable ABI. There the module does not build, and its twin runs.
 has_stable_abi = not sysconfig.get_config_var("Py_GIL_DISABLED")

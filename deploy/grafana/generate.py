@@ -1,4 +1,4 @@
-"""Writes the dashboards into the package, and links to them here: `python deploy/grafana/generate.py`.
+"""Writes the dashboards in this folder: `python deploy/grafana/generate.py`.
 
 Each panel is a tuple of its title, its unit, and its queries keyed by legend. `$instance` is the selected nodes.
 """
@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).parent
-_PACKAGED = Path("../../src/barnabas/cli/secure/monitoring")
 _SOURCE = {"type": "prometheus", "uid": "${source}"}
 _COLUMNS, _HEIGHT = 3, 8
 _OF = '{instance=~"$instance"}'
@@ -430,7 +429,4 @@ def text_of(name: str) -> str:
 
 if __name__ == "__main__":
     for each in DASHBOARDS:
-        link, target = HERE / f"{each}.json", _PACKAGED / f"{each}.json"
-        (HERE / target).write_text(text_of(each), encoding="utf-8")
-        if not link.exists():
-            link.symlink_to(target)
+        (HERE / f"{each}.json").write_text(text_of(each), encoding="utf-8")

@@ -78,6 +78,11 @@ def files_of(package):
     return {path.relative_to(package) for path in found if path.suffix not in (".c", ".h", ".pyc", ".so")}
 
 
+def wanted_in_wheel(repository):
+    only_in_checkout = re.compile(r"deploy/(container/|kubernetes/|opa/|grafana/generate\.py|systemd/\w+\.properties)")
+    return {path for path in files_of(repository / "src" / "barnabas") if not only_in_checkout.match(path.as_posix())}
+
+
 def check(kind, repository, folder, compiler):
     """Install into an environment that knows nothing of the checkout. Returns the validation and the version."""
     run(sys.executable, "-m", "venv", "--without-pip", "venv", cwd=folder)
@@ -85,7 +90,7 @@ def check(kind, repository, folder, compiler):
     options = ["--no-compile", "--constraint", ROOT / "constraints.txt"]
     run(*PIP, "--python", python, "install", *options, source(kind, repository, folder), cwd=folder, CC=compiler)
     [installed] = folder.glob("venv/lib/*/site-packages/barnabas")
-    assert files_of(installed) == files_of(repository / "src" / "barnabas")
+    assert files_of(installed) == wanted_in_wheel(repository)
     values, strays, validation, version = run(python, "-c", PROGRAM, "--version", cwd=folder).splitlines()
     assert (values, strays) == ("[b'a book']", "[]")
     return validation, version

@@ -65,7 +65,7 @@ def test_the_image_has_no_installer(tmp_path, monkeypatch):
 
 def test_no_message_or_page_asks_an_index_for_barnabas():
     files = [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")]
-    for folder in ("src", "broker", "client", "controller", "protocol"):
+    for folder in ("src", "broker", "client", "controller", "deploy", "protocol"):
         files += (ROOT / folder).rglob("*.py")
     by_name = re.compile(r"""(pip install|uv add|tool install|Install) (-\S+ )*['"]?barnabas\b(?!\S* @)""")
     assert [str(file) for file in files if by_name.search(file.read_text())] == []

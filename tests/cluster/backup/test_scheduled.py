@@ -10,8 +10,8 @@ import trio
 
 from barnabas.backup.format import metadata_name
 from barnabas.backup.saving import lock
-from barnabas.cli.secure.backup_settings import BACKUP_GRANTS
 from barnabas.client.blocking import Admin, Producer
+from barnabas.deploy.secure.backup_settings import BACKUP_GRANTS
 from barnabas.local.services.grants import acls_of
 from barnabas.operations.backup_status import TOPIC
 from barnabas.operations.events import ignore

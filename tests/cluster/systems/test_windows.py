@@ -44,7 +44,7 @@ for line in sys.argv[1:]:
 """
 EVERY_MODULE = """
 import importlib, pkgutil
-for package in ("barnabas.cli", "barnabas.client", "barnabas.operations", "barnabas.testing"):
+for package in ("barnabas.cli", "barnabas.client", "barnabas.deploy", "barnabas.operations", "barnabas.testing"):
     for module in pkgutil.walk_packages(importlib.import_module(package).__path__, f"{package}."):
         if not module.name.endswith("__main__"):
             importlib.import_module(module.name)

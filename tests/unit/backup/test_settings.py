@@ -3,9 +3,8 @@
 import pytest
 
 from barnabas.backup.saving.settings import parse_settings
-from barnabas.cli.failures import UsageError
-from barnabas.cli.secure.backup_settings import check_url, of_backup
-from barnabas.cli.secure.hosts import Host
+from barnabas.deploy.secure.backup_settings import check_url, of_backup
+from barnabas.deploy.secure.hosts import Host
 from barnabas.operations.errors import InvalidInput
 
 NODES = [Host(1, "a", 9092), Host(2, "a", 9192), Host(3, "b", 9092), Host(4, "c", 9092)]
@@ -22,7 +21,7 @@ def test_each_host_of_a_controller_backs_up_to_a_bucket_and_only_the_first_to_a_
 
 @pytest.mark.parametrize("url", ["", "backup", "https://host/x", "s3://key:hush@bucket/x", "file://relative"])
 def test_a_wrong_url_is_refused_and_not_quoted(url):
-    with pytest.raises(UsageError, match=r"^--backup") as raised:
+    with pytest.raises(InvalidInput, match=r"^--backup") as raised:
         check_url(url)
     assert "hush" not in str(raised.value)
 

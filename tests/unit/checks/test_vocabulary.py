@@ -22,7 +22,8 @@ _DEFINE_THEM = {"protocol/types.py", "src/barnabas/backoff.py"}
 
 @pytest.mark.parametrize("pattern", INSTEAD)
 def test_a_private_word_stays_out(pattern):
-    command = ["git", "ls-files", *(f"{it}/*.py" for it in ("src", "broker", "client", "controller", "protocol"))]
+    folders = ("src", "broker", "client", "controller", "deploy", "protocol")
+    command = ["git", "ls-files", *(f"{it}/*.py" for it in folders)]
     names = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.split()
     assert {*names} >= _DEFINE_THEM
     texts = {name: (ROOT / name).read_text(encoding="utf-8") for name in names if name not in _DEFINE_THEM}

@@ -13,7 +13,7 @@ import typer
 
 from barnabas.cli.arguments.options import noun
 from barnabas.cli.cluster.programs import find_services
-from barnabas.cli.connection.access import SERVICE_URLS, Access, Asked, resolve
+from barnabas.cli.connection.access import Access, Asked, resolve
 from barnabas.cli.connection.session import in_trio
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.terminal.wrapping import say
@@ -27,6 +27,7 @@ from barnabas.operations.notify.round import Notifier
 from barnabas.operations.notify.settings import NotifySettings, parse_settings
 from barnabas.runtime.settings.config_providers import ConfigProviders
 from barnabas.runtime.settings.properties import read_properties
+from barnabas.runtime.settings.service_urls import SERVICE_URLS
 from barnabas.streams.operations.health import check_applications
 from barnabas.streams.status import status_topic
 

@@ -23,9 +23,11 @@ from barnabas.cli.connection.operating import operate
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.failures import CommandError, UsageError
 from barnabas.cli.secure.deploy_command import DEFAULT_DIRECTORY, Directory, deploy
-from barnabas.cli.secure.hosts import Host, parse_hosts
 from barnabas.cli.secure.install_command import install
-from barnabas.cli.secure.plan import (
+from barnabas.cli.terminal.output import show_json
+from barnabas.cli.terminal.wrapping import say
+from barnabas.deploy.secure.hosts import Host, parse_hosts
+from barnabas.deploy.secure.plan import (
     BACKUP,
     FORWARDER,
     NOTIFY,
@@ -37,12 +39,10 @@ from barnabas.cli.secure.plan import (
     service_hosts,
     without,
 )
-from barnabas.cli.terminal.output import show_json
-from barnabas.cli.terminal.wrapping import say
 from barnabas.local.secure.protection import AUTHORITY_FILE, NODE_FILE
 
 if TYPE_CHECKING:
-    from barnabas.cli.secure.folder import Folder
+    from barnabas.deploy.secure.folder import Folder
 
 app = noun("Set up an encrypted cluster and its services: certificates, users, settings and systemd units.")
 
@@ -94,7 +94,7 @@ def init(
     as_json: AsJson = False,
 ) -> None:
     """Create a CA, certificates, users, ACLs and all files for a new cluster. Prints the next steps."""
-    from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
+    from barnabas.deploy.secure.folder import Folder  # noqa: PLC0415
     from barnabas.local.secure.files import new_password  # noqa: PLC0415
 
     _check_name(user, "--user")
@@ -152,7 +152,7 @@ def add(
 
     For new controllers, services and timers, the cluster must be running.
     """
-    from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
+    from barnabas.deploy.secure.folder import Folder  # noqa: PLC0415
 
     brokers, placed = parse_hosts(hosts or ()), _placed(services, registry, connect, sql, console, bridge)
     if controllers and not brokers:
@@ -196,7 +196,7 @@ def remove(
     as_json: AsJson = False,
 ) -> None:
     """Remove a broker for good, or instances of services. Their schemas, connectors and queries stay in Kafka."""
-    from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
+    from barnabas.deploy.secure.folder import Folder  # noqa: PLC0415
 
     folder, placed = Folder(directory), _placed(services, registry, connect, sql, console, bridge)
     before = folder.plan()
@@ -229,7 +229,7 @@ def client(
     as_json: AsJson = False,
 ) -> None:
     """Write a client's properties file for a user from `user set`. Prompts for the password, as that command does."""
-    from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
+    from barnabas.deploy.secure.folder import Folder  # noqa: PLC0415
 
     _check_name(user, "the user")
     file = Folder(directory).write_client(Login(user, ask_password(user)))
@@ -249,7 +249,7 @@ def rotate(
     as_json: AsJson = False,
 ) -> None:
     """Give a service a new Kafka user and password. The old user works until you remove it."""
-    from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
+    from barnabas.deploy.secure.folder import Folder  # noqa: PLC0415
 
     folder = Folder(directory)
     before = folder.plan()
@@ -286,7 +286,7 @@ def renew_certificates(
 
     A host that has none yet gets a node's certificate, which is a super user's, unless you give --service.
     """
-    from barnabas.cli.secure.folder import Folder  # noqa: PLC0415
+    from barnabas.deploy.secure.folder import Folder  # noqa: PLC0415
 
     if every == bool(hosts) or (every and service):
         raise UsageError("name the hosts, or give only --all")
@@ -319,8 +319,8 @@ def _placed(everything: list[str] | None, *of_roles: list[str] | None) -> dict[s
 
 
 def _with_timers(plan: Plan, notify: str | None, heartbeat: str | None, backup: str | None) -> Plan:
-    from barnabas.cli.secure.backup_settings import check_url  # noqa: PLC0415
-    from barnabas.cli.secure.notify_settings import check_urls  # noqa: PLC0415
+    from barnabas.deploy.secure.backup_settings import check_url  # noqa: PLC0415
+    from barnabas.deploy.secure.notify_settings import check_urls  # noqa: PLC0415
 
     given = {"notify_url": notify, "heartbeat_url": heartbeat, "backup_url": backup}
     timers = replace(
@@ -336,7 +336,7 @@ def _with_timers(plan: Plan, notify: str | None, heartbeat: str | None, backup: 
 
 
 def _without_ended_timers(folder: Folder, plan: Plan) -> Plan:
-    from barnabas.cli.secure.accounts import end_timer  # noqa: PLC0415
+    from barnabas.deploy.secure.accounts import end_timer  # noqa: PLC0415
 
     ended = [role for role in (NOTIFY, BACKUP) if role in plan.logins and role not in plan.timers.roles]
     for role in ended:
@@ -346,7 +346,7 @@ def _without_ended_timers(folder: Folder, plan: Plan) -> Plan:
 
 
 def _without_broker(folder: Folder, before: Plan, host: Host, *, yes: bool) -> Plan:
-    from barnabas.cli.secure.backup_settings import folder_of  # noqa: PLC0415
+    from barnabas.deploy.secure.backup_settings import folder_of  # noqa: PLC0415
     from barnabas.operations.membership import retire  # noqa: PLC0415
 
     if host.address() in {node.address() for node in folder.removed()}:
@@ -366,7 +366,7 @@ def _without_broker(folder: Folder, before: Plan, host: Host, *, yes: bool) -> P
 
 
 def _with_new_users(folder: Folder, plan: Plan, roles: Sequence[str]) -> Plan:
-    from barnabas.cli.secure.accounts import create_users  # noqa: PLC0415
+    from barnabas.deploy.secure.accounts import create_users  # noqa: PLC0415
 
     if not roles:
         return plan

@@ -34,10 +34,10 @@ def install(
     concerned. If one does not start, it puts the old files back. It never overwrites data.
     """
     system.require_unix("`barnabas secure install`")
-    from barnabas.cli.secure.host_state import examine, has_systemd  # noqa: PLC0415 - only on Unix
-    from barnabas.cli.secure.install_steps import Check, Directory, notes_for, steps_for  # noqa: PLC0415
-    from barnabas.cli.secure.installing import Installation  # noqa: PLC0415
-    from barnabas.cli.secure.units import unit_of  # noqa: PLC0415
+    from barnabas.deploy.install.host_state import examine, has_systemd  # noqa: PLC0415 - only on Unix
+    from barnabas.deploy.install.installing import Installation  # noqa: PLC0415
+    from barnabas.deploy.install.steps import Check, Directory, notes_for, steps_for  # noqa: PLC0415
+    from barnabas.deploy.install.units import unit_of  # noqa: PLC0415
 
     wanted, found = examine(folder)
     steps, units = steps_for(wanted, found), [unit_of(part) for part in wanted.parts]

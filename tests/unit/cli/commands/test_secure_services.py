@@ -8,7 +8,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from barnabas.cli.cluster.programs import find_services
 from barnabas.cli.connection.access import Asked, resolve
-from barnabas.cli.secure.plan import Login, next_user
+from barnabas.deploy.secure.plan import Login, next_user
 from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.settings.roles import parts_of
 from barnabas.server.startup.initial_acls import configured_acls
