@@ -16,7 +16,6 @@ from typing import Final
 
 import msgspec
 
-from barnabas.client.text_files import UnreadableText, read_text
 from barnabas.deploy.secure import node_settings
 from barnabas.deploy.secure.hosts import Host, parse_hosts
 from barnabas.deploy.secure.node_settings import SETTINGS_FILE
@@ -120,7 +119,7 @@ class Folder:
         for node in self.removed():
             parts = (f"{it}.{kind}" for it in ("server", FORWARDER, NOTIFY, BACKUP) for kind in ("properties", "env"))
             self._delete(node.folder, (NODE_FILE, *parts))
-        for name, text in monitoring_files(plan, self._nodes(), _text(self.path_of("prometheus.yml"))).items():
+        for name, text in monitoring_files(plan, self._nodes()).items():
             write_secret(self._directory / name, text)
         self._update_clients(plan, has_new_quorum=has_new_quorum)
 
@@ -257,8 +256,8 @@ class Folder:
 def _text(file: Path) -> str:
     """Empty if the file is missing."""
     try:
-        return read_text(file)
+        return file.read_text("utf-8-sig")
     except FileNotFoundError:
         return ""
-    except UnreadableText as error:
-        raise OperationError(f"{file}, {error}") from None
+    except UnicodeDecodeError:
+        raise OperationError(f"{file} is not UTF-8 text; save it as UTF-8") from None

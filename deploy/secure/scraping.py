@@ -18,18 +18,15 @@ _RULES: Final = "alerts.yml"
 _CERTIFICATE_LIMIT: Final = "- time() < {days} * 86400"
 
 
-def monitoring_files(plan: Plan, nodes: Mapping[Host, Mapping[str, str]], before: str) -> dict[str, str]:
-    """The text of each file, by its name in the cluster's directory. `nodes` has each node's settings.
-
-    `before` is the earlier prometheus.yml. That of release 0.5 gets no rules, as it may be in scrape_config_files.
-    """
+def monitoring_files(plan: Plan, nodes: Mapping[Host, Mapping[str, str]]) -> dict[str, str]:
+    """The text of each file, by its name in the cluster's directory. `nodes` has each node's settings."""
     packaged = resources.files("barnabas.deploy")
     dashboards = [file for file in (packaged / "grafana").iterdir() if file.name.endswith(".json")]
     rules = (packaged / "prometheus" / _RULES).read_text(encoding="utf-8")
     rules = rules.replace(_CERTIFICATE_LIMIT.format(days=30), _CERTIFICATE_LIMIT.format(days=OWN_SOON_DAYS))
     jobs = _scrape_jobs(plan, nodes)
     return {
-        "prometheus.yml": jobs if before and "rule_files" not in before else f"{jobs}rule_files: [{_RULES}]\n",
+        "prometheus.yml": f"{jobs}rule_files: [{_RULES}]\n",
         "scrape-configs.yml": jobs,  # Prometheus refuses rule_files in a file of its scrape_config_files
         _RULES: f"# `barnabas secure` writes this file anew. Make your changes in another one.\n{rules}",
         **{f"grafana-{file.name}": file.read_text(encoding="utf-8") for file in dashboards},

@@ -138,7 +138,7 @@ def add(
     console: _Console = None,
     bridge: _Bridge = None,
     forwarder: Annotated[
-        bool, typer.Option("--forwarder", help="The forwarder of delayed records, for a cluster from release 0.5.")
+        bool, typer.Option("--forwarder", help="The forwarder of delayed records, for a cluster that has none.")
     ] = False,
     controllers: Annotated[
         bool, typer.Option("--controllers", help="The hosts also become controllers. They may be brokers already.")

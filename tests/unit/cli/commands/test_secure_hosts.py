@@ -148,13 +148,24 @@ def test_a_backup_to_a_folder_moves_with_its_settings_and_a_warning(secure, file
     assert (files / "b" / "backup.properties").read_text().endswith("backup.keep=90d\n")
 
 
-def test_a_prometheus_file_of_release_0_5_still_fits_under_scrape_config_files(secure, files):
+def test_the_prometheus_file_always_names_the_alerts(secure, files):
     secure("init", "a")
-    secure("add", "b")
-    assert "rule_files" in (files / "prometheus.yml").read_text()
     (files / "scrape-configs.yml").replace(files / "prometheus.yml")
-    secure("add", "c")
-    assert (files / "prometheus.yml").read_text() == (files / "scrape-configs.yml").read_text()
+    secure("add", "b")
+    jobs = (files / "scrape-configs.yml").read_text()
+    assert (files / "prometheus.yml").read_text() == f"{jobs}rule_files: [alerts.yml]\n"
+
+
+def test_a_file_from_a_windows_editor_is_read_if_it_is_utf_8(secure, files):
+    secure("init", "a")
+    text = (file := files / "a" / "server.properties").read_text() + "broker.rack=Köln\n"
+    for encoding in ("utf-16", "cp1252"):
+        file.write_text(text, encoding)
+        ended = secure("add", "b")
+        assert (ended.code, f"{file} is not UTF-8 text; save it as UTF-8" in " ".join(ended.err.split())) == (1, True)
+    file.write_text(text, "utf-8-sig", newline="\r\n")
+    assert secure("add", "b").code == 0
+    assert "broker.rack=Köln\n" in (files / "b" / "server.properties").read_text("utf-8")
 
 
 @pytest.fixture
