@@ -5,13 +5,13 @@ from __future__ import annotations
 import shutil
 from collections.abc import Mapping
 from contextlib import chdir
-from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
 from setuptools import Extension
 from setuptools.command.build_ext import build_ext
 
+from cygen.cython_release import cython_compiler
 from cygen.sources import Package
 from cygen.translation import write
 
@@ -48,7 +48,7 @@ class BuildExtensions(build_ext):
 
 def generate(package: Package, folder: Path) -> Path:
     """Write the C file into the folder, which is emptied first."""
-    run_cython = import_module("Cython.Compiler.Main").compile  # an sdist is made without it
+    run_cython = cython_compiler()
     shutil.rmtree(folder, ignore_errors=True)
     write(package, source := folder / "_data_path.pyx")
     with chdir(folder):  # tracebacks get the paths from here on

@@ -1,5 +1,6 @@
 /* Three things that the interpreter does quickly, and that Cython does slowly with the stable ABI of Python 3.11.
- * Without them the compiled form gains little. This file changes Cython's macros, so pyproject.toml pins its release. */
+ * Without them the compiled form gains little. This file changes Cython's macros, so the build refuses any release of
+ * Cython but the one that pyproject.toml pins. */
 
 #include <stdbool.h>
 #include <structmember.h>
