@@ -158,14 +158,14 @@ def test_the_prometheus_file_always_names_the_alerts(secure, files):
 
 def test_a_file_from_a_windows_editor_is_read_if_it_is_utf_8(secure, files):
     secure("init", "a")
-    text = (file := files / "a" / "server.properties").read_text() + "broker.rack=Köln\n"
+    text = (file := files / "a" / "server.properties").read_text() + "log.dirs=/Köln\n"
     for encoding in ("utf-16", "cp1252"):
         file.write_text(text, encoding)
         ended = secure("add", "b")
         assert (ended.code, f"{file} is not UTF-8 text; save it as UTF-8" in " ".join(ended.err.split())) == (1, True)
     file.write_text(text, "utf-8-sig", newline="\r\n")
     assert secure("add", "b").code == 0
-    assert "broker.rack=Köln\n" in (files / "b" / "server.properties").read_text("utf-8")
+    assert "log.dirs=/Köln\n" in (files / "b" / "server.properties").read_text("utf-8")
 
 
 @pytest.fixture
