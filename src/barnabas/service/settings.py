@@ -215,6 +215,21 @@ def declared_in(settings: type) -> list[Definition]:
     return [dataclasses.replace(it, default=round(it.default * 1000)) if it.kind == "float" else it for it in found]
 
 
+def read_section(settings: type, prefix: str, config: Mapping[str, str]) -> dict[str, Any]:
+    """The arguments for a dataclass that declares all settings with this prefix. Raises ValueError."""
+    declared = declared_in(settings)
+    for name in config:
+        if name.startswith(prefix) and not any(each.covers(name) for each in declared):
+            known = ", ".join(f"{each.name}OPTION" if each.kind == "prefix" else each.name for each in declared)
+            # Without its =, a URL becomes part of the name, and it may be a secret.
+            raise ValueError(f"{name.partition('://')[0]} is not a setting; there are {known}")
+    reader = Reader({**defaults_of(settings), **config})
+    found = {it.attribute: it.read(config) if it.kind == "prefix" else reader.value(it) for it in declared}
+    if reader.mistakes:
+        raise ValueError("; ".join(reader.mistakes))
+    return found
+
+
 class Reader:
     """Reads values by name, and collects the mistakes."""
 
@@ -231,9 +246,9 @@ class Reader:
 
     def declared(self, settings: type) -> dict[str, Any]:
         """The arguments for the fields of a dataclass that `setting` declares."""
-        return {each.attribute: self._value(each) for each in declared_in(settings)}
+        return {each.attribute: self.value(each) for each in declared_in(settings)}
 
-    def _value(self, wanted: Definition) -> object:
+    def value(self, wanted: Definition) -> object:
         if wanted.default is None and not self.text(wanted.name):
             return None
         if wanted.kind in ("int", "float"):

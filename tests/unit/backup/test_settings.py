@@ -33,3 +33,16 @@ def test_a_wrong_setting_is_named(wrong):
     name, value = wrong.split("=")
     with pytest.raises(InvalidInput, match=name):
         parse_settings({"backup.url": "/mnt/backup", name: value})
+
+
+def test_an_empty_setting_has_its_default():
+    names = ("keep", "interval", "metadata.dir", "exclude.topics", "bucket.region")
+    url = {"backup.url": "/mnt/backup"}
+    assert parse_settings(url | {f"backup.{name}": "" for name in names}) == parse_settings(url)
+
+
+def test_each_setting_takes_effect_beside_those_of_a_client():
+    own = {"url": "s3://b", "keep": "forever", "interval": "2h", "exclude.topics": "a-.*, b,,b", "bucket.region": "x"}
+    settings = parse_settings({"client.id": "c"} | {f"backup.{name}": value for name, value in own.items()})
+    assert (settings.keep_ms, settings.interval_ms, settings.bucket_options) == (None, 7_200_000, {"region": "x"})
+    assert [name for name in ("a-1", "b", "c", "") if settings.excluded.fullmatch(name)] == ["a-1", "b"]

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.notation import parse_duration
+from barnabas.service.settings import read_section, setting
 
 URL: Final = "backup.url"
 KEEP: Final = "backup.keep"
@@ -16,8 +17,16 @@ METADATA_DIR: Final = "backup.metadata.dir"
 DEFAULT_KEEP: Final = "30d"
 _INTERVAL: Final = "backup.interval"
 _EXCLUDE: Final = "backup.exclude.topics"
-_BUCKET: Final = "backup.bucket."
-_NAMES: Final = (URL, KEEP, METADATA_DIR, _INTERVAL, _EXCLUDE)
+
+
+@dataclass(frozen=True, slots=True)
+class _Declared:
+    url: str = setting("A bucket, or a folder by its whole path.", default="", name=URL)
+    keep: str | None = setting("How long points stay, or forever.", default=None, name=KEEP)
+    interval: str | None = setting("How often the timer starts a run.", default=None, name=_INTERVAL)
+    metadata_dir: str | None = setting("The controller's log directories.", default=None, name=METADATA_DIR)
+    excluded: tuple[str, ...] = setting("The topics to leave out.", default=(), name=_EXCLUDE)
+    bucket: dict[str, str] = setting("Its options.", default={}, name="backup.bucket", secret=True)  # noqa: RUF009
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,25 +43,25 @@ class BackupSettings:
 
 def parse_settings(values: Mapping[str, str]) -> BackupSettings:
     """Raises InvalidInput."""
-    for name in values:
-        if name.startswith("backup.") and not name.startswith(_BUCKET) and name not in _NAMES:
-            raise InvalidInput(f"{name} is not a setting; there are {', '.join(_NAMES)} and {_BUCKET}OPTION")
-    url, keep = values.get(URL, ""), values.get(KEEP) or DEFAULT_KEEP
-    if "://" not in url and not url.startswith("/"):
+    try:
+        given = _Declared(**read_section(_Declared, "backup.", values))
+    except ValueError as error:
+        raise InvalidInput(str(error)) from None
+    if "://" not in given.url and not given.url.startswith("/"):
         raise InvalidInput(f"{URL} must name a bucket, as in s3://bucket/prefix, or a folder by its whole path")
-    if not (interval_ms := parse_duration(values.get(_INTERVAL) or "1h", _INTERVAL)):
+    if not (interval_ms := parse_duration(given.interval or "1h", _INTERVAL)):
         raise InvalidInput(f"{_INTERVAL} must be longer than 0")
     return BackupSettings(
-        url,
-        None if keep == "forever" else parse_duration(keep, KEEP),
+        given.url,
+        None if given.keep == "forever" else parse_duration(given.keep or DEFAULT_KEEP, KEEP),
         interval_ms,
-        values.get(METADATA_DIR) or None,
-        parse_patterns([each.strip() for each in values.get(_EXCLUDE, "").split(",") if each.strip()], _EXCLUDE),
-        {name.removeprefix(_BUCKET): value for name, value in values.items() if name.startswith(_BUCKET) and value},
+        given.metadata_dir,
+        parse_patterns(given.excluded, _EXCLUDE),
+        {name: value for name, value in given.bucket.items() if value},
     )
 
 
-def parse_patterns(texts: list[str], option: str) -> re.Pattern[str] | None:
+def parse_patterns(texts: Sequence[str], option: str) -> re.Pattern[str] | None:
     """One regular expression that matches what any of them matches. Raises InvalidInput."""
     try:
         return re.compile("|".join(f"(?:{text})" for text in texts)) if texts else None

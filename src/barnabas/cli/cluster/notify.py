@@ -98,7 +98,7 @@ async def _diagnose(admin: Admin, settings: NotifySettings, seconds: float) -> l
     # Its user may not read records, and each refused fetch would be a line in the audit log.
     seen = await examine(admin, min(_BETWEEN_SECONDS, settings.delay), reads=False)
     findings = judge(replace(seen, commit_seconds=_COMMIT_SECONDS))
-    topics = [(status_topic(name), 1) for name in settings.applications]
+    topics = [(status_topic(name), 1) for name in set(settings.applications)]
     return [*findings, *await check_applications(admin, topics, seconds, quotes=False)]
 
 

@@ -45,7 +45,7 @@ class Notifier:
         Only a round without an error calls the heartbeat URL.
         """
         settings, file, message = self.settings, directory / _STATE_FILE, None
-        problems = Health(each for each in findings if settings.ignored.isdisjoint((each.check, key_of(each)))).problems
+        problems = Health(each for each in findings if {each.check, key_of(each)}.isdisjoint(settings.ignored)).problems
         state = self._load(file)
         reports = None if admin is None else await self._share(admin, state, problems)
         earlier = await self._earlier_hosts_up() if reports is None else len(settings.earlier_hosts)

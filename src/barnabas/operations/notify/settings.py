@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, replace
 from typing import Final
 from urllib.parse import urlsplit
 
 from barnabas.client.errors import ConfigurationError
 from barnabas.net.addresses import parse_host_port
+from barnabas.service.settings import read_section, setting
 
 TOPIC: Final = "_barnabas-notify"
 """In this topic the hosts tell each other what they have posted."""
@@ -16,60 +17,52 @@ URL: Final = "notify.url"
 HEARTBEAT_URL: Final = "notify.heartbeat.url"
 HOST: Final = "notify.host"
 HOSTS: Final = "notify.hosts"
-_FORMAT: Final = "notify.format"
-_DELAY: Final = "notify.delay.ms"
-_TAKEOVER: Final = "notify.takeover.ms"
-_IGNORE: Final = "notify.ignore"
-_APPLICATIONS: Final = "notify.applications"
-_NAMES: Final = (URL, HEARTBEAT_URL, HOST, HOSTS, _FORMAT, _DELAY, _TAKEOVER, _IGNORE, _APPLICATIONS)
 _FORMATS: Final = ("slack", "ntfy", "json")
 
 
 @dataclass(frozen=True, slots=True)
 class NotifySettings:
-    """Times are in seconds. `earlier_hosts` have their turn to post before this host."""
+    """Times are in seconds."""
 
-    url: str = field(repr=False)
-    heartbeat_url: str | None = field(repr=False)
-    format: str
-    host: str
-    earlier_hosts: tuple[tuple[str, int], ...]
-    host_count: int
-    delay: float
-    takeover: float
-    ignored: frozenset[str]
-    applications: frozenset[str]
+    url: str = setting("The webhook.", default="", name=URL, secret=True)
+    heartbeat_url: str | None = setting("The heartbeat's URL.", default=None, name=HEARTBEAT_URL, secret=True)
+    format: str = setting("The form of the request.", default="", name="notify.format")
+    host: str = setting("Which of the hosts this one is.", default="", name=HOST)
+    hosts: tuple[str, ...] = setting("A broker of each host that notifies.", default=(), name=HOSTS)
+    delay: float = setting("How long a problem, or its end, must last.", default=300.0, name="notify.delay.ms")
+    takeover: float = setting("How long a host waits for the one before it.", default=180.0, name="notify.takeover.ms")
+    ignored: tuple[str, ...] = setting("The checks that are not posted.", default=(), name="notify.ignore")
+    applications: tuple[str, ...] = setting("Streams applications to check.", default=(), name="notify.applications")
+
+    @property
+    def earlier_hosts(self) -> list[tuple[str, int]]:
+        """Those that have their turn to post before this host."""
+        return [*map(parse_host_port, self.hosts[: self.hosts.index(self.host)])] if self.hosts else []
+
+    @property
+    def host_count(self) -> int:
+        return len(self.hosts) or 1
 
 
 def parse_settings(values: Mapping[str, str]) -> NotifySettings:
     """Raises ConfigurationError."""
-    if unknown := [name for name in values if name.startswith("notify.") and name not in _NAMES]:
-        raise ConfigurationError(f"{unknown[0].partition('://')[0]} is not a setting; there are {', '.join(_NAMES)}")
-    url, heartbeat_url = values.get(URL, ""), values.get(HEARTBEAT_URL) or None
-    check_url(URL, url)
-    if heartbeat_url is not None:
-        check_url(HEARTBEAT_URL, heartbeat_url)
-    if (chosen := values.get(_FORMAT) or _format_of(url)) not in _FORMATS:
-        raise ConfigurationError(f"{_FORMAT} must be one of {', '.join(_FORMATS)}")
-    host, hosts = values.get(HOST, ""), _list(values, HOSTS)
-    if hosts and host not in hosts:
+    try:
+        settings = NotifySettings(**read_section(NotifySettings, "notify.", values))
+    except ValueError as error:
+        raise ConfigurationError(str(error)) from None
+    check_url(URL, settings.url)
+    if settings.heartbeat_url is not None:
+        check_url(HEARTBEAT_URL, settings.heartbeat_url)
+    if settings.format not in ("", *_FORMATS):
+        raise ConfigurationError(f"notify.format must be one of {', '.join(_FORMATS)}")
+    if settings.hosts and settings.host not in settings.hosts:
         raise ConfigurationError(f"{HOST} must be one of {HOSTS}")
     try:
-        addresses = tuple(map(parse_host_port, hosts))
+        for host in settings.hosts:
+            parse_host_port(host)
     except ValueError:
         raise ConfigurationError(f"{HOSTS} must be a list of HOST:PORT") from None
-    return NotifySettings(
-        url,
-        heartbeat_url,
-        chosen,
-        host,
-        earlier_hosts=addresses[: hosts.index(host)] if hosts else (),
-        host_count=len(hosts) or 1,
-        delay=_seconds(values, _DELAY, 300_000),
-        takeover=_seconds(values, _TAKEOVER, 180_000),
-        ignored=frozenset(_list(values, _IGNORE)),
-        applications=frozenset(_list(values, _APPLICATIONS)),
-    )
+    return replace(settings, format=settings.format or _format_of(settings.url))
 
 
 def check_url(name: str, url: str) -> None:
@@ -90,14 +83,3 @@ def _format_of(url: str) -> str:
     if host in ("hooks.slack.com", "hooks.slack-gov.com"):
         return "slack"
     return "ntfy" if host.partition(".")[0] == "ntfy" else "json"
-
-
-def _list(values: Mapping[str, str], name: str) -> list[str]:
-    return [part.strip() for part in values.get(name, "").split(",") if part.strip()]
-
-
-def _seconds(values: Mapping[str, str], name: str, default_ms: int) -> float:
-    text = values.get(name, str(default_ms))
-    if not text.isdecimal():
-        raise ConfigurationError(f"{name} must be a number of milliseconds")
-    return int(text) / 1000

@@ -30,9 +30,11 @@ def test_the_url_chooses_the_format(url, expected):
     "wrong",
     [
         *({"notify.url": url} for url in ("", "a/SECRET", "ftp://a/SECRET", "https://a:SECRET", "https://a/SECRET b")),
-        {"notify.heartbeat.url": "https://a/SECRET\n"},
+        {"notify.heartbeat.url": "https://a/SECRET\nb"},
         {"notify.uri": "https://a/SECRET"},
+        {"notify.url https://a/SECRET?a": "b"},
         {"notify.delay.ms": "5m"},
+        {"notify.takeover.ms": "-1"},
         {"notify.format": "xml"},
         {"notify.host": "a:1", "notify.hosts": "b:1"},
         {"notify.host": "a", "notify.hosts": "a"},
@@ -42,6 +44,17 @@ def test_an_invalid_setting_is_named_and_not_quoted(wrong):
     with pytest.raises(ConfigurationError, match=r"^notify\.") as error:
         parse_settings({"notify.url": "https://a/SECRET"} | wrong)
     assert "SECRET" not in str(error.value)
+
+
+def test_each_setting_takes_effect_beside_those_of_a_client():
+    own = {"url": "http://a", "heartbeat.url": "", "format": "ntfy", "delay.ms": "0", "takeover.ms": "1500"}
+    own |= {"host": "b:2", "hosts": "a:1, b:2,c:3,", "ignore": "one-replica, growing-lag:group x,,one-replica"}
+    settings = parse_settings({"client.id": "c"} | {f"notify.{name}": value for name, value in own.items()})
+    assert (settings.heartbeat_url, settings.format, settings.delay, settings.takeover) == (None, "ntfy", 0, 1.5)
+    assert ([*settings.earlier_hosts], settings.host_count) == ([("a", 1)], 3)
+    assert {*settings.ignored} == {"one-replica", "growing-lag:group x"}
+    usual = parse_settings({"notify.url": "http://a/SECRET"})
+    assert (usual.delay, usual.takeover, usual.host_count, "SECRET" in repr(usual)) == (300, 180, 1, False)
 
 
 def test_slack_gets_no_markup_and_no_secret():
