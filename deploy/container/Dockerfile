@@ -25,7 +25,7 @@ COPY --from=build /opt/barnabas /opt/barnabas
 COPY deploy/container/etc /etc/kafka
 COPY deploy/container/kafka /opt/kafka
 RUN mkdir -p /etc/confluent /etc/kafka/secrets /mnt/shared/config /var/lib/kafka/data \
-        /bitnami/kafka/data /opt/bitnami/kafka \
+        /bitnami/kafka/data /opt/bitnami/kafka /opt/kafka/config \
     # Scripts made for Confluent's image look here.
     && ln -s /etc/kafka/docker /etc/confluent/docker \
     # A checkout on Windows has text files in place of these links.
@@ -34,7 +34,7 @@ RUN mkdir -p /etc/confluent /etc/kafka/secrets /mnt/shared/config /var/lib/kafka
     && ln -s /opt/kafka/bin/kafka-* /usr/bin/ \
     && ln -s /opt/kafka/bin /opt/bitnami/kafka/bin \
     && ln -sf run /etc/kafka/docker/launch \
-    && ln -sf /etc/kafka/docker/server.properties /opt/kafka/config/server.properties \
+    && ln -s /etc/kafka/docker/server.properties /opt/kafka/config/server.properties \
     # A user id that the image does not know, as on OpenShift, is in the group 0.
     && chown -R appuser:root /bitnami /etc/kafka /mnt/shared/config /opt/kafka /var/lib/kafka \
     && chmod -R u=rwX,go=rX /etc/kafka /opt/kafka \

@@ -122,6 +122,8 @@ def _prepare(root: Path, mounts: Sequence[Mount], *, read_only: bool) -> None:
     _mount("-t", "proc", "proc", root / "proc")
     shutil.copytree(FILES / "etc", root / "etc" / "kafka", symlinks=True)
     shutil.copytree(FILES / "kafka", root / "opt" / "kafka", symlinks=True)
+    (root / "opt" / "kafka" / "config").mkdir()
+    (root / "opt" / "kafka" / "config" / "server.properties").symlink_to("/etc/kafka/docker/server.properties")
     (root / "opt" / "barnabas").symlink_to(sys.prefix)
     (root / "etc" / "confluent").mkdir()
     (root / "etc" / "confluent" / "docker").symlink_to("/etc/kafka/docker")
