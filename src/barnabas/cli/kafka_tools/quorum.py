@@ -77,7 +77,10 @@ def _described(found: Namespace) -> list[str]:
 def _add(found: Namespace) -> str:
     """The controller's identity comes from its own properties file and directory."""
     file: Path = found.command_config
-    properties = [entry for entry in read_properties(file)[0] if entry.name in _OF_CONTROLLER]
+    entries, malformed = read_properties(file)
+    if malformed:
+        raise CommandError(f"{file}, line {malformed[0].line}: {malformed[0].reason}")
+    properties = [entry for entry in entries if entry.name in _OF_CONTROLLER]
     settings = Settings(Given(entry.name, entry.value, f"{file}:{entry.line}") for entry in properties)
     if "controller" not in settings.list("process.roles"):
         raise CommandError(f"{file} is not a controller's file (process.roles)")
