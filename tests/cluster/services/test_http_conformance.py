@@ -21,7 +21,7 @@ from barnabas.registry.rest import routes as registry
 from barnabas.sql.rest import app as sql
 from tests.support.console.browser import Browser
 from tests.support.deploy.services import COMMANDS, service, url_of
-from tests.support.releases.public import routes
+from tests.support.routes import routes
 from tests.support.security.token_issuer import AUDIENCE, ISSUER, running_issuer
 from tests.support.waiting import SECONDS, eventually
 

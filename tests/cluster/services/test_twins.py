@@ -24,7 +24,7 @@ from barnabas.local.secure.files import access_in
 from tests.support.cli.dev_harness import Dev
 from tests.support.connect.workers import STRINGS, Rest
 from tests.support.console.browser import Browser
-from tests.support.releases.public import routes
+from tests.support.routes import routes
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.costly
