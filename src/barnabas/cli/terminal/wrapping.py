@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import re
 import sys
-import unicodedata
 from collections.abc import Sequence
 from typing import Final, TextIO
 
@@ -49,12 +48,16 @@ def breadth(text: str) -> int:
     """The text's width in terminal columns. Chinese, Japanese and Korean characters take two, accents take zero."""
     if text.isascii():
         return len(text)
-    wide = sum(unicodedata.east_asian_width(each) in "WF" for each in text)
-    return len(text) + wide - sum(unicodedata.combining(each) > 0 for each in text)
+    from rich.cells import cell_len  # noqa: PLC0415 - every command imports this module
+
+    return cell_len(text)
 
 
 def fold(text: str, width: int, hang: int = 0) -> list[str]:
-    """Wrap the text to this width. Longer words stay whole, but lists break after commas if necessary."""
+    """Wrap the text to this width. Longer words stay whole, but lists break after commas if necessary.
+
+    rich would break or cut such a word, and it may be an address.
+    """
     if breadth(text) <= width:
         return [text]
     lines = [""]

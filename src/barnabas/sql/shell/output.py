@@ -8,10 +8,11 @@ from dataclasses import dataclass
 from typing import Final, TextIO
 
 import msgspec
+from rich.cells import cell_len
 
 from barnabas.sql.client import Entity, Row, Rows, SqlRefused, value_text
 from barnabas.sql.reports import blocks_of
-from barnabas.sql.shell.tables import LiveTable, breadth, harmless, harmless_lines
+from barnabas.sql.shell.tables import LiveTable, harmless, harmless_lines
 
 _NUMBERS: Final = ("INTEGER", "BIGINT", "DOUBLE", "DECIMAL")
 _USUAL_WIDTHS: Final = {"TIMESTAMP": 23, "DATE": 10, "TIME": 8, "BOOLEAN": 5, "INTEGER": 6, "BIGINT": 13, "DOUBLE": 10}
@@ -111,7 +112,7 @@ class Output:
             lines = table.anew(_cells(list(current.values())), width)
             erase = f"\x1b[{drawn}F\x1b[J" if 0 < drawn < height and width == drawn_in else ""
             await self._screen.write(erase + "".join(f"{line}\n" for line in lines))
-            if len(lines) >= height or any(breadth(line) > width for line in lines):
+            if len(lines) >= height or any(cell_len(line) > width for line in lines):
                 self.tell("The table does not fit the screen. From here on, each change gets a new line.")
                 return True, len(current)
             if not (batch := await rows.read()):

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import unicodedata
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 from typing import Final
+
+from rich.cells import cell_len, set_cell_size
 
 _GAP: Final = "  "
 _NARROWEST: Final = 6
@@ -18,13 +19,6 @@ def harmless(text: str) -> str:
 
 def harmless_lines(text: str) -> str:
     return "\n".join(harmless(line.expandtabs(4)) for line in text.replace("\r\n", "\n").split("\n"))
-
-
-def breadth(text: str) -> int:
-    """The text's width in a terminal's columns."""
-    if text.isascii():
-        return len(text)
-    return sum(0 if unicodedata.combining(c) else 1 + (unicodedata.east_asian_width(c) in "WF") for c in text)
 
 
 class LiveTable:
@@ -48,16 +42,16 @@ class LiveTable:
         self._wraps: Final = wraps
         self._names: Final = list(map(harmless, names))
         self._to_the_right: Final = to_the_right or [False] * len(names)
-        self._needed = [max(widths) for widths in zip_longest(map(breadth, self._names), least, fillvalue=0)]
+        self._needed = [max(widths) for widths in zip_longest(map(cell_len, self._names), least, fillvalue=0)]
         self._widths: list[int] | None = None
 
     def lines(self, rows: Sequence[Sequence[str]], room: int | None) -> Iterator[str]:
         """The lines for the next rows, after the heading if that is due."""
         rows = [list(map(harmless, row)) for row in rows]
-        self._needed = [max([width, *(breadth(row[at]) for row in rows)]) for at, width in enumerate(self._needed)]
+        self._needed = [max([width, *(cell_len(row[at]) for row in rows)]) for at, width in enumerate(self._needed)]
         widths = _fitted([min(width, self._limit or width) for width in self._needed], room)
         if widths is None:
-            margin = max(map(breadth, self._names))
+            margin = max(map(cell_len, self._names))
             for row in rows:
                 yield from (_padded(name, margin, False) + _GAP + row[at] for at, name in enumerate(self._names))
                 yield ""
@@ -93,23 +87,18 @@ def _fitted(needed: list[int], room: int | None) -> list[int] | None:
 
 
 def _padded(text: str, width: int, to_the_right: bool) -> str:
-    space = " " * (width - breadth(text))
+    space = " " * (width - cell_len(text))
     return space + text if to_the_right else text + space
 
 
 def _cut(text: str, width: int) -> str:
-    return text if breadth(text) <= width else next(_wrapped(text, width - 1)) + "…"
+    return text if cell_len(text) <= width else set_cell_size(text, width - 1) + "…"
 
 
-def _wrapped(text: str, width: int) -> Iterator[str]:
-    """A line ends after a space or a comma, if there is one in its second half."""
-    start = 0
-    while breadth(text[start : start + width + 1]) > width or len(text) - start > width:
-        line = text[start : start + width]
-        while breadth(line) > width:
-            line = line[:-1]
-        end = max(line.rfind(" "), line.rfind(",")) + 1
-        line = line[:end] if end > len(line) // 2 else line
-        yield line
-        start += len(line)
-    yield text[start:]
+def _wrapped(text: str, width: int) -> list[str]:
+    if cell_len(text) <= width:
+        return [text]
+    from rich import get_console  # noqa: PLC0415 - 40 ms
+    from rich.text import Text  # noqa: PLC0415
+
+    return [line.plain for line in Text(text).wrap(get_console(), width)]

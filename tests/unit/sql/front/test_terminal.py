@@ -9,13 +9,14 @@ from types import SimpleNamespace
 import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
+from rich.cells import cell_len
 
 from barnabas.installation import install_command
 from barnabas.sql.client import Row, SqlRefused, columns_of
 from barnabas.sql.reports import blocks_of
 from barnabas.sql.shell.completion import Names
 from barnabas.sql.shell.output import Output, Screen
-from barnabas.sql.shell.tables import LiveTable, breadth
+from barnabas.sql.shell.tables import LiveTable
 from tests.support.cli.command_harness import run_here
 
 
@@ -60,7 +61,7 @@ def test_any_text_fits_and_is_harmless():
     for room in range(6, 100):
         text = "".join(rng.choices("ab ,茶\u0301\x1b\x9b\n\u202e\ud800", k=80))
         lines = list(LiveTable(["A"]).lines([[text]], room))
-        assert all(line.isprintable() and breadth(line) <= room for line in lines)
+        assert all(line.isprintable() and cell_len(line) <= room for line in lines)
         assert "".join(lines).count("茶") == text.count("茶")
 
 
