@@ -42,7 +42,7 @@ _Liaison: TypeAlias = Callable[[NodeProcess, Callable[[], Handle | None]], Await
 """Keeps in touch with whoever has started the process."""
 
 # The modules that nodes import lazily.
-LATE_IMPORTS: Final = ("cramjam", "encodings.idna", "barnabas.runtime.http.node_pages")
+LATE_IMPORTS: Final = ("cramjam", "encodings.idna", "structlog", "barnabas.runtime.http.node_pages")
 
 
 def run_node(

@@ -1,7 +1,7 @@
 """The levels of a node's loggers. They can be changed while it runs, and are forgotten when it stops, as in Kafka.
 
-Names of loggers have dots, as in `barnabas.broker.fetcher_task`. A logger without a level of its own inherits the level
-of its nearest parent, and finally that of `root`.
+A logger has the name of its module, such as `barnabas.broker.replicas.replica_manager`. Without a level of its own, it
+inherits the level of the nearest package around it, and finally that of `root`.
 """
 
 from __future__ import annotations
@@ -18,9 +18,14 @@ class LogLevels:
 
     def __init__(self) -> None:
         self.names: Final = {ROOT}
-        """All loggers."""
+        """All loggers, and the packages around them."""
         self._own: dict[str, str] = {ROOT: "INFO"}
         self._numbers: dict[str, int] = {}
+
+    def add(self, name: str) -> None:
+        while name:
+            self.names.add(name)
+            name = name.rpartition(".")[0]
 
     def start(self, root: str) -> None:
         """Reset all loggers to this level."""

@@ -1,26 +1,21 @@
 """How a node writes its log: events with values, one line each, as JSON or for people, to standard error or a file.
 
-A module gets its logger from `get_logger`, and spells out the name. Operators use these names in `barnabas config alter
-logger`, so a name stays when its module moves. A node in its own process calls `set_up`. A node inside another program
-leaves the program's structlog alone, and calls `set_up_embedded`. Nothing is logged on hot paths.
+A module gets its logger with `get_logger(__name__)`. Nothing is logged on hot paths.
 
-If nobody has set up a log, as in a command, events go to the standard library's logger `barnabas`. By default that
-writes warnings and errors to standard error, so standard output has only results.
-
-structlog formats the log for people, and takes the events of a program that has set it up. It is imported only then,
-because it imports rich: together they cost 0.1 s and 6 MB in each process.
+structlog writes every event. A node in its own process configures it, with `set_up`. Everywhere else its configuration
+belongs to the program. If that has none, as in a command, events go on to the standard library's logger `barnabas`. By
+default that writes warnings and errors to standard error, so standard output has only results.
 """
 
 from __future__ import annotations
 
-import json
 import logging
 import os
 import sys
 import traceback
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, MutableMapping
 from contextlib import contextmanager, suppress
-from datetime import UTC, datetime
+from importlib import import_module
 from typing import Any, Final, TextIO
 
 from barnabas.runtime.failure import NodeFailure
@@ -33,7 +28,6 @@ _NAMES: Final = {"debug": "DEBUG", "info": "INFO", "warning": "WARN", "error": "
 """Kafka's names for the values of `barnabas.log.level`."""
 _PROGRAMS_LOGGER: Final = logging.getLogger("barnabas")
 _embedded = False
-_json_lines: _JsonLines | None = None
 levels: Final = LogLevels()
 """The levels for a node that runs in its own process."""
 
@@ -74,18 +68,31 @@ class Logger:
 
     def _log(self, level: str, event: str, values: dict[str, Any], *, is_forced: bool = False) -> None:
         number = _LEVELS[level]
-        if not (_is_seen(number) if _embedded else is_forced or levels.allows(self._name, number)):
+        if not (_embedded or is_forced or levels.allows(self._name, number)):
+            return
+        if (output := _output(self._name, number)) is None:
             return
         if has_provided() and not is_forced:
             values = {name: hidden_within(value, hidden_in_log) for name, value in _with_traceback(values).items()}
-        if _has_set_up_structlog():
-            getattr(sys.modules["structlog"].get_logger(self._name), level)(event, **values)
-        elif _json_lines is not None and not _embedded:
-            _json_lines.write(level, event, values)
-        else:
-            exception = values.pop("exc_info", False)
-            text = " ".join(f"{name}={value!r}" for name, value in {"event": event, **values}.items())
-            _PROGRAMS_LOGGER.log(number, "%s", text, exc_info=exception)
+        getattr(output, level)(event, **values)
+
+
+def _output(name: str, level: int) -> Any:
+    """The logger of structlog for an event, or None if nobody would see it."""
+    is_wanted = _PROGRAMS_LOGGER.isEnabledFor(level)
+    if not is_wanted and "structlog" not in sys.modules:
+        return None
+    import structlog  # noqa: PLC0415 - a command without events saves 0.1 s
+
+    if structlog.is_configured():
+        return structlog.get_logger(name)
+    return structlog.BoundLogger(_PROGRAMS_LOGGER, [_for_programs_logger], {}) if is_wanted else None
+
+
+def _for_programs_logger(_logger: object, _level: str, values: MutableMapping[str, Any]) -> tuple[Any, ...]:
+    exception = values.pop("exc_info", False)
+    text = " ".join(f"{name}={value!r}" for name, value in {"event": values["event"], **values}.items())
+    return (text,), {"exc_info": exception}
 
 
 class FieldWarning:
@@ -112,8 +119,8 @@ def _with_traceback(values: dict[str, Any]) -> dict[str, Any]:
 
 
 def get_logger(name: str) -> Logger:
-    """A module's logger."""
-    levels.names.add(name)
+    """The logger of the module with this name. Operators can set its level, and that of each package around it."""
+    levels.add(name)
     return Logger(name)
 
 
@@ -159,57 +166,38 @@ class LineWriter:
     log = debug = info = warning = warn = error = critical = exception = fatal = msg
 
 
-class _JsonLines:
-    """Writes each event as a JSON object, with its level, its time and the values in `bound`."""
-
-    def __init__(self, writer: LineWriter, bound: Mapping[str, object]) -> None:
-        self._writer: Final = writer
-        self._bound: Final = bound
-
-    def write(self, level: str, event: str, values: dict[str, Any]) -> None:
-        line = {**values, "event": event}
-        line |= {name: value for name, value in self._bound.items() if name not in line}
-        line |= {"level": level, "time": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%S.%fZ}"}
-        self._writer.msg(json.dumps(_with_traceback(line), default=repr))
-
-
 def set_up(settings: Settings, **bound: object) -> LineWriter:
     """Send all events to the output in the settings. Each event carries `bound` (node=1, role="broker"). For a node's
     own process.
 
     NodeFailure if the log cannot be opened. Returns the writer, which the process closes at exit.
     """
-    global _embedded, _json_lines
+    import structlog  # noqa: PLC0415 - 0.1 s
+
+    global _embedded
     _embedded = False
     levels.start(_NAMES[settings.str("barnabas.log.level")])
     path = settings.optional_str("barnabas.log.file")
     stream = sys.stderr if path is None else _open(path)
     writer = LineWriter(stream, path)
-    if settings.str("barnabas.log.format") == "json":
-        if _has_set_up_structlog():  # its output would take the events
-            sys.modules["structlog"].reset_defaults()
-        _json_lines = _JsonLines(writer, bound)
-    else:
-        _set_up_console(writer, bound, colors=stream.isatty())
-    return writer
 
+    def add_bound(_logger: object, _level: str, values: MutableMapping[str, Any]) -> dict[str, Any]:
+        return _with_traceback({**values, **{name: value for name, value in bound.items() if name not in values}})
 
-def _set_up_console(writer: LineWriter, bound: Mapping[str, object], *, colors: bool) -> None:
-    import structlog  # noqa: PLC0415 - 0.1 s and 6 MB
-
-    plain = structlog.dev.plain_traceback
     structlog.configure(
         processors=[
-            structlog.contextvars.merge_contextvars,
+            add_bound,
             structlog.processors.add_log_level,
-            structlog.processors.TimeStamper(fmt="iso", utc=True, key="time"),
-            structlog.dev.ConsoleRenderer(colors=colors, exception_formatter=plain, pad_event_to=0),
+            structlog.processors.TimeStamper(fmt="%Y-%m-%dT%H:%M:%S.%fZ", utc=True, key="time"),
+            structlog.processors.JSONRenderer(default=repr)
+            if settings.str("barnabas.log.format") == "json"
+            else structlog.dev.ConsoleRenderer(colors=stream.isatty(), pad_event_to=0),
         ],
         wrapper_class=structlog.make_filtering_bound_logger(logging.DEBUG),  # `levels` has already filtered
         logger_factory=lambda *_: writer,
         cache_logger_on_first_use=False,
     )
-    structlog.contextvars.bind_contextvars(**bound)
+    return writer
 
 
 class _LibraryEvents(logging.Handler):
@@ -240,19 +228,9 @@ def with_libraries() -> Iterator[None]:
 
 def set_up_embedded() -> None:
     """Send all events to the standard library's logger `barnabas`, unless the program has set up structlog itself."""
+    import_module("structlog")  # the first event may be that no file descriptor is left
     global _embedded
     _embedded = True
-
-
-def _is_seen(level: int) -> bool:
-    """Whether an embedded node's events are visible, through the program's structlog or its logging."""
-    return _has_set_up_structlog() or _PROGRAMS_LOGGER.isEnabledFor(level)
-
-
-def _has_set_up_structlog() -> bool:
-    """Whether structlog is configured: by `set_up`, or by the program that embeds the node."""
-    structlog = sys.modules.get("structlog")
-    return structlog is not None and structlog.is_configured()
 
 
 def _is_at(stream: TextIO, path: str) -> bool:

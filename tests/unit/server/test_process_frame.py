@@ -33,7 +33,6 @@ def restore() -> Iterator[None]:
     sys.setswitchinterval(interval)
     gc.set_threshold(*thresholds)
     structlog.reset_defaults()
-    structlog.contextvars.clear_contextvars()
 
 
 @pytest.fixture(autouse=True)

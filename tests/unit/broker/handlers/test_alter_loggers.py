@@ -15,7 +15,7 @@ from barnabas.runtime import logging
 from barnabas.runtime.settings.settings import Settings
 
 SET, DELETE, APPEND = 0, 1, 2
-FETCHER = "barnabas.broker.fetcher_task"
+FETCHER = "barnabas.broker.replication.replica_fetcher_task"
 
 
 @pytest.fixture(autouse=True)
@@ -29,7 +29,6 @@ def output(monkeypatch: pytest.MonkeyPatch) -> Iterator[io.StringIO]:
     yield stream
     logging.levels.start("INFO")
     structlog.reset_defaults()
-    structlog.contextvars.clear_contextvars()
 
 
 def change(*changes: tuple[str, int, str | None], name: str = "7", validate_only: bool = False) -> None:
@@ -45,6 +44,14 @@ def test_one_logger_tells_more(output: io.StringIO) -> None:
     logging.get_logger("barnabas.broker.isr").debug("not shown")
     change((FETCHER, DELETE, None))
     logging.get_logger(FETCHER).debug("not shown")
+    assert "fetching" in output.getvalue()
+    assert "not shown" not in output.getvalue()
+
+
+def test_a_package_counts_for_its_modules(output: io.StringIO) -> None:
+    change(("barnabas.broker.replication", SET, "DEBUG"))
+    logging.get_logger(FETCHER).debug("fetching")
+    logging.get_logger("barnabas.broker.isr").debug("not shown")
     assert "fetching" in output.getvalue()
     assert "not shown" not in output.getvalue()
 

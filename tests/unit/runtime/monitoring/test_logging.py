@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import logging as standard_logging
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -22,10 +23,8 @@ from barnabas.runtime.settings.settings import Settings
 def restore(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     structlog.reset_defaults()
     monkeypatch.setattr(logging, "_embedded", False)
-    monkeypatch.setattr(logging, "_json_lines", None)
     yield
     structlog.reset_defaults()
-    structlog.contextvars.clear_contextvars()
 
 
 def set_up(path: Path, **settings: object) -> logging.LineWriter:
@@ -69,6 +68,14 @@ def test_json_lines_take_any_value_and_an_error_that_is_not_being_handled(tmp_pa
     writer.close()
     line = json.loads(path.read_text())
     assert (line["key"], line["node"], line["exception"]) == (r"b'\xff'", 7, "KeyError: 'k'")
+
+
+def test_a_line_has_the_order_that_the_manual_shows(tmp_path: Path) -> None:
+    writer = set_up(tmp_path / "node.log")
+    logging.get_logger("x").info("50% done", group="billing")
+    writer.close()
+    begin = '{"group": "billing", "event": "50% done", "node": 3, "role": "broker", "level": "info", "time": "'
+    assert re.fullmatch(begin + r'[\d-]{10}T[\d:]{8}\.\d{6}Z"}\n', (tmp_path / "node.log").read_text())
 
 
 def test_lines_for_people(tmp_path: Path) -> None:
@@ -119,19 +126,12 @@ def test_embedded_leaves_a_configured_structlog_alone() -> None:
 
 
 @pytest.mark.parametrize(
-    ("said", "imported"),
-    [
-        ("logging.set_up_embedded(); log.info('x')", "False False"),
-        ("logging.set_up_embedded(); log.error('x')", "False False"),
-        ("logging.set_up(Settings.of({})); log.info('x')", "False False"),
-        ("logging.set_up(Settings.of({'barnabas.log.format': 'console'})); log.info('x')", "True True"),
-    ],
+    ("said", "imported"), [("log.info('x')", "False"), ("log.always('x')", "False"), ("log.error('x')", "True")]
 )
-def test_imports_no_more_than_an_event_needs(said: str, imported: str) -> None:
-    """structlog, and rich through it, take longer to import than most of a node."""
+def test_a_command_imports_structlog_only_for_an_event_that_is_seen(said: str, imported: str) -> None:
     script = (
-        "import sys\nfrom barnabas.runtime import logging\nfrom barnabas.runtime.settings.settings import Settings\n"
-        f"log = logging.get_logger('x'); {said}; print('structlog' in sys.modules, 'rich' in sys.modules)"
+        "import sys\nfrom barnabas.runtime import logging\n"
+        f"log = logging.get_logger('x'); {said}; print('structlog' in sys.modules)"
     )
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == imported
