@@ -1,17 +1,13 @@
 """The persistent map of images: a changed copy shares most of its memory with the original.
 
-`Map` is that of the package immutables. It has no wheel for Python 3.14 and newer, so there Barnabas does not require
-it, and `BucketMap` does the same work.
+The package immutables has no wheel for Python 3.14, and rpds-py lists keys in an order that a simulation cannot repeat.
 """
 
 from __future__ import annotations
 
 from collections.abc import ItemsView, Iterator, Mapping, ValuesView
-from importlib.util import find_spec
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, TypeVar
-
-__all__ = ["BucketMap", "Map"]
+from typing import Any, Final, TypeVar
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -20,7 +16,7 @@ _SMALL: Final = 64
 """A map with n buckets holds up to this times n² keys. So a change copies about the square root of the map."""
 
 
-class BucketMap(Mapping[K, V]):
+class Map(Mapping[K, V]):
     """Dicts that never change, chosen by the key's hash. A small map lists numbers in ascending order."""
 
     __slots__ = ("_size", "buckets")
@@ -63,21 +59,21 @@ class BucketMap(Mapping[K, V]):
         return hash(frozenset(self.items()))
 
     def __repr__(self) -> str:
-        return f"BucketMap({dict(self.items())})"
+        return f"Map({dict(self.items())})"
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return BucketMap, (dict(self.items()),)  # texts have other hashes in another process
+        return Map, (dict(self.items()),)  # texts have other hashes in another process
 
-    def set(self, key: K, value: V) -> BucketMap[K, V]:
+    def set(self, key: K, value: V) -> Map[K, V]:
         return self.update({key: value})
 
-    def update(self, changes: Mapping[K, V]) -> BucketMap[K, V]:
+    def update(self, changes: Mapping[K, V]) -> Map[K, V]:
         if not changes:
             return self
         count = len(self.buckets)
         size = self._size + sum(key not in self for key in changes)
         if size > _SMALL * count * count or (count == 1 and size > self._size):
-            return BucketMap(dict(chain(self.items(), changes.items())))
+            return Map(dict(chain(self.items(), changes.items())))
         buckets = self.buckets.copy()
         for key, value in changes.items():
             index = hash(key) % count
@@ -86,34 +82,28 @@ class BucketMap(Mapping[K, V]):
             buckets[index][key] = value
         return self._with(buckets, size)
 
-    def delete(self, key: K) -> BucketMap[K, V]:
+    def delete(self, key: K) -> Map[K, V]:
         """Raises KeyError if the key is missing."""
         buckets, index = self.buckets.copy(), hash(key) % len(self.buckets)
         buckets[index] = buckets[index].copy()
         del buckets[index][key]
         return self._with(buckets, self._size - 1)
 
-    def _with(self, buckets: list[dict[K, V]], size: int) -> BucketMap[K, V]:
-        changed: BucketMap[K, V] = BucketMap()
+    def _with(self, buckets: list[dict[K, V]], size: int) -> Map[K, V]:
+        changed: Map[K, V] = object.__new__(Map)
         changed.buckets, changed._size = buckets, size
         return changed
 
 
 class _Values(ValuesView[V]):
-    _mapping: BucketMap[Any, V]
+    _mapping: Map[Any, V]
 
     def __iter__(self) -> Iterator[V]:
         return chain.from_iterable(bucket.values() for bucket in self._mapping.buckets)
 
 
 class _Items(ItemsView[K, V]):
-    _mapping: BucketMap[K, V]
+    _mapping: Map[K, V]
 
     def __iter__(self) -> Iterator[tuple[K, V]]:
         return chain.from_iterable(bucket.items() for bucket in self._mapping.buckets)
-
-
-if TYPE_CHECKING or find_spec("immutables"):
-    from immutables import Map
-else:
-    Map = BucketMap
