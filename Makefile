@@ -1,36 +1,9 @@
-# `make help` lists the targets. All run from one virtual environment in .venv; PYTHON picks the interpreter that makes it.
+# Each target installs what it needs into .venv. PYTHON picks the interpreter, and `make help` lists the targets.
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
-LOCK := constraints.txt
-SOURCES := src broker client controller protocol tests bench cygen deploy docgen examples setup.py
-BUILT_FROM := pyproject.toml setup.py $(wildcard protocol/*.c protocol/records/*.[ch] cygen/*.*) constraints.txt
-# The data path is compiled again after a new mark, and whenever it does not fit its sources.
-BUILT_FROM += $(shell grep -rlE --include='*.py' '^ *@compiled' src/barnabas broker client controller protocol)
-BUILT_FROM += $(if $(wildcard $(VENV)/installed),$(shell $(BIN)/python -P -c \
-	'import barnabas.compiled as it; print("edited" * bool(it.edited_sources()))'))
-BINARIES := protocol/*.so protocol/records/*.so src/barnabas/*.so
-PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint $(LOCK)
-# uv is several times as fast, but ignores the settings of pip. .ci/run chooses it with WITH_UV=1.
-INSTALL = $(PIP)$(if $(WITH_UV), uv && $(BIN)/uv pip install --quiet --python $(BIN)/python --constraint $(LOCK))
-RESOLVE = $(BIN)/uv pip compile --quiet --all-extras --no-annotate --custom-compile-command 'make lock' pyproject.toml
-# pip does not compile an editable install.
-COMPILE = $(BIN)/python -m compileall -q src/barnabas $(wildcard src/barnabas/*/)
-# Otherwise each of the many processes that tests start would compile everything anew.
-unexport PYTHONDONTWRITEBYTECODE
-export PATH := $(CURDIR)/.barnabas/helm/bin:$(PATH)
 
-# docs/internals/tests.md explains TESTS, WORKERS, HUNG and the other variables of tests.
-PYTEST = $(BIN)/python -m pytest -q -ra --continue-on-collection-errors --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(filter 1,$(NO_SKIPS)),--no-skips) $(PLAN:%=--plan=%) $(SAMPLE:%=--sample=%) $(OPTIONS)
-SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-worker-restart 0 --hung-after $(or $(HUNG),1200)
-
-KINDS := hosts restored upgrades permissions clients delays streams connect sql power replays shapes standard journeys mirror lineages year
-LINTERS := $(addprefix lint-,format ruff mypy security-events database-to-lake pyright imports)
-# The pieces that .ci/run covers least come first, so that a failure shows early.
-PROOFS := $(addprefix proof-,lint newest hosts lowest image django rest kafka copies fuzz mutants simulations compiled pure-python interop tests)
-
-.PHONY: run demo lake help test plan costs test-long test-proofs interop hosts lint format check simulate mutants fuzz copies migrations proofs
-.PHONY: edited bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(LINTERS) $(PROOFS) $(KINDS:%=simulate-%)
+##@ Start here
 
 run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port 19092"
 	$(BIN)/barnabas dev --console $(OPTIONS)
@@ -38,21 +11,38 @@ run: $(VENV)/installed ## start a cluster with its console; OPTIONS="--base-port
 demo: $(VENV)/installed-all ## run the whole platform on security events; OPTIONS="--rate 1000"
 	$(BIN)/python examples/security-events/demo.py $(OPTIONS)
 
-lake: $(VENV)/installed-all ## mirror a database in Iceberg; URL=postgresql://user@host/db
-	@$(BIN)/python examples/database-to-lake/demo.py $(if $(filter command line,$(origin URL)),"$$URL") $(OPTIONS)
-
-help: ## list the targets
-	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / { printf "%-20s %s\n", $$1, $$2 }' Makefile
-	@echo; echo "KIND is one of: cluster $(KINDS)"
-
 test: $(VENV)/installed-dev ## run the unit tests, and each part end to end; TESTS=tests/unit/raft
 	$(SIDE_BY_SIDE) --dist loadfile --tier quick $(or $(TESTS),tests)
 
-plan: $(VENV)/installed-check ## choose the costly tests that the change adds to .ci/run; SINCE=commit
-	$(BIN)/python -m pytest -qq --write-plan=.barnabas/plan tests
+lint: $(VENV)/installed-check ## run ruff, mypy, pyright and import-linter
+	@$(MAKE) --no-print-directory --keep-going $(LINTERS)
 
-costs: $(VENV)/installed-check ## record in .ci/costs what the costly tests took in the last runs
-	$(BIN)/python -m pytest -qq --record-costs=.barnabas/costs tests
+format: $(VENV)/installed-check ## format the code, and mend what ruff can
+	$(BIN)/ruff format $(SOURCES)
+	$(BIN)/ruff check --fix $(SOURCES)
+
+docs: $(VENV)/installed-docs ## write the generated pages, and build the manual into build/site
+	$(BIN)/python -m docgen
+	$(BIN)/zensical build --strict --clean
+
+help:
+	@awk -F ':.* ## ' '/^##@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z-]+:.* ## / { printf "  %-20s %s\n", $$1, $$2 }' Makefile
+	@echo; echo "KIND is one of: cluster $(KINDS)"
+
+SOURCES := src broker client controller protocol tests bench cygen deploy docgen examples setup.py
+# Otherwise each of the many processes that tests start would compile everything anew.
+unexport PYTHONDONTWRITEBYTECODE
+export PATH := $(CURDIR)/.barnabas/helm/bin:$(PATH)
+
+##@ More tests
+
+# docs/internals/tests.md explains TESTS, WORKERS, HUNG and the other variables of tests.
+PYTEST = $(BIN)/python -m pytest -q -ra --continue-on-collection-errors --costs=.barnabas/costs/$(or $(COSTS),$@).tsv $(if $(filter 1,$(NO_SKIPS)),--no-skips) $(SAMPLE:%=--sample=%) $(OPTIONS)
+SIDE_BY_SIDE = $(PYTEST) -n $(or $(WORKERS),auto) --no-loadscope-reorder --max-worker-restart 0 --hung-after $(or $(HUNG),1200)
+# TEST_SEED, or else the date of the last commit.
+THE_SEED = $$($(BIN)/python -m tests.support.seed)
+KINDS := hosts restored upgrades permissions clients delays streams connect sql power replays shapes standard journeys mirror lineages year
+LINTERS := $(addprefix lint-,format ruff mypy security-events database-to-lake pyright imports)
 
 test-long: $(VENV)/installed-check ## run the other tests of real clusters, and a sample of each simulation
 	$(SIDE_BY_SIDE) --dist loadfile --tier long $(or $(TESTS),tests)
@@ -67,9 +57,6 @@ interop: $(VENV)/installed-check ## test beside Apache Kafka, other clients, dat
 hosts: $(VENV)/installed-check ## let hosts in network namespaces fail; needs root, ip and nft
 	$(PYTEST) -s --tier hosts $(or $(TESTS),tests/hosts)
 
-lint: $(VENV)/installed-check ## run ruff, mypy, pyright and import-linter
-	@$(MAKE) --no-print-directory --keep-going $(LINTERS)
-
 lint-format: LINT = $(BIN)/ruff format --check $(SOURCES)
 lint-ruff: LINT = $(BIN)/ruff check $(SOURCES)
 lint-mypy: LINT = $(BIN)/mypy
@@ -78,10 +65,6 @@ lint-pyright: LINT = $(BIN)/pyright
 lint-imports: LINT = $(BIN)/lint-imports
 $(LINTERS): lint-%: $(VENV)/installed-check
 	@echo '$(LINT)'; $(LINT) || { echo '  again: make $@'; exit 1; }
-
-format: $(VENV)/installed-check ## format the code, and mend what ruff can
-	$(BIN)/ruff format $(SOURCES)
-	$(BIN)/ruff check --fix $(SOURCES)
 
 check: test lint test-long interop ## run test, lint, test-long and interop with the programs that are installed
 
@@ -95,29 +78,35 @@ mutants: $(VENV)/installed-check ## check that each deliberate bug breaks the pr
 	$(SIDE_BY_SIDE) -m mutant $(or $(TESTS),tests)
 
 fuzz: $(VENV)/installed-check ## give damaged batches and messages to the compiled module; SEEDS=n FIRST=n; needs libasan
-	$(BIN)/python -m tests.support.protocol.record_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),$(if $(SAMPLE),3000,100000))
-	$(BIN)/python -m tests.support.protocol.codec_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),$(if $(SAMPLE),3000,100000))
-	$(BIN)/python -m tests.support.protocol.key_table_fuzz $(or $(FIRST),$$(date +%s)) $(or $(SEEDS),$(if $(SAMPLE),3000,100000))
+	$(BIN)/python -m tests.support.protocol.record_fuzz $(or $(FIRST),$(THE_SEED)00000) $(or $(SEEDS),$(if $(SAMPLE),3000,100000))
+	$(BIN)/python -m tests.support.protocol.codec_fuzz $(or $(FIRST),$(THE_SEED)00000) $(or $(SEEDS),$(if $(SAMPLE),3000,100000))
+	$(BIN)/python -m tests.support.protocol.key_table_fuzz $(or $(FIRST),$(THE_SEED)00000) $(or $(SEEDS),$(if $(SAMPLE),3000,100000))
 
 mysql-server: ## install MySQL from conda-forge, for the proofs of change capture
 	test -e .barnabas/mysql/bin/mysqld || micromamba create -y -q -p .barnabas/mysql -c conda-forge mysql-server=9.6
 
 migrations: $(VENV)/installed-check mysql-server ## migrate drawn tables under capture, and compare; SEEDS=n FIRST=n
-	$(BIN)/python -m tests.support.connect.migrations --first $(or $(FIRST),$$(date +%s)) --seeds $(or $(SEEDS),$(if $(SAMPLE),3,30)) $(OPTIONS)
+	$(BIN)/python -m tests.support.connect.migrations --first $(or $(FIRST),$(THE_SEED)00) --seeds $(or $(SEEDS),$(if $(SAMPLE),3,30)) $(OPTIONS)
 
 copies: $(VENV)/installed-check ## copy drawn tables through Connect, and compare; SEEDS=n FIRST=n; OPTIONS=--help
-	$(BIN)/python -m tests.support.connect.copies --first $(or $(FIRST),$$(date +%s)) --seeds $(or $(SEEDS),$(if $(SAMPLE),20,200)) $(OPTIONS)
+	$(BIN)/python -m tests.support.connect.copies --first $(or $(FIRST),$(THE_SEED)00) --seeds $(or $(SEEDS),$(if $(SAMPLE),20,200)) $(OPTIONS)
+
+##@ Before a release
+
+# The pieces that .ci/run covers least come first, so that a failure shows early.
+PROOFS := $(addprefix proof-,lint newest hosts lowest image django rest kafka copies fuzz mutants simulations compiled pure-python interop tests)
 
 $(PROOFS): export NO_SKIPS = 1
-# One case in so many runs, and each release takes another: see tests/support/sample.py.
+# One case in so many runs, which the seed draws: see tests/support/sample.py.
 $(PROOFS): export SAMPLE = $(if $(LONG),,10)
 proof-hosts: export SAMPLE = $(if $(LONG),,3)
 proof-hosts: export MINUTES ?= $(if $(LONG),20,2)
 # In a short run, a consumer of Apache Kafka has missed events, probably because the retention is short too.
 proof-hosts: export KAFKA_MINUTES ?= $(if $(LONG),4,0)
 proof-image proof-lowest proof-newest: export SAMPLE =
-proofs: ## run each proof-* target on this release's samples, in about two hours; LONG=1 runs all; needs `.ci/run install`
-	@report="$$(git describe --always --dirty --exclude='*'), in the $(if $(LONG),long,short) form:"; start=$$(date +%s); \
+proofs: ## run each proof-* target on samples, in about two hours; LONG=1 runs all; needs `.ci/run install`
+	@TEST_SEED=$$($(PYTHON) -m tests.support.seed) || exit; export TEST_SEED; \
+	report="$$(git describe --always --dirty --exclude='*'), in the $(if $(LONG),long,short) form, with TEST_SEED=$$TEST_SEED:"; start=$$(date +%s); \
 	for piece in $(PROOFS); do \
 		began=$$(date +%s); $(MAKE) --keep-going $$piece && result=passed || result=FAILED; \
 		report=$$(printf '%s\n%6d s  %s  make %s' "$$report" $$(($$(date +%s) - began)) $$result $$piece); \
@@ -171,6 +160,11 @@ proof-lowest proof-newest: $(VENV)/installed-check
 	$(RESOLVE) --python $(PYTHON) --resolution $(RESOLUTION) --output-file .barnabas/$@/lock.txt
 	$(MAKE) test VENV=.barnabas/$@/venv LOCK=.barnabas/$@/lock.txt
 
+##@ Other tasks
+
+lake: $(VENV)/installed-all ## mirror a database in Iceberg; URL=postgresql://user@host/db
+	@$(BIN)/python examples/database-to-lake/demo.py $(if $(filter command line,$(origin URL)),"$$URL") $(OPTIONS)
+
 # docs/reference/performance.md explains the variables.
 bench: BENCH_JSON = $(or $(JSON),.barnabas/bench.json)
 bench: $(VENV)/installed-check ## compare the speed with that of a warm Apache Kafka, in 20 minutes
@@ -183,10 +177,6 @@ bench: $(VENV)/installed-check ## compare the speed with that of a warm Apache K
 
 figures: ## measure the broker beside Apache Kafka, and write the README's and the manual's tables; takes an hour
 	$(MAKE) bench ONLY=headline RUNS=3 MINUTES=24 JSON=.barnabas/figures.json PUBLISH=1
-
-docs: $(VENV)/installed-docs ## write the manual's generated pages, and build its site into build/site
-	$(BIN)/python -m docgen
-	$(BIN)/zensical build --strict --clean
 
 messages: $(VENV)/installed-dev ## generate protocol/messages
 	$(BIN)/python -m barnabas.protocol.generate
@@ -210,6 +200,22 @@ clean: ## delete the environment, all that was built or fetched, and the data of
 	rm -rf $(VENV) .barnabas .cache build dist *.egg-info src/*.egg-info .mypy_cache .ruff_cache .hypothesis .import_linter_cache
 	rm -f $(BINARIES)
 	find . -name __pycache__ -prune -exec rm -rf {} +
+
+# How the environment is made.
+
+LOCK := constraints.txt
+BUILT_FROM := pyproject.toml setup.py $(wildcard protocol/*.c protocol/records/*.[ch] cygen/*.*) constraints.txt
+# The data path is compiled again after a new mark, and whenever it does not fit its sources.
+BUILT_FROM += $(shell grep -rlE --include='*.py' '^ *@compiled' src/barnabas broker client controller protocol)
+BUILT_FROM += $(if $(wildcard $(VENV)/installed),$(shell $(BIN)/python -P -c \
+	'import barnabas.compiled as it; print("edited" * bool(it.edited_sources()))'))
+BINARIES := protocol/*.so protocol/records/*.so src/barnabas/*.so
+PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint $(LOCK)
+# uv is several times as fast, but ignores the settings of pip. .ci/run chooses it with WITH_UV=1.
+INSTALL = $(PIP)$(if $(WITH_UV), uv && $(BIN)/uv pip install --quiet --python $(BIN)/python --constraint $(LOCK))
+RESOLVE = $(BIN)/uv pip compile --quiet --all-extras --no-annotate --custom-compile-command 'make lock' pyproject.toml
+# pip does not compile an editable install.
+COMPILE = $(BIN)/python -m compileall -q src/barnabas $(wildcard src/barnabas/*/)
 
 $(VENV)/bin/python:
 	$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) and "Barnabas needs Python 3.11 or newer; set PYTHON=")'
@@ -240,3 +246,6 @@ $(VENV)/installed-docs: $(VENV)/installed-check
 $(VENV)/installed-gssapi: $(VENV)/installed-check
 	$(INSTALL) gssapi
 	touch $@
+
+.PHONY: run demo lake help test test-long test-proofs interop hosts lint format check simulate mutants fuzz copies migrations proofs
+.PHONY: edited bench figures docs messages recordings lock kubernetes-programs azurite mysql-server clean $(LINTERS) $(PROOFS) $(KINDS:%=simulate-%)

@@ -16,7 +16,6 @@ pytest_plugins = [
     "tests.support.costs",
     "tests.support.failures",
     "tests.support.isolation",
-    "tests.support.plan",
     "tests.support.sample",
     "tests.support.skips",
     "tests.support.watchdog",

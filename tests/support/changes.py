@@ -1,10 +1,9 @@
-"""What the change is, and how near each test is to it. docs/internals/tests.md has the rules."""
+"""What the change is, and which tests belong to it. docs/internals/tests.md has the rules."""
 
 from __future__ import annotations
 
 import os
 import subprocess
-from collections.abc import Mapping
 from pathlib import Path, PurePosixPath
 from typing import Final
 
@@ -19,7 +18,7 @@ TESTS_OF: Final = {
     "broker/log_dirs": "cluster/failures simulation/scripted/disks",
     "broker/mirroring": "cluster/mirror simulation/mirror simulation/journeys interop/mirror",
     "broker/repair": "cluster/failures simulation/scripted/disks",
-    "broker/restore": "cluster/operations simulation/journeys",
+    "broker/metadata_restore": "cluster/operations simulation/journeys",
     "broker/share_state": "cluster/shares interop/clients",
     "broker/shares": "cluster/shares interop/clients",
     "broker/tiering": "cluster/tiering simulation/scripted/tiers simulation/journeys interop/tiering",
@@ -29,7 +28,7 @@ TESTS_OF: Final = {
     "controller/policy": "simulation/scripted/security",
     "controller/security": "cluster/security simulation/scripted/security",
     "cygen": "cluster/nodes cluster/failures interop/test_installation.py",
-    "deploy": "cluster/deploy unit/test_chart.py unit/test_alerts.py interop/test_alerts*",
+    "deploy": "cluster/deploy cluster/security unit/test_chart.py unit/test_alerts.py interop/test_alerts*",
     "examples": "cluster/examples",
     "protocol": "unit/protocol cluster/nodes cluster/other_clients interop/test_files* interop/test_older_releases.py",
     "setup.py": "interop/test_installation.py",
@@ -81,42 +80,39 @@ TESTS_OF: Final = {
     "testing": "unit/testing cluster/testing",
     "topic_settings": "unit/storage unit/metadata cluster/nodes",
 }
-"""The tests of each source folder, nearest first. A subfolder's row comes before its parent's.
+"""The tests of each source folder. A subfolder has the tests of its parent's row too.
 
 The keys leave out `src/barnabas/`, and the values `tests/`.
 """
 ROOT: Final = Path(__file__).parents[2]
+_DAY: Final = 24 * 3600
 
 
 def _git(*words: str) -> list[str]:
     return subprocess.run(["git", *words], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
 
 
-def bases() -> list[str]:
-    """The commits before this turn and before the last one, but none before the previous release.
-
-    The last turn counts too, because `.ci/turn` may have been raised in the middle of the change, or at its end.
-    """
+def base() -> str:
+    """SINCE, or else the branch as it was a day before its last commit, but not before the previous release."""
     if since := os.environ.get("SINCE"):
-        return [since]
-    raises = _git("log", "-2", "--format=%p", f"{PREVIOUS_COMMIT}..HEAD", "--", ".ci/turn")
-    return [*(parents.split()[0] for parents in raises), PREVIOUS_COMMIT][:2]
+        return since
+    [latest] = _git("log", "-1", "--format=%ct")
+    commits = _git("log", "--first-parent", "--format=%ct %h", f"{PREVIOUS_COMMIT}..HEAD")
+    return next((name for when, name in map(str.split, commits) if int(when) <= int(latest) - _DAY), PREVIOUS_COMMIT)
 
 
-def changed_files() -> dict[str, int]:
-    """Committed or not. Each has its age: 0 if it has changed in this turn, and 1 if only in the last."""
-    ages = dict.fromkeys(_git("ls-files", "--others", "--exclude-standard"), 0)
-    for age, base in enumerate(bases()):
-        ages = dict.fromkeys(_git("diff", "--name-only", "--no-renames", base, "--"), age) | ages
-    return ages
+def changed_files() -> set[str]:
+    """Committed or not."""
+    new = _git("ls-files", "--others", "--exclude-standard")
+    return {*new, *_git("diff", "--name-only", "--no-renames", base(), "--")}
 
 
-def nearest_to(file: str) -> list[str]:
-    """The entries of all rows that apply to a file, nearest first. A file of tests is nearest to itself."""
+def entries_of(file: str) -> set[str]:
+    """The entries of all rows that apply to a file. A file of tests leads to itself."""
     if file.startswith("tests/"):
-        return [file.removeprefix("tests/")]
+        return {file.removeprefix("tests/")}
     path = PurePosixPath(file.removeprefix("src/barnabas/"))
-    return [*dict.fromkeys(entry for each in (path, *path.parents) for entry in TESTS_OF.get(str(each), "").split())]
+    return {entry for each in (path, *path.parents) for entry in TESTS_OF.get(str(each), "").split()}
 
 
 def covers(entry: str, test_file: str) -> bool:
@@ -124,10 +120,6 @@ def covers(entry: str, test_file: str) -> bool:
     return f"{test_file}/".startswith(f"tests/{entry[:-1]}" if entry.endswith("*") else f"tests/{entry}/")
 
 
-def distances(test_file: str, ages: Mapping[str, int]) -> list[int]:
-    """From each changed file that leads to these tests: their place in its rows, plus its age."""
-    found = []
-    for file, age in ages.items():
-        places = [place for place, entry in enumerate(nearest_to(file)) if covers(entry, test_file)]
-        found += [place + age for place in places[:1]]
-    return found
+def of_the_change(test_files: set[str]) -> set[str]:
+    entries = {entry for file in changed_files() for entry in entries_of(file)}
+    return {file for file in test_files if any(covers(entry, file) for entry in entries)}

@@ -9,8 +9,8 @@ import sys
 
 import pytest
 
-_VARIABLES = ("CI", "EXAMPLES", "SOAK", "BARNABAS_PURE_PYTHON")
-XDIST_GROUP = re.compile(r"@\w+$")
+_VARIABLES = ("CI", "TEST_SEED", "EXAMPLES", "SOAK", "BARNABAS_PURE_PYTHON")
+_XDIST_GROUP = re.compile(r"@\w+$")
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
@@ -18,5 +18,5 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
     command += [os.path.relpath(sys.executable, config.rootpath), "-m", "pytest"]
     command += [option for option in ("--no-skips", "--ask-kafka") if option in config.invocation_params.args]
     reports = [*terminalreporter.getreports("failed"), *terminalreporter.getreports("error")]
-    for test in sorted({XDIST_GROUP.sub("", report.nodeid) for report in reports}):
+    for test in sorted({_XDIST_GROUP.sub("", report.nodeid) for report in reports}):
         terminalreporter.write_line(f"  again: {shlex.join([*command, test])}")

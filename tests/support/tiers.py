@@ -1,19 +1,23 @@
 """The tier of each test: `pytest --tier quick` runs only the tests of that tier.
 
-Every test has exactly one tier. Its path gives the lowest that it can have, and a marker may raise it.
+Its path gives the lowest tier that a test can have, and a marker may raise it. A `costly` test is a proof, but also
+runs in the tier of its path if its part has changed.
 """
 
 from __future__ import annotations
 
 import os
-import zlib
-from collections import Counter, defaultdict
+import subprocess
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from pathlib import Path
 from typing import Final
 
 import pytest
+
+from tests.support import changes
+from tests.support.seed import draw, seed
 
 TIERS: Final = ("quick", "long", "interop", "hosts", "image", "proof")
 END_TO_END: Final = {
@@ -35,10 +39,10 @@ END_TO_END: Final = {
     "fixtures": "cluster/testing/test_fixture_calls.py",
 }
 """The quick tier has these beside the unit tests: each part on real sockets and files."""
-COSTLY_TURNS: Final = 11
-"""A prime, so that a costly test meets each of its variants in time."""
-COSTLY_RELEASES: Final = 3
-"""The short form of `make proofs` runs a costly test for one release in so many."""
+COSTLY_FILES: Final = {"long": 32, "interop": 14}
+"""Of how many files a tier runs the costly tests at most. That is about 250 s of CPU in each."""
+COSTLY_ONE_IN: Final = 3
+"""The short form of `make proofs` runs one costly test in so many."""
 _TESTS: Final = Path(__file__).parents[1]
 _FOLDERS: Final = {"unit": "quick", "interop": "interop", "hosts": "hosts", "image": "image"}
 """All other folders are long."""
@@ -49,15 +53,9 @@ def sample(values: Iterable[object], *, every: int, rest: pytest.MarkDecorator) 
     return [pytest.param(value, marks=[rest] if index % every else []) for index, value in enumerate(values)]
 
 
-@cache
-def turn() -> int:
-    """The number in `.ci/turn`. It is committed, so the commit that mends a failure runs the same variants."""
-    return int(os.environ.get("TURN") or (_TESTS.parent / ".ci" / "turn").read_text())
-
-
 def one_in_turn(values: Sequence[object]) -> list[object]:
     """For the `params` of a costly fixture: unlike with the marker `turns`, all its tests get the same value."""
-    chosen = values[turn() % len(values)]
+    chosen = values[draw("fixtures") % len(values)]
     return [pytest.param(value, marks=[] if value is chosen else [pytest.mark.proof]) for value in values]
 
 
@@ -73,21 +71,22 @@ def out_of_turn(items: list[pytest.Item]) -> Iterator[pytest.Item]:
             others = [_place(values[test, name], value) for name, value in given.items() if name not in marker.args]
             rivals[test, *others].append(item)
     for (test, *others), variants in rivals.items():
-        # Each test begins elsewhere, so that one run has every kind of variant.
-        chosen = variants[(turn() + zlib.crc32(test.encode()) + sum(others)) % len(variants)]
+        # Successive cases take successive variants, so that one run has every kind.
+        chosen = variants[(draw(test) + sum(others)) % len(variants)]
         yield from (item for item in variants if item is not chosen)
 
 
-def resting(items: list[pytest.Item]) -> Iterator[pytest.Item]:
-    """The cases of `costly` tests whose turn it is not. A file's tests begin together, because they share fixtures."""
-    counts: Counter[str] = Counter()
-    for item in items:
-        if item.get_closest_marker("costly") and not item.get_closest_marker("proof"):
-            test = item.nodeid.partition("[")[0]
-            if not item.parent.get_closest_marker("costly"):  # a costly file runs whole
-                counts[test] += 1
-            if (turn() + zlib.crc32(file_of(item).encode()) + counts[test]) % COSTLY_TURNS:
-                yield item
+def drawn_files(costly: list[pytest.Item], tier: str) -> list[str]:
+    """The files whose costly tests join this tier. They run whole, because their tests share fixtures."""
+    if tier not in COSTLY_FILES:
+        return []
+    try:
+        changed = changes.of_the_change({file_of(item) for item in costly if tier_of(item) == tier})
+    except subprocess.CalledProcessError:
+        raise pytest.UsageError(
+            "git cannot tell what has changed. Use a clone with its history, or name one of its commits with SINCE."
+        ) from None
+    return sorted(changed, key=draw)[: COSTLY_FILES[tier]]
 
 
 def file_of(item: pytest.Item) -> str:
@@ -115,15 +114,19 @@ def tier_of(item: pytest.Item) -> str:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", choices=TIERS, help="run only the tests of this tier")
-    parser.addoption("--plan", type=Path, metavar="FILE", help="also run the costly tests that `make plan` has chosen")
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    os.environ["TEST_SEED"] = str(seed())  # for the workers, and for the commands that repeat failures
     config.addinivalue_line("markers", "long: takes too much CPU for `make test`; `.ci/run` and `make proofs` run it")
     config.addinivalue_line("markers", "proof: takes too long for `.ci/run`; only `make proofs` runs it")
-    config.addinivalue_line("markers", f"costly: runs if its part has changed, and in one turn of {COSTLY_TURNS}")
+    config.addinivalue_line("markers", "costly: a proof that `.ci/run` may draw if its part has changed")
     config.addinivalue_line("markers", "one_in(n): the short form of `make proofs` runs it in at least one of n")
-    config.addinivalue_line("markers", "turns(*names): each turn runs one value of these parameters")
+    config.addinivalue_line("markers", "turns(*names): the seed draws one value of these parameters")
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    terminalreporter.write_line(f"TEST_SEED={seed()} repeats the samples of this run.")
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -139,10 +142,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if wanted := config.getoption("tier"):
         for item in out_of_turn(items):
             item.add_marker("proof")
-        planned = set(plan.read_text().splitlines()) if (plan := config.getoption("plan")) else set()
-        for item in resting(items):
-            if file_of(item) not in planned:
+        costly = [item for item in items if item.get_closest_marker("costly") and tier_of(item) != "proof"]
+        drawn = drawn_files(costly, wanted)
+        for item in costly:
+            if file_of(item) not in drawn:
                 item.add_marker("proof")
-                item.add_marker(pytest.mark.one_in(COSTLY_RELEASES))
+                item.add_marker(pytest.mark.one_in(COSTLY_ONE_IN))
         config.hook.pytest_deselected(items=[item for item in items if tier_of(item) != wanted])
         items[:] = [item for item in items if tier_of(item) == wanted]

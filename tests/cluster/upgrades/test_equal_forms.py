@@ -20,7 +20,7 @@ from barnabas.server.authorization.setup import STANDARD
 from tests.support.equality.contenders import SUFFIXES, contenders
 from tests.support.equality.steps import Steps
 from tests.support.releases.previous_release import PREVIOUS_COMMIT, NoHistory, previous_sources
-from tests.support.tiers import turn
+from tests.support.seed import seed as seed_of_run
 
 pytestmark = pytest.mark.cluster
 
@@ -63,7 +63,7 @@ def seeds():
     if chosen := os.environ.get("EQUAL_SEEDS"):
         first, _, last = chosen.partition("-")
         return range(int(first), int(last or first) + 1)
-    first = 100 * turn()
+    first = 100 * seed_of_run()
     return [first, first + 1, *(pytest.param(first + more, marks=pytest.mark.proof) for more in range(2, 16))]
 
 

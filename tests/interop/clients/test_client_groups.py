@@ -19,8 +19,8 @@ SOME = 300
 STALL_MS = 3000
 
 
-@pytest.mark.costly
-@pytest.mark.turns("protocol")
+@pytest.mark.proof
+@pytest.mark.one_in(5)
 @pytest.mark.parametrize(
     ("client", "protocol"),
     [
@@ -53,8 +53,8 @@ def test_members_join_and_leave_under_load(client: Client, barnabas: Cluster, pr
         assert [rebalance.needlessly_revoked for rebalance in rebalances] == [set()] * len(rebalances)
 
 
-@pytest.mark.costly
-@pytest.mark.turns("protocol")
+@pytest.mark.proof
+@pytest.mark.one_in(5)
 @pytest.mark.parametrize(
     ("client", "protocol"),
     [pytest.param(kind, protocol, id=protocol) for kind in KINDS if kind.name == "java" for protocol in kind.protocols],

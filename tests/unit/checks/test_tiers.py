@@ -1,4 +1,4 @@
-"""Every test is in exactly one tier, and the commands for contributors run every tier."""
+"""Every test is in a tier, and the commands for contributors run every tier."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.support import tiers
+from tests.support import changes, tiers
 
 ROOT = Path(__file__).parents[3]
 THREE_TESTS = """
@@ -30,6 +30,10 @@ import pytest
 @pytest.mark.parametrize("kind", list("abc"))
 @pytest.mark.parametrize("check", list("1234"))
 def test_it(kind, check): ...
+"""
+UNIT_HAS_CHANGED = """
+from tests.support import changes
+changes.changed_files = lambda: {"tests/unit/test_unit.py"}
 """
 needs_make = pytest.mark.skipif(shutil.which("make") is None, reason="make is not installed")
 
@@ -53,10 +57,12 @@ def collector(root, text, *folders):
         (root / "tests" / folder).mkdir(parents=True)
         (root / "tests" / folder / f"test_{folder}.py").write_text(text * (folder != "support"))
     shutil.copy(tiers.__file__, root / "tests" / "support")
+    (root / "conftest.py").write_text(UNIT_HAS_CHANGED)
 
     def collected(*options, **variables):
         command = [sys.executable, "-m", "pytest", "-p", "tiers", "--collect-only", "-q", "tests", *options]
-        variables |= {"PYTHONPATH": str(root / "tests" / "support"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        variables.setdefault("TEST_SEED", "1")
+        variables |= {"PYTHONPATH": f"{root}/tests/support:{ROOT}", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
         done = subprocess.run(command, cwd=root, env=variables, capture_output=True, text=True, check=True)
         return sorted(re.findall(r"test_(\w+)\.py::test_(\S+)", done.stdout))
 
@@ -73,36 +79,47 @@ def test_the_tiers_share_out_all_tests(tmp_path):
 
 
 @pytest.mark.long
-def test_each_commit_runs_every_check_and_all_variants_get_their_turn(tmp_path):
+def test_each_seed_runs_every_check_and_leaves_the_other_variants_to_the_proofs(tmp_path):
     collected = collector(tmp_path, VARIANTS, "unit")
-    runs = [collected("--tier", "quick", TURN=turn) for turn in "012"]
+    runs = [collected("--tier", "quick", TEST_SEED=seed) for seed in "0120"]
     for run in runs:
         checks, kinds = zip(*(re.search(r"(.)-(.)", name).groups() for _, name in run), strict=True)
         assert (sorted(checks), set(kinds)) == (list("1234"), set("abc"))
-    everything = sorted([*runs[0], *collected("--tier", "proof", TURN="0")])
-    assert len(everything) == 12
-    assert sorted(test for run in runs for test in run) == everything
-
-
-@pytest.mark.parametrize("is_whole_file", [False, True])
-def test_each_case_of_a_costly_test_has_one_turn(monkeypatch, is_whole_file):
-    names = [f"test_it.py::test_it[{case}]" for case in range(3)]
-    file = SimpleNamespace(get_closest_marker={"costly": is_whole_file}.get)
-    items = [SimpleNamespace(nodeid=name, parent=file, get_closest_marker={"costly": True}.get) for name in names]
-    runs = []
-    for turn in range(tiers.COSTLY_TURNS):
-        monkeypatch.setattr(tiers, "turn", lambda turn=turn: turn)
-        runs.append([item.nodeid for item in items if item not in tiers.resting(items)])
-    assert sorted(filter(None, runs)) == ([names] if is_whole_file else [[name] for name in names])
+    assert runs[0] == runs[3]
+    assert runs[1:3] != [runs[0]] * 2
+    assert sorted([*runs[0], *collected("--tier", "proof", TEST_SEED="0")]) == collected()
 
 
 @pytest.mark.long
-def test_a_plan_brings_the_costly_tests_of_its_files_into_their_tier(tmp_path):
+def test_costly_tests_are_proofs_and_join_their_tier_if_their_part_has_changed(tmp_path):
     collected = collector(tmp_path, "import pytest\n@pytest.mark.costly\ndef test_it(): ...\n", "unit", "cluster")
-    (tmp_path / "plan").write_text("tests/unit/test_unit.py\nLeft out: 1 of 2 cases.\n")
-    options = ("--rootdir=.", "--plan=plan", "--tier")
-    assert collected(*options, "long", TURN="0") == [("unit", "it")]
-    assert collected(*options, "proof", TURN="0") == [("cluster", "it")]
+    assert collected("--rootdir=.", "--tier", "long") == [("unit", "it")]
+    assert collected("--rootdir=.", "--tier", "proof") == [("cluster", "it"), ("unit", "it")]
+
+
+def costly_cases(folder):
+    return [
+        SimpleNamespace(nodeid=f"{file}::test_it", path=ROOT / file, get_closest_marker={"costly": True}.get)
+        for file in (f"tests/{folder}/test_{number}.py" for number in range(100))
+    ]
+
+
+def test_the_seed_draws_among_too_many_costly_files(monkeypatch):
+    monkeypatch.setattr(changes, "changed_files", lambda: {"src/barnabas/bridge/program.py"})
+    cases = [*costly_cases("cluster/bridge"), *costly_cases("interop/bridge"), *costly_cases("cluster/sql")]
+    runs = []
+    for seed in "121":
+        monkeypatch.setenv("TEST_SEED", seed)
+        runs.append(tiers.drawn_files(cases, "long"))
+        assert [os.path.dirname(file) for file in runs[-1]] == ["tests/cluster/bridge"] * tiers.COSTLY_FILES["long"]
+    assert runs[0] == runs[2]
+    assert set(runs[0]) != set(runs[1])
+
+
+def test_a_change_that_git_cannot_find_is_an_error(monkeypatch):
+    monkeypatch.setenv("SINCE", "no-such-commit")
+    with pytest.raises(pytest.UsageError, match="name one of its commits with SINCE"):
+        tiers.drawn_files(costly_cases("cluster/bridge"), "long")
 
 
 def test_each_part_has_its_end_to_end_test():
@@ -118,17 +135,15 @@ def ci(folder, *stages, failing="nothing"):
     """Run a copy of `.ci/run` whose make only notes its arguments. Returns the exit code and those notes."""
     (folder / ".ci").mkdir(parents=True)
     shutil.copy(ROOT / ".ci" / "run", folder / ".ci")
-    (folder / ".ci" / "turn").write_text("7\n")
     make = f"""
         echo "$*" >> calls; echo "  again: just $1"
-        [ "$1" != plan ] || echo "Left out: 5 cases." > .barnabas/plan
-        [ "$NO_SKIPS $CI" = "1 true" ] && [ "$*" != "{failing}" ]
+        [ "$NO_SKIPS $CI $TEST_SEED" = "1 true 7" ] && [ "$*" != "{failing}" ]
     """
     for name, text in {"make": make, ".ci/programs": "make programs"}.items():
         (folder / name).write_text(f"#!/bin/sh\n{text}\n")
         (folder / name).chmod(0o755)
     (folder / "calls").touch()
-    environment = {"PATH": f"{folder}:{os.environ['PATH']}"}
+    environment = {"PATH": f"{folder}:{os.environ['PATH']}", "PYTHONPATH": str(ROOT), "TEST_SEED": "7"}
     done = subprocess.run(["bash", ".ci/run", *stages], cwd=folder, env=environment, capture_output=True, check=False)
     (folder / "output").write_bytes(done.stdout)
     return done.returncode, (folder / "calls").read_text().splitlines()
@@ -143,11 +158,10 @@ def test_ci_runs_all_but_the_proofs_and_the_hosts(tmp_path):
     assert tiers_run_by(*whole) == {"quick", "long", "interop"}
 
 
-def test_ci_follows_its_plan_and_ends_with_what_it_left_out(tmp_path):
-    _, calls = ci(tmp_path / "all")
-    assert [call.split()[0] for call in calls if "PLAN=.barnabas/plan" in call] == ["test-long", "interop"]
-    assert (tmp_path / "all" / "output").read_text().splitlines()[-2] == "Left out: 5 cases."
-    assert ci(tmp_path / "one", "long")[1][-2:] == ["plan", "test-long PLAN=.barnabas/plan"]
+def test_ci_takes_the_simulations_from_the_seed_and_ends_with_it(tmp_path):
+    _, calls = ci(tmp_path, "seeds")
+    assert re.findall(r"FIRST=(\d+)", str(calls)) == ["700", "702", "700"]
+    assert (tmp_path / "output").read_text().splitlines()[-2] == "TEST_SEED=7 repeats the samples of this run."
 
 
 def test_ci_goes_on_after_any_failure_and_ends_with_the_commands_that_repeat_it(tmp_path):
@@ -169,6 +183,12 @@ def test_ci_runs_one_stage_and_refuses_an_unknown_one(tmp_path):
 def test_make_proofs_runs_every_tier_and_every_deliberate_bug():
     assert tiers_run_by("proofs") == set(tiers.TIERS)
     assert "-m mutant" in recipes("proofs")
+
+
+@needs_make
+def test_help_begins_with_what_a_newcomer_needs():
+    listed = subprocess.check_output(["make", "--silent", "help"], cwd=ROOT, text=True).partition("\n\n")[0]
+    assert re.findall(r"^  (\S+)", listed, re.MULTILINE) == ["run", "demo", "test", "lint", "format", "docs"]
 
 
 @needs_make
