@@ -6,7 +6,7 @@ The topic is compacted and has one partition. Its values are JSON:
     shape/<hash>       a type or class that a store or a repartition topic holds. Edits are checked against it too.
     misplaced          why the keys of some inputs have stopped it. Later starts stop too.
     instance/<name>    one process. It writes this every few seconds, and a tombstone when it ends.
-    instance/          the fence: offsets may have stairs. 0.3 would repeat records, and cannot start past this.
+    instance/          a mark that releases 0.4 to 0.6 wrote. It names no instance.
 
 Readers ignore keys and fields that they do not know. An instance's name is also its client id in the group `<app>`.
 """
@@ -33,9 +33,6 @@ SUFFIX: Final = "-status"
 TOPOLOGY_KEY: Final = b"topology"
 MISPLACED_KEY: Final = b"misplaced"
 _INSTANCE_PREFIX: Final = b"instance/"
-FENCE_KEY: Final = _INSTANCE_PREFIX
-FENCE: Final = b'{"state":"a later release has run it. To go back, use its `barnabas streams allow-rollback`"}'
-"""Release 0.3 quotes an unknown state in its error."""
 _LAST_SECOND: Final = 253_402_300_799
 _MISSED_REPORTS: Final = 3
 _LATE_SHARE, _UNMATCHED_SHARE = 0.05, 0.5
@@ -160,41 +157,23 @@ class Status(msgspec.Struct):
     """By name. An instance that was killed or has failed stays until the next rebalance."""
     shapes: dict[bytes, Shape] = {}
     misplaced: Misplaced | None = None
-    is_fenced: bool = False
-    trespassers: set[str] = set()
-    """Instances of 0.3 that have reported running tasks since the last fence. They were frozen or cut off."""
-
-    def watch_fence(self, records: Iterable[tuple[bytes | None, bytes | None]]) -> None:
-        """It needs every record, in order, but decodes none."""
-        for key, value in records:
-            if key == FENCE_KEY:
-                self.is_fenced, self.trespassers = value is not None, set()
-            elif self.is_fenced and key and value and key.startswith(_INSTANCE_PREFIX) and _is_old_work(value):
-                self.trespassers.add(key.removeprefix(_INSTANCE_PREFIX).decode(errors="replace"))
 
     def replay(self, records: Iterable[tuple[bytes | None, bytes | None]]) -> None:
         """Apply keys and values. Raises msgspec.DecodeError, UnicodeError or RecursionError if one cannot be read."""
         for key, value in dict(records).items():
             if key == TOPOLOGY_KEY:
                 self.deployment = None if value is None else msgspec.json.decode(value, type=Deployment)
-            elif key == FENCE_KEY:
-                self.is_fenced = value is not None
             elif key == MISPLACED_KEY:
                 self.misplaced = None if value is None else msgspec.json.decode(value, type=Misplaced)
             elif key is not None and key.startswith(SHAPE_PREFIX):
                 self.shapes.pop(key, None)
                 if value is not None:
                     self.shapes[key] = msgspec.json.decode(value, type=Shape)
-            elif key is not None and key.startswith(_INSTANCE_PREFIX):
+            elif key is not None and key.startswith(_INSTANCE_PREFIX) and key != _INSTANCE_PREFIX:
                 name = key.removeprefix(_INSTANCE_PREFIX).decode(errors="replace")
                 self.instances.pop(name, None)
                 if value is not None:
                     self.instances[name] = msgspec.json.decode(value, type=InstanceStatus)
-
-
-def _is_old_work(report: bytes) -> bool:
-    """Only a running task has lags, and only the reports of 0.3 lack a warning."""
-    return b'"lags":' in report and b'"warning":' not in report
 
 
 def time_text(ms: int | None) -> str:
@@ -240,7 +219,6 @@ async def read_status(cluster: Cluster, application: str) -> Status | None:
         await consumer.assign({(topic, 0): "earliest"}, stop_at_end=True)
         async for columns in consumer.columns():
             latest.update(row for row in zip(columns.keys, columns.values, strict=True) if _is_known(row[0]))
-            status.watch_fence(zip(columns.keys, columns.values, strict=True))
             if not latest:  # a user's topic such as order-status may be huge
                 raise StreamsError(f"the topic {topic} does not hold the status of a streams application")
     try:

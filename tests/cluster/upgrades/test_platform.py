@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import json
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
 
 from tests.support.releases.platform import of_brokers, of_services
 from tests.support.releases.platform.site import running_site, start_together
-from tests.support.releases.previous_release import PREVIOUS_COMMIT, THIRD_COMMIT, NoHistory, previous_sources
+from tests.support.releases.previous_release import PREVIOUS_COMMIT, NoHistory, previous_sources
 from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.cluster, pytest.mark.proof]
@@ -103,22 +101,10 @@ def roll_services(site, release, users):
     start_together(site.services.values(), release)
 
 
-def stop_applications(site):
-    """Returns their names, with those of the queries."""
-
-    def listed():
-        return json.loads(site.run("streams", "list", "--json"))
-
-    until_equal(site, lambda: [({each["lag"] for each in listed()}, {0})], "no application lags")
-    site.application.stop()
-    site.services["sql"].stop()
-    return [each["name"] for each in listed()]
-
-
 @pytest.fixture
-def site(commit, tmp_path, postgres):
+def site(tmp_path, postgres):
     try:
-        sources = previous_sources(commit, tmp_path / "previous")
+        sources = previous_sources(PREVIOUS_COMMIT, tmp_path / "previous")
     except NoHistory as error:
         pytest.skip(f"the previous release cannot be had from its commit: {error}")
     with running_site(tmp_path, sources, postgres) as running:
@@ -126,7 +112,6 @@ def site(commit, tmp_path, postgres):
 
 
 @pytest.mark.one_in(1)
-@pytest.mark.parametrize("commit", [PREVIOUS_COMMIT])
 def test_every_feature_survives_an_upgrade_and_a_rollback(site):
     users = Users(site)
     users.work("before")
@@ -142,40 +127,3 @@ def test_every_feature_survives_an_upgrade_and_a_rollback(site):
     roll_services(site, "this", users)
     site.run("features", "upgrade")
     users.work("finalised")
-
-
-@pytest.mark.parametrize("commit", [THIRD_COMMIT])
-def test_every_feature_survives_the_further_steps_from_the_third_release(site):
-    users = Users(site)
-    users.work("before")
-
-    site.run("acl", "allow", "barnabas-registry", "create", "read", "write", "--topic", "_barnabas-witness-_schemas")
-    for user in ("barnabas-connect", "barnabas-sql"):
-        site.run("acl", "allow", user, "describe", "--cluster")
-    roll_nodes(site, "this", users)
-    roll_services(site, "this", users)
-    each_update = {"barnabas.sql.aggregate.updates": "all"}
-    site.sql("CREATE TABLE exact AS SELECT product, SUM(n) AS total FROM sales GROUP BY product;", each_update)
-    users.work("upgraded")
-
-    names = stop_applications(site)
-    assert "allow-rollback" in site.application.refusal("previous")
-    with ThreadPoolExecutor() as threads:
-        list(threads.map(partial(site.run, "streams", "allow-rollback"), names))
-    roll_services(site, "previous", users)
-    eventually(lambda: "this.query.needs.barnabas.0.4" in site.services["sql"].log(), "the new kind of query fails")
-    site.sql("DROP TABLE exact;")
-    roll_nodes(site, "previous", users)
-    users.work("returned")
-
-    roll_nodes(site, "this", users)
-    roll_services(site, "this", users)
-    users.work("again")
-
-    site.run("features", "upgrade")
-    for node in site.nodes[:2]:
-        node.stop()
-        assert "the log was written by a newer one" in node.refusal("previous")
-        node.start("this")
-    users.work("finalised")
-    assert [name for name, service in site.services.items() if "the checkpoint topic" in service.log()] == []

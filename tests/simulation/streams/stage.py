@@ -19,7 +19,7 @@ from tests.simulation.world.cluster import START_MS, Cluster
 from tests.simulation.world.pauses import HOST
 
 TIMEOUT: Final = 90.0
-_CLOCK: Final = SimpleNamespace(time_ns=lambda: (START_MS + int(trio.current_time() * 1000)) * 1_000_000)
+CLOCK: Final = SimpleNamespace(time_ns=lambda: (START_MS + int(trio.current_time() * 1000)) * 1_000_000)
 """For the timestamps that producers give to records."""
 Story = Callable[[Cluster, ClientCluster], Awaitable[None]]
 
@@ -53,7 +53,7 @@ def play(
                 await story(cluster, client)
             nursery.cancel_scope.cancel()
 
-    with trace.takes_logs(), _logging_to(trace), mock.patch("barnabas.client.producer.producer.time", _CLOCK):
+    with trace.takes_logs(), _logging_to(trace), mock.patch("barnabas.client.producer.producer.time", CLOCK):
         scheduler.run(seed, main, title)
 
 

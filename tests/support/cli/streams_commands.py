@@ -14,7 +14,6 @@ def stand_in_for_streams(monkeypatch):
         "reset": _change,
     }.items():
         monkeypatch.setattr(f"barnabas.cli.streams.command.{name}", stand_in)
-    monkeypatch.setattr("barnabas.streams.operations.rollback.allow_rollback", _change)
 
 
 async def _list(admin):

@@ -55,7 +55,6 @@ LINES = [
     "streams list",
     "streams describe a",
     "streams reset a",
-    "streams allow-rollback a",
     "config describe topic t",
     "config alter broker 1 --set a=b",
     "cluster describe",

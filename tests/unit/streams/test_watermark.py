@@ -1,13 +1,11 @@
 """What waits for a task's watermark, and how that is found."""
 
-import msgspec
 import pytest
 
 from barnabas.streams import App, TopologyError, hopping, session, sliding, tumbling
 from barnabas.streams.serdes import TEXT
 from barnabas.streams.state import WindowStore
 from barnabas.streams.state.timed import FOREVER
-from barnabas.streams.status import FENCE, FENCE_KEY, InstanceStatus, Status, TaskStatus
 from barnabas.streams.steps.step import Held, WindowedStep
 from barnabas.streams.task import sorter
 from barnabas.streams.task.checkpoint import Checkpoint
@@ -316,15 +314,6 @@ def test_an_older_record_is_counted_if_its_keys_deletion_may_be_forgotten():
         offer(tasks, shuffled=frozenset(["in"]))
         last_task(tasks).process(tasks.now)
     assert sum(it.out_of_order for it in last_task(tasks).counters.values()) == 1
-
-
-def test_an_old_instance_that_works_behind_the_fence_is_named():
-    status, old = Status(), b'{"tasks":[{"lags":{"in":0}}]}'
-    task = TaskStatus(sub_topology="in", partition=0, role="active", lags={"in": 0})
-    new = InstanceStatus(name="c", host="", state="running", started_at=0, reported_at=0, interval=1, tasks=[task])
-    after = [(b"instance/b", old), (b"instance/b", None), (b"instance/c", msgspec.json.encode(new))]
-    status.watch_fence([(b"instance/a", old), (FENCE_KEY, FENCE), *after])
-    assert status.trespassers == {"b"}
 
 
 def test_new_keys_shuffle_a_topic_unless_a_table_follows():

@@ -105,7 +105,6 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "streams run": ["barnabas streams run shop:app --processes 4"],
     "streams list": ["barnabas streams list"],
     "streams describe": ["barnabas streams describe shop"],
-    "streams allow-rollback": ["barnabas streams allow-rollback shop"],
     "streams reset": ["barnabas streams reset shop --dry-run"],
     "query": ['barnabas query "SELECT product, count(*) FROM orders GROUP BY 1" --since 2h'],
     "sql": ["barnabas sql", "barnabas sql -e 'SELECT * FROM orders LIMIT 5'"],

@@ -1,4 +1,4 @@
-"""`barnabas streams run|list|describe|reset|allow-rollback`."""
+"""`barnabas streams run|list|describe|reset`."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from barnabas.cli.arguments.options import AsJson, noun
 from barnabas.cli.connection.access import Access
 from barnabas.cli.connection.session import with_admin
 from barnabas.cli.streams.run import run
-from barnabas.cli.streams.view import show_application, show_list, show_reset, show_rollback
+from barnabas.cli.streams.view import show_application, show_list, show_reset
 from barnabas.streams.operations.describe import describe_application, list_applications
 from barnabas.streams.operations.reset import plan_reset, reset
 
@@ -33,15 +33,6 @@ def list_all(as_json: AsJson = False, *, access: Access) -> None:
 def describe(application: _Application, as_json: AsJson = False, *, access: Access) -> None:
     """Show an application's instances, tasks, stores and steps, as its instances last reported them."""
     show_application(with_admin(access, lambda admin: describe_application(admin, application)), as_json=as_json)
-
-
-@app.command("allow-rollback")
-def allow_its_rollback(application: _Application, as_json: AsJson = False, *, access: Access) -> None:
-    """Let release 0.3 start a stopped application or SQL query again, unless it would repeat records."""
-    from barnabas.streams.operations.rollback import allow_rollback  # noqa: PLC0415 - the help does not need tasks
-
-    with_admin(access, lambda admin: allow_rollback(admin, application))
-    show_rollback(application, as_json=as_json)
 
 
 @app.command("reset")

@@ -87,14 +87,6 @@ def show_reset(plan: Reset, *, dry_run: bool, as_json: bool) -> None:
         say(f"the topic {topic} stays: it may be a retired store's, or another application's")
 
 
-def show_rollback(name: str, *, as_json: bool) -> None:
-    """Print that the earlier release may start."""
-    if as_json:
-        show_json({"name": name})
-    else:
-        say(f"release 0.3 may start {name}, until a later one runs it again")
-
-
 def _show_section(columns: Sequence[str], rows: Sequence[Sequence[object]]) -> None:
     """Columns without any content are left out."""
     filled = [index for index in range(len(columns)) if any(row[index] not in (None, "") for row in rows)]

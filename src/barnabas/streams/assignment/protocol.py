@@ -3,9 +3,6 @@ protocol's user data.
 
 Each member describes its own tasks, so the leader need not run the same code. While an edit is rolled out, the members
 whose tasks differ from those of the youngest member get no work.
-
-Release 0.3 cannot read stairs. Its members count as the youngest, so they keep the work until the last has left.
-From then on the words are *sealed*: a member of that release that still joins cannot parse them, and stops.
 """
 
 from __future__ import annotations
@@ -21,8 +18,9 @@ from barnabas.streams.assignment.plan import Candidate, Rules, Share, TaskId, pl
 Span: TypeAlias = tuple[int, int]
 """The first offset of a log, and its end."""
 SEAL: Final = b"!"
-SENIORITY: Final = 1e10
-"""Seconds that are taken off `started_at`, which is thus positive only in offers of 0.3."""
+"""Members of release 0.6 may put it before their JSON."""
+OFFER_EPOCH: Final = 1e10
+"""`Offer.started_at` counts from this Unix time. A leader of release 0.6 gives a positive one all the work, or none."""
 
 
 class Part(msgspec.Struct, frozen=True):
@@ -41,11 +39,6 @@ class Layout(msgspec.Struct, frozen=True):
     def tasks(self) -> list[TaskId]:
         """All tasks."""
         return [(name, number) for name, part in self.parts.items() for number in range(max(part.inputs.values()))]
-
-    @property
-    def is_exclusive(self) -> bool:
-        """Whether it has a part without tasks, which stands for something that 0.3 would misread."""
-        return any(not any(part.inputs.values()) for part in self.parts.values())
 
     def inputs(self, task: TaskId) -> list[TopicPartition]:
         """The partitions that a task reads. Topics that are only merged may differ in their number of partitions."""

@@ -46,7 +46,7 @@ class Reset(Struct, frozen=True):
 
 async def plan_reset(admin: Admin, application: str) -> Reset:
     """Changes nothing. Raises NoSuchApplication, StillRunning and ClientError."""
-    description = await description_of_stopped(admin, application)
+    description = await _description_of_stopped(admin, application)
     existing = {topic.name for topic in await admin.list_topics()}
     named_alike = {name for name in existing if _is_named_as_internal(name, application)}
     others = await _used_by_others(admin, application, named_alike)
@@ -61,7 +61,7 @@ async def plan_reset(admin: Admin, application: str) -> Reset:
 
 async def reset(admin: Admin, plan: Reset) -> None:
     """Raises like `plan_reset`."""
-    await description_of_stopped(admin, plan.application)
+    await _description_of_stopped(admin, plan.application)
     if plan.changelogs:
         _check(await admin.delete_topics(plan.changelogs))
     _check(await admin.delete_groups([plan.application]))
@@ -69,7 +69,7 @@ async def reset(admin: Admin, plan: Reset) -> None:
         _check(await admin.delete_topics([topic]))
 
 
-async def description_of_stopped(admin: Admin, application: str) -> Description:
+async def _description_of_stopped(admin: Admin, application: str) -> Description:
     """An instance that is starting has reported but not joined, and one that hangs may have joined but not reported."""
     deployment, instances = await status_of(admin, application)
     running = {instance.name for instance in instances if is_live(instance, time.time())}

@@ -42,19 +42,11 @@ class Group(Assignor):
     cooperative = True
 
     def __init__(
-        self,
-        cluster: Cluster,
-        application: str,
-        settings: Settings,
-        offer: Callable[[], Offer],
-        wakeup: Wakeup,
-        *,
-        is_sealed: bool,
+        self, cluster: Cluster, application: str, settings: Settings, offer: Callable[[], Offer], wakeup: Wakeup
     ) -> None:
         self._cluster: Final = cluster
         self._offer: Final = offer
         self._wakeup: Final = wakeup
-        self._is_sealed = is_sealed
         self._timeout_seconds: Final = settings.session_timeout
         self.layout: Final[Layout] = offer().layout
         self.assignment = GroupAssignment()
@@ -130,15 +122,13 @@ class Group(Assignor):
     # The assignor
 
     def user_data(self, topics: frozenset[str]) -> bytes:
-        return SEAL * self._is_sealed + msgspec.json.encode(self._offer())
+        return msgspec.json.encode(self._offer())
 
     async def assign(
         self, members: Sequence[MemberSubscription], partitions: Mapping[str, int]
     ) -> dict[str, MemberAssignment]:
         said = {member.member_id: bytes(member.user_data or b"") for member in members}
         offers = {each: msgspec.json.decode(data.removeprefix(SEAL), type=Offer) for each, data in said.items()}
-        if is_sealed := any(data.startswith(SEAL) for data in said.values()):
-            offers = {each: offer for each, offer in offers.items() if offer.started_at < 0}
         owned = {member.member_id: member.owned for member in members}
         # A process that was killed and started again may be in the group twice, until its first session ends.
         alive = {offers[each].name: each for each in sorted(offers, key=lambda each: offers[each].started_at)}
@@ -146,7 +136,7 @@ class Group(Assignor):
         changelogs = [tp for task in layout.tasks for tp in layout.changelogs(task)]
         spans = await on_trio(partial(known_spans, self._cluster, changelogs))
         response = decide([(offers[each], owned[each]) for each in alive.values()], spans)
-        words = SEAL * is_sealed + msgspec.json.encode(response)
+        words = msgspec.json.encode(response)
         tps = {
             each: [tp for task in response.peers[name].share.active for tp in layout.inputs(task)]
             for name, each in alive.items()
@@ -156,18 +146,10 @@ class Group(Assignor):
     def on_assignment(self, assignment: MemberAssignment, generation: int) -> None:
         words = bytes(assignment.user_data or b"{}").removeprefix(SEAL)
         before, self.assignment = self.share, msgspec.json.decode(words, type=GroupAssignment)
-        if (
-            self.layout.is_exclusive
-            and self._cluster.client_id in self.assignment.peers.keys() - self.assignment.outdated
-        ):
-            self._is_sealed = True
         self.rebalanced.set()
         self.rebalanced = trio.Event()
         if self._cluster.client_id in self.assignment.outdated:
-            log.warning(
-                "this instance gets no tasks, because one with other steps or partitions has started since, "
-                "or one of release 0.3 still runs"
-            )
+            log.warning("this instance gets no tasks, because one with other steps or partitions has started since")
         elif (share := self.share) != before:
             log.info(
                 "tasks: %s; standbys: %s; warming up: %s", *map(_names, (share.active, share.standby, share.warmup))

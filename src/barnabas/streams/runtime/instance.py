@@ -20,7 +20,7 @@ from barnabas.client.producer.producer import Producer, SupervisedProducer
 from barnabas.client.retries import next_round
 from barnabas.client.security import SecuritySettings
 from barnabas.streams.assignment.plan import Rules
-from barnabas.streams.assignment.protocol import SENIORITY, Offer
+from barnabas.streams.assignment.protocol import OFFER_EPOCH, Offer
 from barnabas.streams.queries.listener import listening_of
 from barnabas.streams.queries.router import Router
 from barnabas.streams.runtime.context import Context
@@ -254,7 +254,7 @@ class Instance:
                 topics=topics,
                 cluster=cluster,
                 producer=producer,
-                group=Group(cluster, self._application, program.settings, offer, wakeup, is_sealed=topics.is_fenced),
+                group=Group(cluster, self._application, program.settings, offer, wakeup),
                 stores=stores,
                 restorer=Restorer(cluster, program.settings, self.counts),
                 worker=worker,
@@ -285,7 +285,7 @@ class Instance:
             name=self.name,
             host=self._environment.host,
             address=self.address,
-            started_at=self.started_at - SENIORITY,
+            started_at=self.started_at - OFFER_EPOCH,
             layout=topics.layout,
             rules=Rules(settings.standbys, settings.acceptable_lag, settings.max_warmups),
             offsets={topic: at for topic, at in offsets.items() if topic in topics.counts},

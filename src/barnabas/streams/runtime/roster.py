@@ -30,7 +30,7 @@ from barnabas.streams.runtime.settings import OffsetReset
 from barnabas.streams.runtime.waiting import Waiter, log
 from barnabas.streams.state import Store
 from barnabas.streams.state.timed import TimedStore, latest_time
-from barnabas.streams.status import FENCE, FENCE_KEY, Role, status_topic
+from barnabas.streams.status import Role
 from barnabas.streams.steps.batch import RawColumns
 from barnabas.streams.task.checkpoint import Checkpoint
 from barnabas.streams.topology.topology import SubTopology
@@ -151,8 +151,6 @@ class Roster:
         job.ended.set()
 
     async def _prepare(self, job: Job) -> None:
-        if job.part.timing.sorts:
-            await job.insist("the status topic", self._fence)
         job.starts = await job.insist("the committed offsets", partial(self._starts, job))
         with self._context.restorer.following(await self._open_stores(job)):
             for replica in job.replicas:
@@ -183,11 +181,6 @@ class Roster:
     async def _assume_limit(self, store: Store[Any, Any], time: int) -> None:
         assert isinstance(store, TimedStore)
         await self._context.worker.run(partial(store.assume_limit, time))
-
-    async def _fence(self) -> None:
-        """Each time, because a rollback may have been allowed while this instance was out of its group."""
-        topic = status_topic(self._context.program.topology.application)
-        await self._context.producer.send(topic, FENCE, key=FENCE_KEY)
 
     async def _starts(self, job: Job) -> dict[TopicPartition, OffsetAndMetadata]:
         consumer, partitions = self._context.group.consumer, self._context.topics.layout.inputs(job.id)

@@ -81,7 +81,6 @@ class Topics(msgspec.Struct, frozen=True):
     shapes: Shapes
     first_counts: dict[str, int]
     copartition_check: CopartitionCheck | None
-    is_fenced: bool
     edited: frozenset[str]
     """See `Task`."""
 
@@ -92,8 +91,6 @@ async def prepare_topics(cluster: Cluster, program: Program, producer: Producer)
     views = {name: await users_topic(cluster, name, create=False) for name in topology.inputs}
     filled = await _filled(cluster, holders_of(topology).values())
     status = await read_status(cluster, topology.application) or Status()
-    for name in sorted(status.trespassers):
-        log.warning("%s, of release 0.3, came back after the upgrade, and may have repeated records", name)
     before = status.deployment.description.topics if status.deployment else {}
     last = {name: topic.partitions for name, topic in before.items() if topic.partitions}
     counts = topology.partition_counts({name: len(view.partitions) for name, view in views.items()}, last)
@@ -131,9 +128,7 @@ async def prepare_topics(cluster: Cluster, program: Program, producer: Producer)
         await producer.send(status_topic(topology.application), msgspec.json.encode(deployment), key=TOPOLOGY_KEY)
     await shapes.start(is_topology_new=deployment != status.deployment)
     steps = steps_before(edited, topology.nodes)
-    return Topics(
-        outputs_counts | counts, ids, layout, shapes, first, copartition_check, status.is_fenced, steps
-    ), status
+    return Topics(outputs_counts | counts, ids, layout, shapes, first, copartition_check, steps), status
 
 
 def _copartition_check(program: Program, counts: Mapping[str, int], status: Status) -> CopartitionCheck | None:
@@ -175,7 +170,7 @@ def _layout(topology: Topology, counts: Mapping[str, int], edited: tuple[str, ..
         for part in topology.sub_topologies
     }
     if gated := sorted(topic for part in topology.sub_topologies if part.timing.sorts for topic in part.timing.gated):
-        # A part without tasks. Instances of a release that cannot read stairs then differ, and share no work.
+        # A part without tasks. An instance that does not sort these inputs then differs, and shares no work.
         parts["sorted inputs"] = Part(dict.fromkeys(gated, 0))
     if versions := topology.ledger.versions:  # nor may an instance with fewer migrations get a task
         parts[f"versions {versions}"] = Part({topology.inputs[0]: 0})

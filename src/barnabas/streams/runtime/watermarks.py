@@ -99,7 +99,7 @@ class WatermarkPoller:
             if status is None or status.deployment is None:
                 raise StreamsError(f"the application {name} has not started yet")
             if not status.deployment.first_counts:  # it does not say which results it holds, or which keys it moves
-                raise StreamsError(f"the application {name} runs release 0.3: upgrade it")
+                raise StreamsError(f"the application {name} has not run since release 0.3: start it once")
             self._others[name] = trio.current_time() + _STATUS_LASTS, status.deployment.description
         return self._others[name][1]
 

@@ -24,7 +24,7 @@ def waits_for(session: Session) -> str:
     """What holds up the whole instance, if anything does."""
     group = session.context.group
     if session.context.cluster.client_id in group.assignment.outdated:
-        return "the same code as the youngest instance, or the upgrade of all"
+        return "the same code as the youngest instance"
     if state_of(session) == "rebalancing":
         return session.processor.long_wait or (
             "the last owners of its tasks" if group.assignment.peers else "the group"
