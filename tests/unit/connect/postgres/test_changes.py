@@ -139,3 +139,8 @@ def test_changes_that_are_handled_together_give_the_same_records_and_positions(c
         else:
             assert list(map(together.handle, run)) == list(map(alone.handle, run))
         assert together.position == alone.position
+
+
+def test_an_offset_with_the_mark_of_an_incremental_snapshot_is_read():
+    mark = {"snapshot_done": "an incremental snapshot is unfinished, and needs Barnabas 0.4"}
+    assert Position.from_offset(mark | Position(7).to_offset()) == Position(7)

@@ -16,8 +16,8 @@ from barnabas.connect.api import Json
 
 _WITHIN_A_TRANSACTION: Final = ("INSERT", "UPDATE", "DELETE", "TRUNCATE", "MESSAGE")
 _NUMBERS: Final = ("lsn", "lsn_proc", "lsn_commit", "txId", "lsn_events_processed", "snapshot_done", "snapshot_table")
-UNFINISHED: Final = {"snapshot_done": "an incremental snapshot is unfinished, and needs Barnabas 0.4"}
-"""Release 0.3 would forget that snapshot. It wants a number here, so it fails and quotes the text."""
+_OLD_MARK: Final = {"snapshot_done": "an incremental snapshot is unfinished, and needs Barnabas 0.4"}
+"""Releases 0.4 to 0.6 stored it during an incremental snapshot. It says nothing about the position."""
 
 
 class LastChange(Struct, frozen=True):
@@ -67,7 +67,7 @@ class Position(Struct, frozen=True):
     @staticmethod
     def from_offset(offset: Json) -> Position:
         """Raises ValueError if the offset makes no sense."""
-        offset = {name: value for name, value in offset.items() if (name, value) not in UNFINISHED.items()}
+        offset = {name: value for name, value in offset.items() if (name, value) not in _OLD_MARK.items()}
         for name in (*_NUMBERS, "timeline"):
             if name in offset and not (type(offset[name]) is int and 0 <= offset[name] < 2**63):
                 raise ValueError(f"{name} must be a whole number, not {offset[name]!r}")

@@ -20,7 +20,7 @@ from barnabas.connect.connectors.postgres.chunks import Chunks
 from barnabas.connect.connectors.postgres.connection import Connection, is_passing
 from barnabas.connect.connectors.postgres.coverage import Coverage
 from barnabas.connect.connectors.postgres.events.envelopes import Envelopes
-from barnabas.connect.connectors.postgres.position import UNFINISHED, Position, Progress
+from barnabas.connect.connectors.postgres.position import Position, Progress
 from barnabas.connect.connectors.postgres.publication import has_publication, publish
 from barnabas.connect.connectors.postgres.renames import Renames
 from barnabas.connect.connectors.postgres.schema_watcher import SchemaWatcher
@@ -104,8 +104,7 @@ class PostgresSource(CaptureSource[PostgresSettings]):
             may_pass = is_passing(error) or (self._accepts_gaps and isinstance(error, _SLOT_IS_GONE))
             raise self._failure(f"PostgreSQL: {error}", is_passing=may_pass) from None
         timeline = {} if self._timeline is None else {"timeline": self._timeline}
-        fence = UNFINISHED if self._snapshots.is_unfinished else {}
-        self._offer({**fence, **self._position.to_offset(), **timeline}, is_urgent=bool(records))
+        self._offer({**self._position.to_offset(), **timeline}, is_urgent=bool(records))
         return records
 
     def committed(self, offsets: Offsets) -> None:

@@ -110,10 +110,6 @@ class Snapshots:
         return before is not self._state
 
     @property
-    def is_unfinished(self) -> bool:
-        return bool(self._state.jobs)
-
-    @property
     def has_work(self) -> bool:
         """Whether `step` can go on without the stream."""
         is_due = (job := self._state.job) is not None and job.signal not in self._unstored
