@@ -80,19 +80,17 @@ class AvroFormat:
                 data = None
             if data is None:
                 data = self._write_checked(plain)
-            if self._bare is not None:
-                data = self._bare.to_topic(data)
             if shapes is not None and (shapes.may_change or shapes.is_ambiguous):
                 if shapes.is_ambiguous or self._checks.conversions != conversions:
                     is_coarse = self._checks.is_coarse
-                    check_arrival(value, self.decode, data, blames_class=shapes.may_change, is_coarse=is_coarse)
+                    check_arrival(value, self._decode, data, blames_class=shapes.may_change, is_coarse=is_coarse)
                 else:  # `plain` is just what a reader decodes
                     check_arrival(value, shapes.back, plain, blames_class=True)
         except BAD_VALUE as error:
             raise ValueError(str(error).removesuffix(f" on field {FIELD}")) from error
         except RecursionError:
             raise ValueError("it is nested too deeply") from None
-        return data
+        return data if self._bare is None else self._bare.to_topic(data)
 
     def _write_checked(self, plain: Any) -> bytes:
         """For a value that needs a default, a conversion, the choice of a branch, or the reason for its refusal."""
@@ -110,7 +108,10 @@ class AvroFormat:
         return reading.reader(self._type, json_conversion)(self._from_topic(data))
 
     def decode(self, data: bytes) -> Any:
-        value = self._read(self._from_topic(data))
+        return self._decode(self._from_topic(data))
+
+    def _decode(self, data: bytes) -> Any:
+        value = self._read(data)
         return value if self._shapes is None else self._shapes.back(value)
 
     def _from_topic(self, data: bytes) -> bytes:

@@ -75,8 +75,8 @@ class SchemaSerializer(TopicSerializer[T], Generic[T]):
         subject_name_strategy: the subject is "topic" (orders-value), "record" (the schema's own name) or "topic_record"
             (orders-Order).
         json_values: values are as `json.loads` returns them. Dates, for example, are text.
-        bare_bytes: if the whole Avro schema is a decimal, "plain" writes just what Confluent's serializers do,
-            and "with_length" what this one did up to 0.3. Such a schema needs one of them.
+        bare_bytes: if the whole Avro schema is a decimal, the form that the topic's records have. By default "plain",
+            as Confluent's serializers write it. See `SchemaDeserializer`.
         """
         if subject_name_strategy not in ("topic", "record", "topic_record"):
             raise ConfigurationError(

@@ -279,7 +279,7 @@ def _latest(registry: SchemaRegistry, subject: str) -> Encode | None:
 def _with_schema(registry: SchemaRegistry, subject: str, id: int) -> Encode:
     written = blocking(written_with)(registry.blocking, id, subject)
     check_rules(subject, written.schema)
-    format, prefix = format_of(written, bare_bytes="plain"), framing.prefix(id)
+    format, prefix = format_of(written), framing.prefix(id)
     node = resolve(parsed_schema(written)) if written.schema.type == "AVRO" else None
 
     def encode(array: pa.Array) -> list[bytes | None]:

@@ -1,18 +1,21 @@
 """Values that converters and serializers must keep or refuse, and what earlier releases have stored."""
 
+import json
 from datetime import UTC, datetime, time
 from decimal import Decimal
 
 import pytest
 import trio
 
-from barnabas.client.errors import ConfigurationError, SerializationError
-from barnabas.client.schemas.formats import written_with
+from barnabas.client.errors import ConfigurationError
+from barnabas.client.schemas.formats import format_of, written_with
 from barnabas.client.schemas.framing import prefix
 from barnabas.connect import DataError, Schema
+from barnabas.connect.api import SettingError
 from barnabas.connect.data import DECIMAL, TIMESTAMP, SinkRecord
 from barnabas.connect.data.logical import logical_type
-from barnabas.operations.records.bare import Bare
+from barnabas.operations.records.editing import for_editing
+from barnabas.operations.records.samples.sample import sample_of
 from barnabas.operations.records.writer_schemas import WriterSchemas
 from barnabas.schemas.times import Infinity
 from barnabas.sql import types
@@ -50,9 +53,7 @@ def test_a_bare_decimal_means_the_same_to_all(url):
     )
     for price in map(Decimal, ("0.00", "6.00", "-1.29", "19.90", "2627.44")):
         assert connect_reads(write_plain(price)) == read_plain(as_java(price)) == price
-        assert write_plain(price) == as_java(price)
-        with pytest.raises(SerializationError, match="bare_bytes"):
-            write(price)
+        assert write(price) == write_plain(price) == as_java(price) == all.connect()[0](price)
     assert read(as_java(Decimal("19.90"))) == Decimal("19.90")
 
 
@@ -77,10 +78,21 @@ def test_the_console_shows_both_readings_of_a_bare_decimal(url):
     all = Parties(url, "AVRO", PRICE)
     shown = trio.run(WriterSchemas(all.topic.registry).find, (all.id, "")).decode
     assert shown(b"\2\x58") == {"plain": "6.00", "with_length": "0.88"}
-    bare = Bare.of(trio.run(written_with, all.topic.registry, all.id))
-    assert bare.encode_json(shown(b"\7")) == b"\7"
-    with pytest.raises(ValueError, match="with_length"):
-        bare.encode_json("6.00")
+    assert shown(b"\7") == "0.07"
+
+
+def test_the_console_edits_a_bare_decimal_as_plain_so_that_its_bytes_stay(url):
+    all = Parties(url, "AVRO", PRICE)
+    written = trio.run(written_with, all.topic.registry, all.id)
+    text, _ = trio.run(for_editing, all.topic.registry, all.id, "", b"\2\x58")
+    assert format_of(written).encode_json(json.loads(text)) == b"\2\x58"
+    assert format_of(written).encode_json(sample_of(written, "", datetime.now(UTC)))
+
+
+def test_a_class_is_written_as_a_plain_decimal_although_its_first_byte_could_be_a_length(url):
+    all = Parties(url, "AVRO", PRICE)
+    written = trio.run(written_with, all.topic.registry, all.id)
+    assert format_of(written, Decimal).encode(Decimal(6)) == b"\2\x58"
 
 
 @pytest.mark.parametrize("party", [Parties.client, Parties.streams])
@@ -114,8 +126,12 @@ def test_a_mask_hides_the_default_too():
     masked = plugin("MaskField$Value", {"fields": "a", "replacement": "*"}).apply(given)
     assert [each.default for each in masked.value_schema.fields.values()] == ["*", "y"]
     given.key, given.key_schema = given.value, DEFAULTS
-    for more, default in ({}, ""), ({"mask.defaults": "false"}, "x"):
-        assert plugin("MaskField$Key", {"fields": "a"} | more).apply(given).key_schema.fields["a"].default == default
+    assert plugin("MaskField$Key", {"fields": "a"}).apply(given).key_schema.fields["a"].default == ""
+
+
+def test_a_stored_mask_that_kept_its_defaults_stops_and_does_not_change_its_keys():
+    with pytest.raises(SettingError, match=r"mask\.defaults"):
+        plugin("MaskField$Key", {"fields": "a", "mask.defaults": "false"})
 
 
 def test_protobuf_has_no_fields_for_nulls_unasked(url, logs):

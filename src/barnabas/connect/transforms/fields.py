@@ -113,7 +113,6 @@ def _each_once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 class MaskFieldSettings(DefaultsSettings):
     fields: list[str] = setting("The fields to mask.")
     replacement: str | None = setting("The value for masked strings and numbers. By default empty or 0.", default=None)
-    mask_defaults: bool = setting("Whether to mask the fields' defaults in the schema too.", default=True)
 
 
 _log: Final = get_logger("barnabas.connect")
@@ -137,14 +136,8 @@ class MaskField(Reshape[MaskFieldSettings]):
         masked = {
             name: field.replace(default=None if field.type == "struct" else self._masked(name, field.default))
             for name, field in schema.fields.items()
-            if name in self.settings.fields and field.default and self.settings.mask_defaults
+            if name in self.settings.fields and field.default
         }
-        if masked and self.on_key:
-            _log.warning(
-                "MaskField masks defaults in the key's schema, so keys may differ from those of an earlier release",
-                fields=sorted(masked),
-                cure="mask.defaults=false keeps the keys, and shows the defaults",
-            )
         return schema.replace(fields={**schema.fields, **masked}) if masked else schema
 
     def new_value(self, value: Any, schema: Schema | None, record: Record) -> Any:

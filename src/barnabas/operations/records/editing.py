@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final, cast
 from barnabas.client.schemas.formats import format_of, written_with
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import WithReferences
-from barnabas.operations.records.bare import Bare
 from barnabas.operations.records.json_text import json_of
 from barnabas.operations.records.limits import in_thread
 
@@ -39,5 +38,5 @@ def _protobuf(written: WithReferences) -> ProtobufFormat:
 
 
 def _exact_avro(written: WithReferences, body: bytes) -> object:
-    bare = Bare.of(written)
-    return bare.decode_json(body) if bare else cast("AvroFormat", format_of(written)).decode_exact_json(body)
+    """A form writes a bare decimal as plain, so only that reading gives the same bytes again."""
+    return cast("AvroFormat", format_of(written, bare_bytes="plain")).decode_exact_json(body)

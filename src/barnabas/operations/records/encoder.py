@@ -12,7 +12,6 @@ from typing import Any, Final
 
 from barnabas import system
 from barnabas.client.schemas.formats import format_of
-from barnabas.operations.records.bare import Bare
 from barnabas.operations.records.json_text import json_of
 from barnabas.operations.records.samples.sample import sample_of
 from barnabas.schemas.json.numbers import read_exactly
@@ -30,7 +29,7 @@ def main() -> int:
                 sample_of(written, message, datetime.now(UTC).replace(microsecond=0)), _LONGEST_SAMPLE
             ).encode()
         else:
-            format: Any = Bare.of(written) or format_of(written)
+            format: Any = format_of(written)
             data = format.encode_as(message, read_exactly(text)) if message else format.encode_json(read_exactly(text))
     except Exception as error:  # noqa: BLE001 - the libraries raise many kinds for bad data, and the parent tells it
         sys.stdout.buffer.write(str(error)[:1000].encode(errors="backslashreplace"))

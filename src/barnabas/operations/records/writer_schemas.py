@@ -14,7 +14,7 @@ from barnabas.client.errors import ClientError, SchemaRegistryError
 from barnabas.client.schemas.formats import format_of, written_with
 from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.client.schemas.schema import WithReferences
-from barnabas.operations.records.bare import Bare
+from barnabas.operations.records.bare import bare_decoder
 from barnabas.operations.records.bounds import check_avro, check_protobuf
 from barnabas.operations.records.limits import in_thread
 from barnabas.schemas.avro.parser import parse_avro
@@ -89,10 +89,10 @@ def prepared(written: WithReferences) -> WriterSchema:
         return WriterSchema(kind, None)  # validation would run the schema's patterns, which may never end
     if kind == "PROTOBUF":
         return WriterSchema(kind, partial(_protobuf, format_of(written).decode))
-    decode = (Bare.of(written) or format_of(written)).decode_json
     type = parse_avro(written.schema.text, [each.text for each in written.references.values()]).type
     if type.kind == "bytes":
-        return WriterSchema(kind, decode)
+        return WriterSchema(kind, bare_decoder(written, type))
+    decode = format_of(written).decode_json
 
     def checked(data: bytes) -> Any:
         check_avro(type, data)

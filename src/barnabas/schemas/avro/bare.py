@@ -1,8 +1,10 @@
 """A key or value whose whole schema is `bytes`. In a topic it has no length in front, as Confluent's clients have it.
 
 Barnabas' client up to 0.3 wrote the length if the type had a property, as a decimal has. Nothing marks such a
-record. So bytes that begin with the length of the rest have two meanings, and the user must choose. That
-client also misreads bytes without a length, and all others misread those with one, so a writer must always choose.
+record. So bytes that begin with the length of the rest have two meanings, and a reader must be told the topic's form.
+
+A writer writes no length, unless it is told that its topic has that form. A topic cannot change its form: its keys
+would move, and its readers would misread the new records.
 """
 
 from __future__ import annotations
@@ -16,7 +18,7 @@ from barnabas.schemas.avro.types import AvroType
 
 Form = Literal["plain", "with_length"]
 FORMS: Final[tuple[Form, ...]] = ("plain", "with_length")
-_CHOICE: Final = '"with_length" if Barnabas\' client up to 0.3 has written or reads the topic, or else to "plain"'
+_CHOICE: Final = '"with_length" if Barnabas\' client up to 0.3 has written the topic, or else to "plain"'
 
 
 def is_in_doubt(type: AvroType) -> bool:
@@ -51,7 +53,6 @@ class BareBytes:
         return without_length(data) if self._form == "with_length" and self._has_length(data) else data
 
     def stored(self, content: bytes) -> bytes:
-        """For the writers that have always been plain by default."""
         return encode_varint(len(content)) + content if self._form == "with_length" else content
 
     def from_topic(self, data: bytes) -> bytes:
@@ -59,8 +60,6 @@ class BareBytes:
         return encode_varint(len(content)) + content
 
     def to_topic(self, data: bytes) -> bytes:
-        if self._form is None:
-            raise ValueError(f"the whole schema is a decimal or other bytes, which have two forms: {self._cure}")
         return data if self._form == "with_length" else without_length(data)
 
     def is_ambiguous(self, data: bytes) -> bool:

@@ -7,7 +7,6 @@ from typing import Any
 
 from barnabas.client.schemas.formats import format_of
 from barnabas.client.schemas.schema import WithReferences
-from barnabas.operations.records.bare import Bare
 from barnabas.operations.records.samples.avro import avro_sample
 from barnabas.operations.records.samples.protobuf import protobuf_sample
 from barnabas.schemas.avro.parser import parse_avro
@@ -17,8 +16,7 @@ def sample_of(written: WithReferences, message: str, now: datetime) -> Any:
     """`message` is the full name of a Protobuf message, by default the schema's first."""
     text, references = written.texts
     if written.schema.type == "AVRO":
-        value = avro_sample(parse_avro(text, list(references.values())).type, now)
-        return {"plain": value} if Bare.of(written) else value
+        return avro_sample(parse_avro(text, list(references.values())).type, now)
     if written.schema.type == "PROTOBUF":
         format: Any = format_of(written)
         return protobuf_sample(format.class_of(message or format.name).DESCRIPTOR, now)
