@@ -226,14 +226,6 @@ def socket_error(code: int) -> OSError:
     return OSError(code, os.strerror(code) if IS_UNIX else _WINSOCK_TEXTS.get(code, f"Winsock error {code}"))
 
 
-def unix_sockets_named(name: str) -> list[str]:
-    """The paths of the bound sockets with this file name. Only Linux lists them."""
-    with suppress(OSError), open("/proc/net/unix", "rb") as table:
-        paths = (os.fsdecode(line.rstrip(b"\n").split(None, 7)[-1]) for line in table if line.strip())
-        return [path for path in paths if os.path.basename(path) == name]
-    return []
-
-
 # Processes
 
 

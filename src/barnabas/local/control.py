@@ -16,7 +16,6 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from barnabas import system
 from barnabas.local.discovery import other_directories
 
 ACTIONS = ("kill", "stop", "start", "pause", "resume")
@@ -39,25 +38,17 @@ def socket_path(directory: Path) -> Path:
     return Path(folder, f"barnabas-{os.getuid()}-{digest}.sock")
 
 
-def _places(directory: Path) -> Iterator[str]:
-    """The socket is in the supervisor's TMPDIR if that is of release 0.3 or older, or cannot write to /tmp."""
-    path = socket_path(directory)
-    yield str(path)
-    yield os.path.join(tempfile.gettempdir(), path.name)
-    yield from system.unix_sockets_named(path.name)
-
-
 def _connect(directory: Path, timeout: float | None) -> socket.socket:
     """Raises ConnectionRefusedError if no supervisor of this user listens."""
-    for path in _places(directory):
-        with (
-            contextlib.suppress(FileNotFoundError, PermissionError, ConnectionRefusedError),
-            socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection,
-        ):
-            if os.lstat(path).st_uid == os.geteuid():
-                connection.settimeout(timeout)
-                connection.connect(path)
-                return connection.dup()
+    path = socket_path(directory)
+    with (
+        contextlib.suppress(FileNotFoundError, PermissionError),
+        socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection,
+    ):
+        if path.lstat().st_uid == os.geteuid():
+            connection.settimeout(timeout)
+            connection.connect(str(path))
+            return connection.dup()
     raise ConnectionRefusedError
 
 

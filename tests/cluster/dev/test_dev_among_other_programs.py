@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import os
-import socket
 import subprocess
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from barnabas.local import control
 from barnabas.testing.ports import claimed
@@ -26,11 +24,3 @@ def test_overrides_stay_out_of_the_process_list_and_tmpdir_does_not_matter(tmp_p
             assert "s3cret" in run_here("cluster", "describe", "--bootstrap", f"127.0.0.1:{port}").stdout
         finally:
             assert run_here("dev", "stop", "--all", "--dir", str(directory)).returncode == 0
-
-
-def test_the_socket_of_an_earlier_release_is_found_in_its_tmpdir(tmp_path):
-    with TemporaryDirectory(" x", dir="/tmp") as elsewhere, socket.socket(socket.AF_UNIX) as listener:
-        assert not control.somebody_listens(tmp_path)
-        listener.bind(f"{elsewhere}/{control.socket_path(tmp_path).name}")
-        listener.listen()
-        assert control.somebody_listens(tmp_path)

@@ -1,4 +1,4 @@
-"""A cluster of release 0.3, with JBOD and its owner's CAs, is upgraded while librdkafka works from outside."""
+"""A cluster of the previous release, with JBOD and its owner's CAs, is upgraded while librdkafka works from outside."""
 
 import subprocess
 
@@ -11,6 +11,7 @@ from tests.support.kube.installed import COMMAND, IMAGE, OPERATOR, install_opera
 from tests.support.kube.kubelet import ZONES, Kubelet
 from tests.support.kube.load import PARTITIONS, VISITS
 from tests.support.kube.shop import STORAGE, Shop, manifests
+from tests.support.releases.previous_release import PREVIOUS_COMMIT
 
 pytestmark = pytest.mark.proof
 ROOT_CA, CLIENTS_CA = trustme.CA(), trustme.CA()
@@ -62,7 +63,7 @@ def roll(shop, **kafka):
 def shop(plane):
     """The new operator has taken over, and has restarted no node for that."""
     with Kubelet(plane) as kubelet:
-        shop, image = Shop(plane, kubelet), install_release(plane, "83a94840")
+        shop, image = Shop(plane, kubelet), install_release(plane, PREVIOUS_COMMIT)
         rack = {"topologyKey": "topology.kubernetes.io/zone"}
         kafka, *others = manifests(replicas=3, storage=jbod(2), listeners=LISTENERS, image=image, rack=rack)
         kafka["spec"]["clusterCa"] = {"secretName": "own-ca", "overlapSeconds": 0}
@@ -98,10 +99,10 @@ def test_the_owner_replaces_the_cluster_ca(shop):
     assert shop.secret("shop-kafka-0")["clients-ca.crt"].encode() == CLIENTS_CA.cert_pem.bytes()
 
 
-def test_a_feature_is_raised_after_the_roll_that_brings_it(shop):
-    assert not shop.status()["features"].get("barnabas.version")
-    roll(shop, image=IMAGE, features={"barnabas.version": 1})
-    assert shop.status()["features"]["barnabas.version"] == 1
+def test_the_nodes_are_rolled_to_this_release(shop):
+    nodes = shop.nodes()
+    roll(shop, image=IMAGE)
+    assert nodes.isdisjoint(shop.nodes())
 
 
 def test_an_added_volume_gets_partitions(shop):

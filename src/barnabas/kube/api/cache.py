@@ -28,7 +28,6 @@ class Cache:
         *,
         labels: Mapping[str, str] | None = None,
         metadata_only: bool = False,
-        is_optional: bool = False,
     ) -> None:
         self.type: Final = type
         self.namespace: Final = namespace
@@ -38,14 +37,8 @@ class Cache:
         self._changed = changed
         self._labels = labels
         self._metadata_only = metadata_only
-        self._is_optional = is_optional
         self._version = ""
         self._indexes: dict[Index, dict[object, set[Key]]] = {}
-
-    @property
-    def is_absent(self) -> bool:
-        """Whether the type is optional, and its definition or its role has not been installed yet."""
-        return self._is_optional and not self.filled and self.problem is not None and self.problem.code in (403, 404)
 
     def indexed(self, index: Index, value: object) -> list[Object]:
         if index not in self._indexes:
@@ -67,12 +60,8 @@ class Cache:
             except Expired:
                 self._version = ""
             except ApiError as error:
-                was_absent, self.problem = self.is_absent, error
-                if not self.is_absent:
-                    log.warning("watch failed", reason=str(error))
-                elif not was_absent:
-                    advice = "to use it, apply the output of `barnabas operator manifests`"
-                    log.warning("a kind is not installed", kind=self.type.kind, reason=str(error), advice=advice)
+                self.problem = error
+                log.warning("watch failed", reason=str(error))
                 # After a restore of etcd, for example, the server refuses our version as too large.
                 if error.code not in (0, 429):
                     self._version = ""

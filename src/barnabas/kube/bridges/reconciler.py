@@ -64,7 +64,6 @@ def _beside(context: Context, kafka: Object) -> list[Key]:
 
 class Bridges(Reconciler[BridgeSpec, BridgeStatus]):
     kind = BRIDGE
-    is_optional = True
     watches = (*(Watch(each, by_owner) for each in workloads.TYPES), Watch(KAFKA.type, _beside))
     permissions: ClassVar = workloads.PERMISSIONS | pod_checks.PERMISSIONS
     interval = 30

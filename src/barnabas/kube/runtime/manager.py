@@ -49,7 +49,6 @@ class Manager:
         self._shared: dict[object, object] = {}
         self._opening: defaultdict[object, trio.Lock] = defaultdict(trio.Lock)
         self._nursery: trio.Nursery | None = None
-        self._optional = {each.kind.type for each in reconcilers if each.is_optional}
         self.caches: Final = {type: self._new_caches(type, watched) for type in watched_types(reconcilers)}
         self.drivers: Final = {
             each.kind.type: Driver(each(self), self._reports, partial(self._find, each.kind.type))
@@ -75,9 +74,7 @@ class Manager:
             str(cache.problem or f"the list of {type.plural}")
             for type, caches in self.caches.items()
             for cache in caches
-            if not cache.filled
-            and not cache.is_absent
-            and not (cache.namespace and cache.problem and cache.problem.code == 403)
+            if not cache.filled and not (cache.namespace and cache.problem and cache.problem.code == 403)
         ]
 
     def now(self) -> float:
@@ -130,10 +127,7 @@ class Manager:
         labels = MANAGED if built_in and type.namespaced else None
         namespaces: Sequence[str | None] = sorted(set(watched)) if watched and type.namespaced else [None]
         changed = partial(self._changed, type)
-        return [
-            Cache(type, each, changed, labels=labels, metadata_only=built_in, is_optional=type in self._optional)
-            for each in namespaces
-        ]
+        return [Cache(type, each, changed, labels=labels, metadata_only=built_in) for each in namespaces]
 
     def _find(self, type: ObjectType, key: Key) -> Object | None:
         return next((cache.items[key] for cache in self.caches[type] if key in cache.items), None)

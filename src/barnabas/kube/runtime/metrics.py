@@ -29,9 +29,7 @@ def add_metrics(metrics: Metrics, manager: Manager, lease: Lease) -> None:
     metrics.gauge(
         "barnabas_operator_failing_watches",
         "Watches whose last attempt failed.",
-        lambda: sum(
-            cache.problem is not None and not cache.is_absent for caches in manager.caches.values() for cache in caches
-        ),
+        lambda: sum(cache.problem is not None for caches in manager.caches.values() for cache in caches),
     )
     metrics.counter(
         "barnabas_operator_reconciliations",

@@ -86,8 +86,6 @@ class Reconciler(ABC, Generic[SpecT, StatusT]):
     """
 
     kind: ClassVar[Kind[Any, Any]]
-    is_optional: ClassVar[bool] = False
-    """For a kind that an earlier release lacked. The operator then works without its definition and its role."""
     watches: ClassVar[Sequence[Watch]] = ()
     permissions: ClassVar[Mapping[ObjectType, Sequence[str]]] = {}
     """The verbs that it uses. Those for `watches`, for events and for reading the operator's kinds are implied."""

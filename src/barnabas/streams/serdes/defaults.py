@@ -7,10 +7,7 @@ of declared keys: a key's bytes have chosen its partition and its row, also if i
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Iterator
-from dataclasses import fields, is_dataclass
-from itertools import chain
 from typing import Any, Final
 
 import msgspec
@@ -19,9 +16,6 @@ from msgspec import NODEFAULT, inspect
 _STEADY_FACTORIES: Final = (NODEFAULT, list, dict, set, frozenset, tuple, bytearray)
 _COLLECTIONS: Final = frozenset({list, tuple, set, frozenset})
 _IN_KEYS: Final[set[type]] = set()
-_FILLED: Final[set[type]] = set()
-_WARNED: Final[set[type]] = set()
-log: Final = logging.getLogger("barnabas.streams")
 
 
 def parts_of(declared: inspect.Type) -> Iterator[Any]:
@@ -52,31 +46,6 @@ def keep_as_read(key: inspect.Type) -> None:
     _IN_KEYS.update(_class_of(part) for part in parts_of(key) if _left_to_class(part))
 
 
-def warn_of_filled(topic: str, keys: list[Any]) -> None:
-    """Once for each class that has got defaults, and only now turns out to be part of a key."""
-    if suspects := _FILLED - _WARNED:
-        for kind in suspects.intersection(_classes_in(keys)):
-            _WARNED.add(kind)
-            log.warning(
-                "keys of %s hold a %s, which is written with the defaults that its JSON lacked. Release 0.3 left "
-                "them out, so such a key may have other bytes and another partition now. "
-                "To keep them, declare the key's type in to(key=...)",
-                topic,
-                kind.__name__,
-            )
-
-
-def _classes_in(column: list[Any]) -> Iterator[type]:
-    kinds = set(map(type, column))
-    for kind in kinds:
-        yield kind
-        items: list[Any] = column if len(kinds) == 1 else [it for it in column if type(it) is kind]
-        if issubclass(kind, (dict, *_COLLECTIONS)):
-            yield from _classes_in([*chain.from_iterable(map(dict.values, items) if issubclass(kind, dict) else items)])
-        for name in (it.name for it in fields(kind)) if is_dataclass(kind) else getattr(kind, "__struct_fields__", ()):
-            yield from _classes_in([getattr(it, name, None) for it in items])
-
-
 def omissible(declared: inspect.Type) -> list[str]:
     """The fields that an object's JSON lacks if the JSON that it was read from did."""
     return [f"{_class_of(part).__name__}.{name}" for part in parts_of(declared) for name in _left_to_class(part)]
@@ -97,8 +66,6 @@ def with_defaults(declared: inspect.Type, decode: Callable[[bytes], Any]) -> Cal
         kind = type(value)
         if plan := plans.get(kind):
             for name in () if kind in _IN_KEYS else plan[0]:
-                if kind not in _FILLED and name not in value.__dict__:
-                    _FILLED.add(kind)
                 assign(value, name, getattr(value, name))
             for name in plan[1]:
                 filled(getattr(value, name))

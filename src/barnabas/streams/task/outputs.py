@@ -11,7 +11,6 @@ from typing import Any, Final
 from barnabas.schemas.change_headers import CHANGE_HEADERS, SEAL, without_change_headers
 from barnabas.streams.errors import SchemaNotLookedUp
 from barnabas.streams.serdes import BYTES, JSON, LONG, PYTHON, PYTHON_KEY, TEXT, TEXT_OR_JSON, Serde
-from barnabas.streams.serdes.defaults import warn_of_filled
 from barnabas.streams.steps.batch import Batch, Headers, RawColumns
 from barnabas.streams.steps.step import Context, Step, each_present
 from barnabas.streams.task.ready import Output
@@ -55,8 +54,6 @@ class Write(Step):
                 self.context.failed(batch, row, errors[row])
             good = [row for row in range(len(batch)) if row not in errors]
             batch, encoded = batch.take(good), encoded.take(good)
-        if PYTHON_KEY.name not in sink.key.name:
-            warn_of_filled(sink.topic, batch.keys)
         if sink.partition is None:
             self._send_to(None, encoded)
             return

@@ -1,4 +1,4 @@
-"""What the records of hidden columns take from Barnabas 0.4, and what they leave for it."""
+"""What the records of hidden columns take from Barnabas 0.4, and what they show other connectors."""
 
 from barnabas.connect.api.context import LASTING, PRIVATE
 from barnabas.connect.connectors.capture.hidden.records import Record, Records, Suspect, Trace
@@ -37,7 +37,7 @@ def test_a_new_position_forgets_the_traces_and_origins():
     assert (records.of("").traces, records.of("s.t").origins, records.of("s.t").shape) == ({}, (), ["id", "card"])
 
 
-def test_the_last_release_sees_the_shape_from_before_a_suspicion():
+def test_another_connector_sees_the_shape_from_before_a_suspicion():
     records = started(history := upgraded())
     records.change("s.t", suspects=(Suspect("pan", "s.t.card", "{}"),))
     records.change("s.t", shape=["id", "pan"])

@@ -6,17 +6,14 @@ import trio
 from barnabas.bridge.program import check
 from barnabas.bridge.settings import read_settings
 from barnabas.kube.api.objects import DEPLOYMENT, MANAGED, SECRET, SERVICE
-from barnabas.kube.api.transport import Response
 from barnabas.kube.bridges.reconciler import Bridges
 from barnabas.kube.bridges.spec import BRIDGE
-from barnabas.kube.connect.workers import ConnectClusters
 from barnabas.kube.entities.secrets import texts_in
 from barnabas.kube.entities.workloads import FOLDER
 from barnabas.runtime.settings.properties import parse_properties
 from tests.support.kube.entities import HOME, resource, secret, verdict
 from tests.support.kube.memory import MemoryApi
 from tests.support.kube.operating import operating
-from tests.support.logs import capture_logs
 
 CALLERS = {"callerAuthentication": {"type": "scram-sha-512"}}
 LOGIN = {"authentication": {"type": "plain", "username": "u", "passwordSecret": {"secretName": "login"}}}
@@ -92,21 +89,3 @@ async def test_an_unsafe_bridge_gets_no_pods(autojump_clock, spec, words):
     api, bridge = await reconciled(**spec)
     assert words in verdict(bridge)
     assert api.list(DEPLOYMENT) == []
-
-
-@pytest.mark.parametrize("code", [403, 404], ids=["without its role", "without its definition"])
-async def test_the_operator_works_with_the_manifests_of_release_0_4(autojump_clock, code):
-    api = MemoryApi()
-    api.intercept = lambda request: Response(code, {}) if request.type == BRIDGE.type else None
-    api.put(resource("KafkaConnect", "c", bootstrapServers="k:9092"))
-    with capture_logs() as logs, trio.fail_after(1000):
-        async with operating(api, [ConnectClusters, Bridges]):
-            await trio.sleep(100)
-            assert len(api.list(DEPLOYMENT)) == 1
-            api.intercept = lambda request: None
-            api.put(resource("KafkaBridge", "web", bootstrapServers="k:9092", **CALLERS))
-            await trio.sleep(20)
-    assert len(api.list(DEPLOYMENT)) == 2
-    assert [each["event"] for each in logs if "not installed" in each["event"] or "watch" in each["event"]] == [
-        "a kind is not installed"
-    ]

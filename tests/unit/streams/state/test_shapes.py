@@ -173,16 +173,6 @@ def test_a_key_from_inside_a_value_keeps_its_bytes(declare):
     assert app.topology().ledger.omissible_in_keys == {"Key.b"}
 
 
-@pytest.mark.parametrize("wrap", [lambda key: key, lambda key: (1, {"price": Price(key)})])
-def test_an_undeclared_key_that_gains_a_default_warns_once(wrap, caplog):
-    app, key = App("shop"), make_dataclass("Key", [A, B], frozen=True)
-    app.stream("orders", value=data(("key", key))).rekey(lambda it: wrap(it.key)).to("out")
-    with app.test() as t:
-        for fields, warnings in [(JSON.encode(key(1)), 0), (b'{"a":1}', 1), (b'{"a":2}', 1)]:
-            t.send("orders", b'{"key":%b}' % fields)
-            assert caplog.text.count("keys of out hold a Key") == warnings
-
-
 @pytest.mark.parametrize("name", ["Size", "Größe", "Long" * 20])
 def test_classes_are_found_in_stored_bytes(name):
     value = [Price(Enum(name, "A", module="shop").A)]

@@ -36,7 +36,7 @@ from barnabas.schemas.tree import PRECISION, Node
 _log: Final = get_logger("barnabas.connect")
 _Precision = Literal["exact", "microseconds", "milliseconds"]
 _Unsigned = Literal["int64", "decimal", "negative"]
-_MARK_NULLS: Final = "use Avro, or connect.meta.data=true if only Barnabas' Connect and SQL after 0.3 read the topic"
+_MARK_NULLS: Final = "use Avro, or connect.meta.data=true if only Barnabas' Connect and SQL read the topic"
 
 
 def _timestamp_fields(value: datetime) -> dict[str, int]:

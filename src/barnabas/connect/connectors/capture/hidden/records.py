@@ -1,8 +1,8 @@
 """All that a connector remembers about hidden columns: one record for each table's name. Pure.
 
 The private offsets outlive a reset, and other connectors read them. They lack the topics' prefix, which may change.
-While a table waits, its private offset shows those readers and Barnabas 0.4 the shape from before, so that they come to
-the same suspicion.
+While a table waits, its private offset shows those readers the shape from before, so that they come to the same
+suspicion.
 """
 
 from __future__ import annotations
