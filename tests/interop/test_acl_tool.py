@@ -18,7 +18,7 @@ pytestmark = pytest.mark.cluster
 @pytest.fixture(scope="module")
 def guarded(tools: Tools) -> Iterator[Cluster]:
     settings = {"authorizer.class.name": STANDARD, "super.users": "User:ANONYMOUS"}
-    with cluster(brokers=1, controllers=1, overrides=settings) as running:
+    with cluster(brokers=1, controllers=1, settings=settings) as running:
         yield running
 
 

@@ -60,7 +60,7 @@ LENGTH_OF_BATCH = 8
 
 @pytest.fixture(scope="module")
 def running() -> Iterator[Cluster]:
-    with cluster(brokers=3, controllers=3, overrides={"group.min.session.timeout.ms": "100"}) as started:
+    with cluster(brokers=3, controllers=3, settings={"group.min.session.timeout.ms": "100"}) as started:
         yield started
 
 

@@ -128,7 +128,7 @@ def converse(controller_address: str, bootstrap: str) -> dict[str, Any]:
 def test_both_answer_alike() -> None:
     if (missing := apache_kafka.missing()) is not None:
         pytest.skip(missing)
-    with cluster(overrides=SESSION) as ours:
+    with cluster(settings=SESSION) as ours:
         found = converse(ours.controllers[0].listener, ours.bootstrap)
     overrides = tuple(f"{name}={value}" for name, value in SESSION.items())
     with apache_kafka.apache_kafka(brokers=1, controllers=1, overrides=overrides) as theirs:

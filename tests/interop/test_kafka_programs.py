@@ -55,7 +55,7 @@ def ours(program: str, *arguments: str) -> str:
 def guarded(tools: Tools) -> Iterator[Cluster]:
     """One broker with permissions, quotas and a password."""
     settings = {"authorizer.class.name": STANDARD, "super.users": "User:ANONYMOUS"}
-    with cluster(brokers=1, controllers=1, overrides=settings) as running:
+    with cluster(brokers=1, controllers=1, settings=settings) as running:
         at = ["--bootstrap-server", running.bootstrap]
         tools.run("kafka-acls", *at, "--add", "--allow-principal", "User:shop", "--producer", "--topic", "orders")
         for whose in (["--user", "shop"], ["--client-defaults"], ["--user", "shop", "--client", "till"]):

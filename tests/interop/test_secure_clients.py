@@ -47,7 +47,7 @@ def create_topic(bootstrap: str, file: Path, name: str, *jvm: str) -> subprocess
 @pytest.fixture(scope="module")
 def secure() -> Iterator[ClientAccess]:
     settings = {"delegation.token.secret.key": "tests", "listener.name.sasl_ssl.connections.max.reauth.ms": "3000"}
-    with embedded(secure=True, overrides=settings) as access:
+    with embedded(secure=True, settings=settings) as access:
         yield access
 
 
@@ -134,7 +134,7 @@ def test_a_ticket(tmp_path: Path) -> None:
             "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\nsasl.kerberos.service.name=kafka\n"
             f'sasl.jaas.config={module} keyTab="{alice}" principal="alice@{kerberos.REALM}";\n'
         )
-        with embedded(overrides=settings) as bootstrap:
+        with embedded(settings=settings) as bootstrap:
             ended = create_topic(bootstrap, file, "t", f"-Djava.security.krb5.conf={tmp_path}/krb5.conf")
     assert (ended.returncode, "Created topic t." in ended.stdout) == (0, True), ended.stderr
 
@@ -158,7 +158,7 @@ def with_tokens(issuer: Issuer) -> Iterator[str]:
     }
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("KAFKA_OPTS", f"-D{ALLOWED}={issuer.address}/keys")
-        with embedded(overrides=settings) as bootstrap:
+        with embedded(settings=settings) as bootstrap:
             yield bootstrap
 
 

@@ -353,7 +353,7 @@ def test_transactions(tools: Tools, three: Cluster, at: list[str]) -> None:
 def test_a_hanging_transaction_is_found_and_aborted(tools: Tools) -> None:
     """One that no coordinator knows of: only a broker that does not ask lets it begin."""
     unchecked = {"transaction.partition.verification.enable": "false"}
-    with cluster(brokers=1, controllers=1, overrides=unchecked) as one:
+    with cluster(brokers=1, controllers=1, settings=unchecked) as one:
         at = ["--bootstrap-server", one.bootstrap]
         create_topic(one.bootstrap, "stuck", partitions=2, replication=1)
         open_transaction(one.bootstrap, "other", "stuck")

@@ -31,7 +31,6 @@ def embedded(
     *,
     directory: Path | str | None = None,
     port: int = 0,
-    overrides: Mapping[str, Any] | None = None,
     settings: Mapping[str, Any] | None = None,
     secure: Literal[False] = False,
     tiered: bool = False,
@@ -43,7 +42,6 @@ def embedded(
     *,
     directory: Path | str | None = None,
     port: int = 0,
-    overrides: Mapping[str, Any] | None = None,
     settings: Mapping[str, Any] | None = None,
     secure: Literal[True],
     tiered: bool = False,
@@ -54,7 +52,6 @@ def embedded(
     *,
     directory: Path | str | None = None,
     port: int = 0,
-    overrides: Mapping[str, Any] | None = None,
     settings: Mapping[str, Any] | None = None,
     secure: bool = False,
     tiered: bool = False,
@@ -68,7 +65,6 @@ def embedded(
             synced to disk.
         port: the broker's port. 0 chooses a free one.
         settings: the settings of both nodes, under Kafka's names.
-        overrides: another name for `settings`.
         secure: encrypt all connections, and require a password from clients. The block then gets a `ClientAccess`,
             which has the settings for each client: `Producer(access.bootstrap, **access.barnabas)`.
         tiered: turn tiered storage on, with the folder `remote-storage` in the directory as the bucket.
@@ -78,7 +74,7 @@ def embedded(
     """
     from barnabas.testing.arguments import settings_text  # noqa: PLC0415 - keeps pytest quick
 
-    return _embedded(directory, port, settings_text(overrides, settings), secure, tiered)
+    return _embedded(directory, port, settings_text(settings), secure, tiered)
 
 
 @contextmanager
@@ -99,7 +95,6 @@ def kafka(
     queues: Topics | None = None,
     brokers: int = 1,
     secure: bool = False,
-    overrides: Mapping[str, Any] | None = None,
     settings: Mapping[str, Any] | None = None,
     directory: Path | str | None = None,
     kafka_version: str | float | None = None,
@@ -113,7 +108,6 @@ def kafka(
         brokers: one broker runs in this process, and more run in processes of their own.
         secure: encrypt all connections, and require a password from clients. `Kafka.access` has their settings.
         settings: the settings of all nodes, under Kafka's names.
-        overrides: another name for `settings`.
         directory: the directory for the data. By default a temporary one, which is removed at the end.
         kafka_version: a release of Apache Kafka to `pretend`.
         tiered: turn tiered storage on, with the folder `remote-storage` in the directory as the bucket.
@@ -127,7 +121,7 @@ def kafka(
         queues=new_topics(queues),
         brokers=brokers,
         secure=secure,
-        overrides=settings_text(overrides, settings),
+        overrides=settings_text(settings),
         directory=directory,
         kafka_version=kafka_version,
         tiered=tiered,
@@ -162,7 +156,6 @@ def cluster(
     controllers: int = 1,
     directory: Path | str | None = None,
     base_port: int | None = None,
-    overrides: Mapping[str, Any] | None = None,
     settings: Mapping[str, Any] | None = None,
     secure: bool = False,
     ready_timeout: float = 180.0,
@@ -176,7 +169,6 @@ def cluster(
         directory: the directory for all files. By default a temporary one, which is removed at the end.
         base_port: the first broker's port (see `barnabas dev`). By default a free range is chosen.
         settings: the settings of all nodes, under Kafka's names.
-        overrides: another name for `settings`.
         secure: encrypt all connections, and require a password from clients. `Cluster.access` has their settings.
         ready_timeout: the seconds that all nodes have to become ready.
         tiered: turn tiered storage on, with the folder `remote-storage` in the directory as the bucket.
@@ -193,7 +185,7 @@ def cluster(
         controllers=controllers,
         directory=Path(directory) if directory is not None else None,
         base_port=base_port,
-        overrides=settings_text(overrides, settings),
+        overrides=settings_text(settings),
         secure=secure,
         ready_timeout=ready_timeout,
         tiered=tiered,

@@ -135,7 +135,7 @@ def _arguments(markers: Iterable[pytest.Mark]) -> dict[str, Any]:
     """The arguments of all markers, which come closest first. The closest one wins for each argument."""
     arguments: dict[str, Any] = {}
     for marker in markers:
-        if len(marker.args) > len(_ARGUMENTS) or marker.kwargs.keys() - {*_ARGUMENTS[len(marker.args) :], "overrides"}:
+        if len(marker.args) > len(_ARGUMENTS) or marker.kwargs.keys() - set(_ARGUMENTS[len(marker.args) :]):
             pytest.fail(f"the marker takes {', '.join(_ARGUMENTS)}, not {marker.args or marker.kwargs}", pytrace=False)
         arguments = {**dict(zip(_ARGUMENTS, marker.args, strict=False)), **marker.kwargs, **arguments}
     return arguments

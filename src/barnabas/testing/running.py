@@ -478,7 +478,7 @@ def running_kafka(
                 cluster(
                     brokers=brokers,
                     directory=directory,
-                    overrides=dict(overrides),
+                    settings=overrides,
                     secure=secure,
                     tiered=tiered,
                 )

@@ -78,12 +78,11 @@ class SharedClusters:
         settings: Mapping[str, Any] | None = None,
         kafka_version: str | float | None = None,
         *,
-        overrides: Mapping[str, Any] | None = None,
         tiered: bool = False,
         queues: Topics | None = None,
     ) -> Iterator[Kafka]:
         """A cluster of this shape, with these topics and queues, and nothing else."""
-        shape = Shape(brokers, secure, frozenset(settings_text(overrides, settings).items()), tiered)
+        shape = Shape(brokers, secure, frozenset(settings_text(settings).items()), tiered)
         running, stop = self._of(shape)
         try:
             running.create_topics(topics)

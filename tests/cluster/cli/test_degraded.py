@@ -181,7 +181,7 @@ def operator(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
         "offsets.topic.replication.factor": "2",
         "min.insync.replicas": "1",
     }
-    with cluster(brokers=3, controllers=3, overrides=overrides) as running:
+    with cluster(brokers=3, controllers=3, settings=overrides) as running:
         operator, node = Operator(running, tmp_path_factory.mktemp("degraded")), running.node(3)
         config, cluster_id = (
             node.directory.parent / "broker.properties",

@@ -168,7 +168,7 @@ def test_the_script(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, text in FILES.items():
         Path(name).write_text(text)
     settings = {"authorizer.class.name": STANDARD, "super.users": "User:ANONYMOUS"}
-    with cluster(brokers=1, controllers=1, overrides=settings, directory=tmp_path / "cluster") as running:
+    with cluster(brokers=1, controllers=1, settings=settings, directory=tmp_path / "cluster") as running:
         nodes = json.loads(Path("cluster/cluster.json").read_text())["nodes"]
         controller = next(node["listener"] for node in nodes if node["role"] == "controller")
         broker = f"PLAINTEXT://:{running.bootstrap.rpartition(':')[2]}"

@@ -89,7 +89,7 @@ def test_a_script(tmp_path: Path) -> None:
 def guarded() -> Iterator[str]:
     """A broker that checks permissions. The tests are a super user."""
     with barnabas.testing.embedded(
-        overrides={"authorizer.class.name": STANDARD, "super.users": "User:ANONYMOUS"}
+        settings={"authorizer.class.name": STANDARD, "super.users": "User:ANONYMOUS"}
     ) as bootstrap:
         yield bootstrap
 

@@ -27,7 +27,7 @@ NOON = 1_769_860_800_000
 @pytest.fixture(scope="module")
 def bootstrap() -> Iterator[str]:
     """`orders` has three partitions. Record n is in partition n % 3, and was written n seconds after NOON."""
-    with barnabas.testing.embedded(overrides={"log.retention.ms": "-1"}) as address:
+    with barnabas.testing.embedded(settings={"log.retention.ms": "-1"}) as address:
         said(address, "topic create orders --partitions 3")
         with Producer(address) as producer:
             for n in range(9):

@@ -17,7 +17,7 @@ QUICK_HEARTBEATS = {"group.consumer.min.heartbeat.interval.ms": 100, "group.cons
 
 @pytest.fixture(scope="module")
 def bootstrap():
-    with embedded(overrides=QUICK_HEARTBEATS) as running:
+    with embedded(settings=QUICK_HEARTBEATS) as running:
         for example in GIVEN:
             run_example(example, running)
         yield running

@@ -26,7 +26,7 @@ SLOW = {"backoff": 600, "max_backoff": 600}
 
 @pytest.fixture(scope="module")
 def one():
-    with kafka(overrides=dict(each.split("=") for each in OVERRIDES)) as running:
+    with kafka(settings=dict(each.split("=") for each in OVERRIDES)) as running:
         yield running
 
 

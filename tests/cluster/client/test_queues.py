@@ -41,13 +41,13 @@ SETUP, POOL, *EXAMPLES = sorted(
 
 @pytest.fixture(scope="module")
 def one():
-    with kafka(overrides=SETTINGS) as running:
+    with kafka(settings=SETTINGS) as running:
         yield running
 
 
 @pytest.fixture(scope="module")
 def three():
-    with kafka(brokers=3, overrides=SETTINGS) as running:
+    with kafka(brokers=3, settings=SETTINGS) as running:
         yield running
 
 
@@ -226,7 +226,7 @@ def test_no_record_is_lost_while_leaders_move(three):
 
 
 def test_a_record_is_kept_while_the_login_is_renewed():
-    with kafka(secure=True, overrides=SETTINGS | {"connections.max.reauth.ms": "1500"}) as running:
+    with kafka(secure=True, settings=SETTINGS | {"connections.max.reauth.ms": "1500"}) as running:
         settings = running.access.barnabas
         running.create_topic("t")
         with blocking.Admin(running.bootstrap, **settings) as admin:

@@ -45,7 +45,7 @@ def running() -> Iterator[Cluster]:
         "offsets.topic.replication.factor": "1",
         "offsets.topic.segment.bytes": "1048576",
     }
-    with cluster(brokers=3, controllers=1, overrides=settings) as started:
+    with cluster(brokers=3, controllers=1, settings=settings) as started:
         yield started
 
 

@@ -39,7 +39,7 @@ OVERRIDES = {
 
 @pytest.fixture(scope="module")
 def three() -> Iterator[Cluster]:
-    with cluster(brokers=3, controllers=3, overrides=OVERRIDES) as running:
+    with cluster(brokers=3, controllers=3, settings=OVERRIDES) as running:
         yield running
 
 

@@ -9,7 +9,7 @@ _NUMBERS = count()
 
 @pytest.fixture(scope="module")
 def kafka():
-    with barnabas.testing.kafka(overrides={"log.retention.ms": "-1"}) as running:
+    with barnabas.testing.kafka(settings={"log.retention.ms": "-1"}) as running:
         yield running
 
 

@@ -25,7 +25,7 @@ ATTRIBUTES, LAST_OFFSET_DELTA, COUNT = 21, 23, 57
 
 @pytest.fixture(scope="module")
 def one() -> Iterator[Cluster]:
-    with cluster(brokers=1, controllers=1, overrides={"socket.request.max.bytes": str(MAX_REQUEST)}) as running:
+    with cluster(brokers=1, controllers=1, settings={"socket.request.max.bytes": str(MAX_REQUEST)}) as running:
         yield running
 
 

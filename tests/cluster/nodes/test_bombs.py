@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.skipif(sys.platform != "linux", r
 
 @pytest.fixture(scope="module")
 def one():
-    with cluster(brokers=1, controllers=1, overrides={"barnabas.record.validation": "full"}) as running:
+    with cluster(brokers=1, controllers=1, settings={"barnabas.record.validation": "full"}) as running:
         create_topic(running.bootstrap, "t", replication=1)
         leader_address(running.bootstrap, "t")
         yield running

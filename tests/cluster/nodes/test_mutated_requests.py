@@ -120,7 +120,7 @@ def test_a_node_goes_on(tmp_path: Path, protocol: str) -> None:
     rng = random.Random(f"{protocol} {COUNT}")
     beginnings = [[], [*logs_in("alice", "secret")]] if protocol.startswith("SASL") else [[]]
     count = COUNT // 8 // len(beginnings)
-    with cluster(brokers=1, controllers=1, overrides=settings(tmp_path, protocol)) as running:
+    with cluster(brokers=1, controllers=1, settings=settings(tmp_path, protocol)) as running:
         [broker], [controller] = running.brokers, running.controllers
         pids, sizes = [broker.pid, controller.pid], []
 

@@ -25,7 +25,7 @@ COUNT = 30
 
 @pytest.fixture(scope="module")
 def running() -> Iterator[Cluster]:
-    with cluster(brokers=1, controllers=1, overrides={"quota.window.num": "2"}) as found:
+    with cluster(brokers=1, controllers=1, settings={"quota.window.num": "2"}) as found:
         yield found
 
 

@@ -27,7 +27,7 @@ MAX_BYTES = 10_000
 
 @pytest.fixture(scope="module")
 def running() -> Iterator[Cluster]:
-    with cluster(overrides={"telemetry.max.bytes": str(MAX_BYTES)}) as started:
+    with cluster(settings={"telemetry.max.bytes": str(MAX_BYTES)}) as started:
         subscribe(
             started,
             "producers",

@@ -48,7 +48,7 @@ def fast() -> Iterator[Cluster]:
         "group.consumer.assignment.interval.ms": "100",
         "group.initial.rebalance.delay.ms": "0",
     }
-    with cluster(brokers=3, overrides=overrides) as running:
+    with cluster(brokers=3, settings=overrides) as running:
         yield running
 
 

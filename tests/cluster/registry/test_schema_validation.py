@@ -19,7 +19,7 @@ ORDER = """{"type": "record", "name": "Order", "fields": [{"name": "item", "type
 def test_a_broker_refuses_records_without_a_schema_of_their_topic() -> None:
     with claimed(1, 0) as port:
         settings = {"confluent.schema.registry.url": f"http://127.0.0.1:{port}"}
-        with embedded(overrides=settings) as bootstrap, schema_registry(bootstrap, port=port) as url:
+        with embedded(settings=settings) as bootstrap, schema_registry(bootstrap, port=port) as url:
             admin = AdminClient({"bootstrap.servers": bootstrap})
             topic = NewTopic("orders", 1, 1, config={"confluent.value.schema.validation": "true"})
             admin.create_topics([topic])["orders"].result()

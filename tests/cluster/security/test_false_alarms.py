@@ -42,7 +42,7 @@ def broker(keystore):
         "ssl.keystore.location": str(keystore),
         "ssl.truststore.location": str(keystore.with_name("authority.pem")),
     }
-    with cluster(brokers=1, controllers=1, overrides=settings) as running:
+    with cluster(brokers=1, controllers=1, settings=settings) as running:
         yield running.brokers[0]
 
 
@@ -91,7 +91,7 @@ def test_the_doctor_shows_its_certificate_to_a_listener_that_needs_one(keystore,
     (file := tmp_path / "client.properties").write_text(
         f"security.protocol=SSL\nssl.ca.location={authority}\nssl.certificate.location={own}\nssl.key.location={own}\n"
     )
-    with cluster(brokers=1, controllers=1, overrides=settings) as running:
+    with cluster(brokers=1, controllers=1, settings=settings) as running:
         [broker] = running.brokers
         said = run_here("doctor", "--between", "0", "-b", broker.listener, "--command-config", str(file))
         assert "its certificate expires" in said.stdout

@@ -40,7 +40,7 @@ def bootstrap(realm: Kerberos) -> Iterator[str]:
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "super.users": "User:ANONYMOUS;User:kafka;User:alice",
     }
-    with embedded(overrides=settings) as found:
+    with embedded(settings=settings) as found:
         yield found
 
 

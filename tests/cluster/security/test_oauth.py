@@ -48,7 +48,7 @@ def bootstrap(issuer: Issuer) -> Iterator[str]:
         "sasl.oauthbearer.client.credentials.client.id": "node",
         "sasl.oauthbearer.client.credentials.client.secret": "n",
     }
-    with embedded(overrides=settings) as found:
+    with embedded(settings=settings) as found:
         yield found
 
 

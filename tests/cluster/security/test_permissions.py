@@ -74,7 +74,7 @@ def running(audit_file: Path) -> Iterator[Cluster]:
         "authorizer.class.name": STANDARD,
         "super.users": "User:node;User:admin",
     }
-    with cluster(brokers=2, controllers=1, overrides=settings) as found:
+    with cluster(brokers=2, controllers=1, settings=settings) as found:
         yield found
 
 

@@ -44,7 +44,7 @@ def running(directory: Path) -> Iterator[Cluster]:
         "listener.name.plaintext.plain.sasl.jaas.config": JAAS,
         "listener.name.plaintext.connections.max.reauth.ms": str(REAUTH_MS),
     }
-    with cluster(brokers=2, controllers=1, overrides=settings) as found:
+    with cluster(brokers=2, controllers=1, settings=settings) as found:
         yield found
 
 

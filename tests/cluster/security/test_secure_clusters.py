@@ -77,7 +77,7 @@ def test_a_certificate_that_has_ended(tmp_path: Path) -> None:
         "ssl.keystore.location": str(node),
         "ssl.truststore.location": str(authority),
     }
-    with embedded(overrides=settings) as bootstrap:
+    with embedded(settings=settings) as bootstrap:
         secure: SecuritySettings = {"security_protocol": "SSL", "ssl_cafile": str(authority)}
         with clients.Producer(bootstrap, **secure) as producer, pytest.raises(AuthenticationFailed, match="expired"):
             producer.send("t", b"1")
@@ -96,7 +96,7 @@ def test_a_certificate_that_has_ended(tmp_path: Path) -> None:
 
 
 def test_a_program_logs_in_with_a_delegation_token() -> None:
-    with embedded(secure=True, overrides={"delegation.token.secret.key": "tests"}) as access:
+    with embedded(secure=True, settings={"delegation.token.secret.key": "tests"}) as access:
         with clients.Admin(access.bootstrap, **access.barnabas) as admin:
             token = admin.call(lambda admin: admin.create_delegation_token(lifetime=600))
 

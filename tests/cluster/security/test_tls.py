@@ -32,7 +32,7 @@ def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def running(directory: Path) -> Iterator[Cluster]:
-    with cluster(brokers=2, controllers=1, overrides=encrypted(directory)) as found:
+    with cluster(brokers=2, controllers=1, settings=encrypted(directory)) as found:
         yield found
 
 

@@ -55,11 +55,11 @@ def test_a_directory_keeps_its_data(tmp_path: Path) -> None:
         assert values(bootstrap, "kept") == [b"0", b"1", b"2"]
 
 
-def test_overrides_and_a_port_of_ones_own() -> None:
+def test_settings_and_a_port_of_ones_own() -> None:
     with socket.create_server(("127.0.0.1", 0)) as probe:
         port = probe.getsockname()[1]
-    overrides = {"num.partitions": "3", "auto.create.topics.enable": "false"}
-    with embedded(port=port, overrides=overrides) as bootstrap:
+    settings = {"num.partitions": "3", "auto.create.topics.enable": "false"}
+    with embedded(port=port, settings=settings) as bootstrap:
         assert bootstrap == f"127.0.0.1:{port}"
         create_topic(bootstrap, "three", partitions=-1, replication=-1)
         assert list(read_all(bootstrap, "three", 3)) == [0, 1, 2]
@@ -107,7 +107,7 @@ def test_what_keeps_it_from_starting_is_told() -> None:
         with pytest.raises(EmbeddedError, match=reason), embedded(port=port):
             pass
     reason = r"num.partition is not a known setting; did you mean num.partitions\?"
-    with pytest.raises(EmbeddedError, match=reason), embedded(overrides={"num.partition": "3"}):
+    with pytest.raises(EmbeddedError, match=reason), embedded(settings={"num.partition": "3"}):
         pass
 
 

@@ -33,7 +33,7 @@ OVERRIDES = {
 @pytest.fixture(scope="session")
 def barnabas() -> Iterator[Cluster]:
     """Three controllers and three brokers, each a process of its own."""
-    with cluster(brokers=3, controllers=3, overrides=OVERRIDES) as started:
+    with cluster(brokers=3, controllers=3, settings=OVERRIDES) as started:
         yield started
 
 

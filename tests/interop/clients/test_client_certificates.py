@@ -37,7 +37,7 @@ def broker(directory: Path, *, not_after: datetime | None = None) -> Iterator[st
     """Wants certificates of clients. Its own one ends at this time."""
     settings = encrypted(directory) | {"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:SSL"}
     certificate(directory, "node", "node", not_after=not_after)
-    with embedded(overrides=settings) as bootstrap:
+    with embedded(settings=settings) as bootstrap:
         yield bootstrap
 
 

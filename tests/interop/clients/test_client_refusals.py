@@ -43,7 +43,7 @@ def access(issuer: Issuer) -> Iterator[ClientAccess]:
     }
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("KAFKA_OPTS", f"-D{ALLOWED}={issuer.address}/keys")
-        with embedded(secure=True, overrides=settings) as found:
+        with embedded(secure=True, settings=settings) as found:
             yield found
 
 

@@ -31,7 +31,7 @@ def realm(tmp_path_factory: pytest.TempPathFactory) -> Iterator[kerberos.Kerbero
 
 @pytest.fixture(scope="module")
 def bootstrap(realm: kerberos.Kerberos) -> Iterator[str]:
-    with embedded(overrides=kerberos.broker_settings(realm)) as found:
+    with embedded(settings=kerberos.broker_settings(realm)) as found:
         yield found
 
 

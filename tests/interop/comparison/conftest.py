@@ -95,7 +95,7 @@ def _barnabas(stack: contextlib.ExitStack, bootstrap: str | None, settings: Mapp
     """The cluster at `bootstrap`, or one of our own."""
     if bootstrap is not None:
         return Side("Barnabas", bootstrap.split(","))
-    running = stack.enter_context(cluster(brokers=3, controllers=1, overrides={**settings, **AS_KAFKA}))
+    running = stack.enter_context(cluster(brokers=3, controllers=1, settings={**settings, **AS_KAFKA}))
 
     def restart(broker: int, while_down: Callable[[], None]) -> None:
         running.node(broker).stop()

@@ -123,7 +123,7 @@ def guarded() -> Iterator[list[Guarded]]:
     with contextlib.ExitStack() as stack:
         overrides = tuple(f"{name}={value}" for name, value in GUARDED.items())
         kafka = stack.enter_context(apache_kafka.apache_kafka(brokers=1, controllers=1, overrides=overrides))
-        barnabas = stack.enter_context(cluster(brokers=1, controllers=1, overrides=GUARDED))
+        barnabas = stack.enter_context(cluster(brokers=1, controllers=1, settings=GUARDED))
         found = []
         for name, bootstrap in (("Apache Kafka", kafka.bootstrap), ("Barnabas", barnabas.bootstrap)):
             side = Side(name, bootstrap.split(","))

@@ -44,7 +44,7 @@ def test_a_scan_follows_truncations_and_new_keys(postgres, skipped, caplog):
 
     postgres.sql(TABLES)
     config = config_for(postgres, {"connector.class": CLASS, "skipped.operations": skipped}, prefix="shop")
-    with barnabas.testing.kafka(overrides={"num.partitions": "3"}) as kafka:
+    with barnabas.testing.kafka(settings={"num.partitions": "3"}) as kafka:
         httpx.post(
             f"{kafka.connect_url}/connectors", json={"name": "shop", "config": config}, timeout=120
         ).raise_for_status()

@@ -46,7 +46,7 @@ def one_apache_kafka(settings: Mapping[str, str]) -> Iterator[OneBroker]:
 @contextlib.contextmanager
 def one_barnabas(settings: Mapping[str, str]) -> Iterator[OneBroker]:
     """Barnabas with these settings beside its defaults."""
-    with cluster(brokers=1, controllers=1, overrides=dict(settings)) as running:
+    with cluster(brokers=1, controllers=1, settings=dict(settings)) as running:
         [node] = running.brokers
 
         def start() -> None:
