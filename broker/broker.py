@@ -46,7 +46,7 @@ from barnabas.server.startup.voter_checks import missing_role
 if TYPE_CHECKING:
     from barnabas.runtime.http.server import Handler, HttpRequest, HttpResponse, HttpServer
 
-log = get_logger("barnabas.broker.broker")
+log = get_logger(__name__)
 
 _DRAIN_SECONDS: Final = 1.0
 

@@ -16,7 +16,7 @@ from barnabas.runtime.environment import Environment
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.log_dirs.log_manager import LogManager
 
-log = get_logger("barnabas.broker.expiry_clock")
+log = get_logger(__name__)
 
 _DAY_MS: Final = 86_400_000
 _JUMP_MS: Final = 3 * _DAY_MS

@@ -16,7 +16,7 @@ from barnabas.storage.disk.disk import DirectoryLocked, Disk, StorageError
 from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory
 from barnabas.storage.log_dirs.log_manager import LogManager
 
-log = get_logger("barnabas.broker.log_directories")
+log = get_logger(__name__)
 
 
 class LogDirectories:

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from barnabas.server.quorum.driver import LeaderInfo
     from barnabas.server.timers import TimerSource
 
-log = get_logger("barnabas.controller.driver")
+log = get_logger(__name__)
 
 Reply = Callable[[ResponseMessage], None]
 

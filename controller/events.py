@@ -8,7 +8,7 @@ from barnabas.metadata.cluster import BrokerRegistration, ClusterImage
 from barnabas.metadata.image import MetadataImage
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.controller.events")
+log = get_logger(__name__)
 
 
 def state_of(broker: BrokerRegistration) -> str:

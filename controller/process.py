@@ -70,7 +70,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
     from barnabas.runtime.http.server import HttpServer
 
-log = get_logger("barnabas.controller.process")
+log = get_logger(__name__)
 
 _DRAIN_SECONDS: Final = 0.5
 _HANDOVER_SECONDS: Final = 0.5

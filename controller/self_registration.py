@@ -21,7 +21,7 @@ from barnabas.runtime.settings.endpoints import ListenerAddress
 from barnabas.server.listeners.node_connections import connect_node
 from barnabas.server.quorum.driver import LeaderInfo
 
-log = get_logger("barnabas.controller.registration")
+log = get_logger(__name__)
 
 _RETRY_SECONDS: Final = 0.25
 _REQUEST_SECONDS: Final = 5.0

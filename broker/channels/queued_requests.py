@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from barnabas.broker.background import Background
     from barnabas.protocol.message import RequestMessage, ResponseMessage
 
-log = get_logger("barnabas.broker.queued_requests")
+log = get_logger(__name__)
 
 Request = TypeVar("Request", bound="RequestMessage")
 Response = TypeVar("Response", bound="ResponseMessage")

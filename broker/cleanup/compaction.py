@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from barnabas.runtime.environment import Threads
     from barnabas.storage.log.partition_log import PartitionLog
 
-log = get_logger("barnabas.broker.log_cleaning")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from barnabas.server.requests.dispatch import Request
     from barnabas.server.settings.client_subscriptions import Subscription
 
-log = get_logger("barnabas.broker.client_metrics.service")
+log = get_logger(__name__)
 
 _SHORTEST_LIFE: Final = 60.0
 _SILENT_INTERVALS: Final = 3

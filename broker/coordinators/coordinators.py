@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.topics import Topic
     from barnabas.runtime.environment import Threads
 
-log = get_logger("barnabas.broker.shards.coordinators")
+log = get_logger(__name__)
 
 _INT32: Final = 1 << 32
 

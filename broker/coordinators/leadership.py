@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.server.timers import TimerSource
 
-log = get_logger("barnabas.broker.shards.leadership")
+log = get_logger(__name__)
 
 NO_LEADER: Final = -1
 _FIRST_RETRY_SECONDS: Final = 1.0

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.runtime.environment import Threads
 
-log = get_logger("barnabas.broker.shards.loading")
+log = get_logger(__name__)
 
 _AT_ONCE: Final = 4
 

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from barnabas.replicated.responses import PendingResponse
     from barnabas.server.timers import TimerSource
 
-log = get_logger("barnabas.broker.shards.shard")
+log = get_logger(__name__)
 
 
 class CoordinatorMachine(Machine[CoordinatorRecord], Protocol):

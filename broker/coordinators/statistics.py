@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from barnabas.replicated.groups.machine import GroupCoordinator
     from barnabas.runtime.monitoring.metrics import Metrics, Reading
 
-log = get_logger("barnabas.broker.shards.statistics")
+log = get_logger(__name__)
 
 _KIND: Final = ("kind",)
 _TYPES: Final = ("classic", "consumer", "share", "streams")

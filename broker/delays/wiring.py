@@ -22,7 +22,7 @@ from barnabas.runtime.logging import get_logger
 if TYPE_CHECKING:
     from barnabas.delays import Forwarder
 
-log = get_logger("barnabas.broker.delays")
+log = get_logger(__name__)
 
 SETTING: Final = "barnabas.delayed.forwarder.enable"
 _RETRY_SECONDS: Final = 1.0

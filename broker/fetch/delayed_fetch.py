@@ -62,7 +62,7 @@ _NO_SNAPSHOT: Final = FetchResponse.SnapshotId()
 """All responses share these three, so they are never changed."""
 _UNKNOWN_TOPIC: Final = (ErrorCode.UNKNOWN_TOPIC_ID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
-_log: Final = get_logger("barnabas.broker.fetch")
+_log: Final = get_logger(__name__)
 
 
 @compiled

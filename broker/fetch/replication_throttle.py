@@ -19,7 +19,7 @@ from barnabas.server.configs.throttle_rates import FOLLOWER_RATE, LEADER_RATE
 if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
 
-log = get_logger("barnabas.broker.replication_throttle")
+log = get_logger(__name__)
 
 _LEADER_REPLICAS: Final = "leader.replication.throttled.replicas"
 _FOLLOWER_REPLICAS: Final = "follower.replication.throttled.replicas"

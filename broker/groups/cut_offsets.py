@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.topics import PartitionImage
     from barnabas.protocol.types import TopicIdPartition
 
-log = get_logger("barnabas.broker.groups")
+log = get_logger(__name__)
 
 K = TypeVar("K")
 

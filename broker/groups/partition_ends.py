@@ -31,7 +31,7 @@ from barnabas.runtime.logging import get_logger
 if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
 
-log = get_logger("barnabas.broker.group_lag")
+log = get_logger(__name__)
 
 _CONSUMER: Final = -1
 _LATEST: Final = -1

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from barnabas.replicated.groups.share.groups import ShareGroups
     from barnabas.replicated.groups.share.state_changes import StateChange
 
-log = get_logger("barnabas.broker.share_groups")
+log = get_logger(__name__)
 
 K = TypeVar("K")
 T = TypeVar("T")

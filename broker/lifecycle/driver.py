@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.types import TopicIdPartition
     from barnabas.runtime.settings.endpoints import ListenerAddress
 
-log = get_logger("barnabas.broker.lifecycle_driver")
+log = get_logger(__name__)
 
 _FIRST_VERSION_WITH_CORDONED: Final = 2
 _ADVICE: Final = {

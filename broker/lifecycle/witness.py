@@ -19,7 +19,7 @@ from barnabas.protocol.messages.api_versions import ApiVersionsRequest
 from barnabas.runtime.logging import get_logger
 from barnabas.server.timers import TimerSource
 
-log = get_logger("barnabas.broker.witness")
+log = get_logger(__name__)
 
 _LATE: Final = 0.8
 _TO_RESPOND: Final = 0.65

@@ -21,7 +21,7 @@ from barnabas.protocol.messages.assign_replicas_to_dirs import AssignReplicasToD
 from barnabas.protocol.types import TopicIdPartition
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.broker.assignment_sender")
+log = get_logger(__name__)
 
 _VERSION: Final = 0
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.partition_log import PartitionLog
 
-logger = get_logger("barnabas.broker.repair")
+logger = get_logger(__name__)
 
 _RETRY_SECONDS: Final = 0.5
 

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from barnabas.storage.log.partition_log import PartitionLog
     from barnabas.storage.producers.state import ProducerState
 
-logger = get_logger("barnabas.broker.repair")
+logger = get_logger(__name__)
 
 CONTINUE_AFTER_LOSS: Final = "barnabas.log.continue.after.loss"
 CONSENT: Final = f"your consent to a loss, because {CONTINUE_AFTER_LOSS} is false"

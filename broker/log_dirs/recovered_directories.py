@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.topics import PartitionImage
     from barnabas.runtime.environment import WatchedThreads
 
-log = get_logger("barnabas.broker.returned_directories")
+log = get_logger(__name__)
 
 _LONGEST: Final = 32
 """The longest pause, in intervals."""

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.blocking_work import Removal
 
-log = get_logger("barnabas.broker.replica_moves")
+log = get_logger(__name__)
 
 _CHUNK_BYTES: Final = 1 << 20
 _LAST_BYTES: Final = 1 << 16

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from barnabas.storage.disk.disk import Disk
     from barnabas.storage.disk.log_directory import LogDirectory
 
-log = get_logger("barnabas.broker.disk_space")
+log = get_logger(__name__)
 
 MAX_KEPT_FREE: Final = 1 << 30
 SHARE_KEPT_FREE: Final = 0.05

@@ -28,7 +28,7 @@ from barnabas.storage.log_dirs.loading import LogLoad, Unclaimed
 from barnabas.storage.log_dirs.log_manager import LogManager
 from barnabas.storage.log_dirs.stray_logs import stray_logs_in
 
-log = get_logger("barnabas.broker.log_loading")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 

@@ -10,7 +10,7 @@ from barnabas.runtime.logging import get_logger
 if TYPE_CHECKING:
     from barnabas.broker.metadata.cache import MetadataCache
 
-log = get_logger("barnabas.broker.peer_addresses")
+log = get_logger(__name__)
 
 
 class PeerAddresses:

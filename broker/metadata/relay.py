@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from barnabas.server.requests.dispatch import Request
     from barnabas.storage.disk.disk import LogSlice
 
-log = get_logger("barnabas.broker.metadata_relay")
+log = get_logger(__name__)
 
 _PEER_SECONDS: Final = 2.0
 """Seconds that another broker has for its response."""

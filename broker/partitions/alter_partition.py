@@ -18,7 +18,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_partition import AlterPartitionRequest, AlterPartitionResponse
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.broker.alter_partition")
+log = get_logger(__name__)
 
 _VERSION = 3
 _RECOVERED = 0

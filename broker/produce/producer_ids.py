@@ -17,7 +17,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.allocate_producer_ids import AllocateProducerIdsRequest, AllocateProducerIdsResponse
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.broker.producer_ids")
+log = get_logger(__name__)
 
 _PREFETCH_AT: Final = 0.9
 _VERSION: Final = 0

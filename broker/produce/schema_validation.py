@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.records.batch import RecordBatch
     from barnabas.storage.log.validator import ProduceRules
 
-log = get_logger("barnabas.broker.schema_checks")
+log = get_logger(__name__)
 
 Then = Callable[[WireError | None], None]
 """Gets the reason why a batch must not be written, or None."""

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from barnabas.broker.log_dirs.wiring import LogDirs
     from barnabas.storage.log.partition_log import PartitionLog
 
-logger = get_logger("barnabas.broker.repair")
+logger = get_logger(__name__)
 
 _AT_ONCE: Final = 4
 _FIRST_PAUSE: Final = 0.1

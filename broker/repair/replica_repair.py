@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from barnabas.storage.producers.state import ProducerState
     from barnabas.storage.segments.segment import Segment
 
-logger = get_logger("barnabas.broker.repair")
+logger = get_logger(__name__)
 
 T = TypeVar("T")
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from barnabas.storage.log.partition_log import PartitionLog
     from barnabas.storage.segments.segment import Segment
 
-logger = get_logger("barnabas.broker.scrubber")
+logger = get_logger(__name__)
 
 _PORTION: Final = 1 << 18
 _MAX_BATCHES: Final = 256

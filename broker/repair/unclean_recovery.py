@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.topics import PartitionImage
     from barnabas.protocol.messages.read_replica import ReadReplicaResponse
 
-logger = get_logger("barnabas.broker.repair")
+logger = get_logger(__name__)
 
 _PAUSE: Final = 1.0
 _SETTLE_SECONDS: Final = 30.0

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from barnabas.storage.disk.log_directory import LogDirectory
     from barnabas.storage.log.partition_log import PartitionLog
 
-log = get_logger("barnabas.broker.replica_changes")
+log = get_logger(__name__)
 
 _RETRY_SECONDS: Final = 1.0
 _SHARE_FOR_NEW: Final = 0.5

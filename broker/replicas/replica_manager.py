@@ -65,7 +65,7 @@ if TYPE_CHECKING:
     from barnabas.storage.log.partition_log import PartitionLog
     from barnabas.storage.log_dirs.log_manager import LogManager
 
-log = get_logger("barnabas.broker.replica_manager")
+log = get_logger(__name__)
 
 _MAX_CHECKPOINT_WAIT: Final = 2.0
 

@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from barnabas.runtime.environment import Threads
     from barnabas.server.quorum.metadata_log import MetadataLog
 
-log = get_logger("barnabas.broker.restored_metadata")
+log = get_logger(__name__)
 
 _LATEST: Final = -1
 _NO_EPOCH: Final = -1

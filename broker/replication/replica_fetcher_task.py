@@ -62,7 +62,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.message import RequestMessage, ResponseMessage
     from barnabas.storage.disk.waiting import Steps
 
-log = get_logger("barnabas.broker.fetcher_task")
+log = get_logger(__name__)
 
 _MIN_RECONNECT: Final = 0.02
 _MAX_RECONNECT: Final = 1.0

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.types import TopicIdPartition
     from barnabas.storage.disk.log_directory import LogDirectory
 
-logger = get_logger("barnabas.broker.new_copies")
+logger = get_logger(__name__)
 
 
 class ReplicaResets:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.image import MetadataImage
     from barnabas.replicated.share_state.values import ShareKey, ShareState, StateSummary, StateWrite
 
-log = get_logger("barnabas.broker.share_state")
+log = get_logger(__name__)
 
 _FIRST_PAUSE: Final = 0.02
 _LAST_PAUSE: Final = 0.32

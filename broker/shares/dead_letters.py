@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.share_settings import ShareGroupSettings
     from barnabas.runtime.environment import Threads
 
-log = get_logger("barnabas.broker.dead_letters")
+log = get_logger(__name__)
 
 _OPT_IN: Final = "errors.deadletterqueue.group.enable"
 _FIRST_PAUSE: Final = 0.05

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from barnabas.metadata.share_settings import ShareGroupSettings
     from barnabas.server.timers import Timer, TimerSource
 
-log = get_logger("barnabas.broker.share_partition")
+log = get_logger(__name__)
 
 _RETRY_SECONDS: Final = 0.1
 _PAUSE_SECONDS: Final = 5.0

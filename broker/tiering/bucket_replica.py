@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.records.batch import RecordBatch
     from barnabas.storage.remote.index import SegmentIndex
 
-logger = get_logger("barnabas.broker.tiering")
+logger = get_logger(__name__)
 
 _PORTION: Final = 8 << 20
 

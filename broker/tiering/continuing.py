@@ -56,7 +56,7 @@ if TYPE_CHECKING:
     from barnabas.storage.remote.head import Head, History
     from barnabas.storage.remote.segments import RemoteSegment
 
-logger = get_logger("barnabas.broker.tiering")
+logger = get_logger(__name__)
 
 
 def _may_span_cut(partition: Partition, cut_offset: int) -> bool:

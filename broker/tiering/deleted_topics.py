@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from barnabas.runtime.async_bucket import AsyncBucket
     from barnabas.storage.disk.waiting import Steps
 
-log = get_logger("barnabas.broker.tiering")
+log = get_logger(__name__)
 
 FILE_NAME: Final = "remote-deletion-checkpoint"
 _SIGNS: Final = frozenset({"remote.storage.enable", "remote.log.delete.on.disable"})

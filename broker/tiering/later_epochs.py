@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from barnabas.broker.partitions.partition import Partition
     from barnabas.broker.tiering.resources import Resources
 
-log = get_logger("barnabas.broker.tiering")
+log = get_logger(__name__)
 
 _ALTER_PARTITION_VERSION: Final = 3
 

@@ -59,7 +59,7 @@ if TYPE_CHECKING:
     from barnabas.broker.tiering.remote_log import RemoteLog
     from barnabas.storage.segments.segment import Segment
 
-logger = get_logger("barnabas.broker.tiering")
+logger = get_logger(__name__)
 
 _RECORDING_SECONDS: Final = 5.0
 

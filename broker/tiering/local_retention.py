@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from barnabas.storage.remote.head import Head, History
     from barnabas.storage.remote.segments import Pages, RemoteSegment
 
-logger = get_logger("barnabas.broker.tiering")
+logger = get_logger(__name__)
 
 
 class LastCopy(Exception):

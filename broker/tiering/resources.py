@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from barnabas.runtime.async_bucket import AsyncBucket
     from barnabas.storage.remote.segments import Pages
 
-log = get_logger("barnabas.broker.tiering")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from barnabas.broker.produce.refusals import Refusals
     from barnabas.server.audit.log import AuditLog
 
-log = get_logger("barnabas.broker.auto_topic_creation")
+log = get_logger(__name__)
 
 _WAIT_SECONDS: Final = 1.0
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from barnabas.replicated.transactions.marker_order import MarkerOrder
     from barnabas.server.timers import TimerSource
 
-log = get_logger("barnabas.broker.shards.marker_sender")
+log = get_logger(__name__)
 
 _FIRST_RETRY_SECONDS: Final = 0.02
 _LAST_RETRY_SECONDS: Final = 1.0

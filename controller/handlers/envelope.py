@@ -21,7 +21,7 @@ from barnabas.runtime.principal import BROKER, Principal
 from barnabas.server.requests.apis import FORWARDED
 from barnabas.server.requests.dispatch import Api, ApiTable, Request
 
-log = get_logger("barnabas.controller.handlers.envelope")
+log = get_logger(__name__)
 
 _LENGTH_BYTES: Final = 4
 

@@ -16,7 +16,7 @@ from barnabas.controller.policy.opa import NoDecision, Opa, Silent
 from barnabas.controller.policy.verdicts import Verdicts
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.controller.policy")
+log = get_logger(__name__)
 
 _HEALTH_CHECK: Final = b'{"input":{"operation":"health_check"}}'
 _CHECK_SECONDS: Final = 10.0

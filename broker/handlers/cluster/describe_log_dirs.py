@@ -27,7 +27,7 @@ from barnabas.storage.log_dirs.stray_logs import StrayLog, stray_logs_in
 if TYPE_CHECKING:
     from barnabas.server.requests.injected_failures import ChosenFailure
 
-log = get_logger("barnabas.broker.handlers.describe_log_dirs")
+log = get_logger(__name__)
 
 Futures: TypeAlias = list[tuple[Partition, LogDirectory, int, int]]
 """Replicas that are moving into a directory, with the bytes copied and the offsets still to copy."""

@@ -9,7 +9,7 @@ from barnabas.runtime.log_levels import LEVELS, ROOT
 from barnabas.runtime.logging import can_change_levels, get_logger, levels
 from barnabas.server.configs.node_configs import parse_broker_id
 
-log = get_logger("barnabas.broker.handlers.alter_loggers")
+log = get_logger(__name__)
 
 _Change = IncrementalAlterConfigsRequest.AlterableConfig
 

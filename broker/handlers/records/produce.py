@@ -56,7 +56,7 @@ if TYPE_CHECKING:
     from barnabas.broker.transactions.verification import TransactionVerification
     from barnabas.storage.producers.state import BatchMetadata
 
-log = get_logger("barnabas.broker.handlers.produce")
+log = get_logger(__name__)
 
 PartitionResponse = ProduceResponse.PartitionProduceResponse
 TopicResponse = ProduceResponse.TopicProduceResponse

@@ -25,7 +25,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.types import ZERO_UUID
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.broker.mirror")
+log = get_logger(__name__)
 
 _LANES: Final = 4
 """Lanes to one broker of the source. While one stores its response, the others' are on their way."""

@@ -36,7 +36,7 @@ from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.waiting import WouldBlock, retrying, without_waiting
 from barnabas.storage.segments.checked_batches import CorruptBatch
 
-log = get_logger("barnabas.broker.mirror")
+log = get_logger(__name__)
 
 _MAX_UNREPLICATED: Final = 32 << 20
 """Bytes by which the leader may be ahead of its followers. More would drive them out of the ISR."""

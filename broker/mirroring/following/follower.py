@@ -28,7 +28,7 @@ from barnabas.protocol.types import TopicPartition
 from barnabas.runtime.logging import get_logger
 from barnabas.server.mirror_selection import Selection
 
-log = get_logger("barnabas.broker.mirror_follower")
+log = get_logger(__name__)
 
 _TIMEOUT: Final = 15.0
 _LEADER_TIMEOUT: Final = 2.0

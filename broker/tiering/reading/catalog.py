@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from barnabas.broker.tiering.reading.statistics import ReadStatistics
     from barnabas.broker.tiering.remote_log import RemoteLog, Served
 
-log = get_logger("barnabas.broker.remote_reads")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 

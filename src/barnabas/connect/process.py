@@ -31,7 +31,7 @@ from barnabas.service.web.server import WebServer
 if TYPE_CHECKING:
     from barnabas.runtime.tls import TlsListener
 
-log = get_logger("barnabas.connect")
+log = get_logger(__name__)
 
 
 @asynccontextmanager

@@ -27,7 +27,7 @@ from barnabas.delays.waiting_log import LogChanged, Stored, WaitingLog
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.delays")
+log = get_logger(__name__)
 
 _LONGEST_WAIT: Final = 5.0
 """Seconds after which the clock is read again, because it may have been set."""

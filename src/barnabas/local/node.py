@@ -35,7 +35,7 @@ from barnabas.server.settings.roles import Role, parts_of
 from barnabas.server.startup.auto_format import format_at_first_start
 from barnabas.server.startup.node_checks import check_node, notes, warn_of_exposed_names
 
-log = logging.get_logger("barnabas.cli.node")
+log = logging.get_logger(__name__)
 
 Handle: TypeAlias = BrokerHandle | ControllerHandle
 _Liaison: TypeAlias = Callable[[NodeProcess, Callable[[], Handle | None]], Awaitable[None]]

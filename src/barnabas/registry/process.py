@@ -41,7 +41,7 @@ from barnabas.service.witness import Witness
 if TYPE_CHECKING:
     from barnabas.runtime.tls import TlsListener
 
-log = get_logger("barnabas.registry.process")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 CHARACTER_BYTES: Final = 6

@@ -10,7 +10,7 @@ import trio
 
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.server.accept_trouble")
+log = get_logger(__name__)
 
 _RETRY_SECONDS: Final = 0.1
 _SAY_AGAIN_SECONDS: Final = 60.0

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from barnabas.runtime.async_bucket import AsyncBucket
     from barnabas.storage.bucket.location import BucketLocation
 
-log = get_logger("barnabas.server.environment")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 

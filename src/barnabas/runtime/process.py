@@ -34,7 +34,7 @@ from barnabas.runtime.settings.definitions import node_definitions
 from barnabas.runtime.settings.provided_values import hidden
 from barnabas.runtime.settings.settings import Settings, SettingsError
 
-log = logging.get_logger("barnabas.server.process")
+log = logging.get_logger(__name__)
 
 E = TypeVar("E", bound=BaseException)
 

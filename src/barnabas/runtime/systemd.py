@@ -22,7 +22,7 @@ import trio
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.process import StopRequest
 
-log = get_logger("barnabas.server.systemd")
+log = get_logger(__name__)
 
 _VARIABLE: Final = "NOTIFY_SOCKET"
 _INTERVAL: Final = 0.25

@@ -24,7 +24,7 @@ from barnabas.runtime.tls import TlsListener
 from barnabas.service.printing import masked_printing
 from barnabas.service.sources import Sources, Vocabulary
 
-log = get_logger("barnabas.server.service")
+log = get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)

@@ -30,7 +30,7 @@ from barnabas.service.backoff import retry
 from barnabas.service.changes import Changes
 from barnabas.service.topics import check_compacted, create_if_missing, create_synced, make_synced
 
-log = get_logger("barnabas.connect.herder")
+log = get_logger(__name__)
 
 Pair: TypeAlias = tuple[bytes, bytes | None]
 Replay: TypeAlias = Callable[[bytes | None, bytes | None, int], None]

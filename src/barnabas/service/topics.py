@@ -16,7 +16,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.access.brokers import granted_to
 from barnabas.service.access.permissions import on_topic
 
-log = get_logger("barnabas.service.topics")
+log = get_logger(__name__)
 
 _REPLICAS: Final = 3
 _NEVER: Final = str(2**63 - 1)

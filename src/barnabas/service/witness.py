@@ -26,7 +26,7 @@ from barnabas.service.own_topics import witness_of
 from barnabas.service.topic_log import Cursor, RecordsLost
 from barnabas.service.topics import create_if_missing
 
-log = get_logger("barnabas.service.topics")
+log = get_logger(__name__)
 
 _EVERY_SECONDS: Final = 10.0
 _TIMEOUT: Final = 3.0

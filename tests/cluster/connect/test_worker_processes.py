@@ -88,7 +88,9 @@ def test_a_standalone_worker_goes_on_from_its_file_of_offsets(barnabas, tmp_path
         append(tmp_path / "in", [number])
         with WorkerProcess(tmp_path, settings, connector) as worker:
             assert worker.rest.ok("PUT", "/admin/loggers/barnabas.connect.rest", {"level": "DEBUG"}) == [
-                "barnabas.connect.rest"
+                "barnabas.connect.rest",
+                "barnabas.connect.rest.app",
+                "barnabas.connect.rest.verify",
             ]
             assert worker.rest.ok("GET", "/admin/loggers/barnabas.connect.rest")["level"] == "DEBUG"
             barnabas.wait_for_records("lines", number, 120)

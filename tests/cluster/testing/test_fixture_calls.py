@@ -131,7 +131,7 @@ def test_the_fixture_works_while_a_broker_is_away(barnabas, away):
             producer.send("orders", b"x", partition=partition)
     commit(barnabas, 1)
     with Admin(barnabas.bootstrap) as admin:
-        levels = {"root": "ERROR", "barnabas.broker.broker": "ERROR", "barnabas.broker.disk_space": "WARN"}
+        levels = {"root": "ERROR", "barnabas.broker.broker": "ERROR", "barnabas.broker.logs": "WARN"}
         assert admin.alter_configs("broker_logger", {2: levels}) == {"2": None}
     barnabas.fail("Produce", close=True, times=0)
     getattr(barnabas.cluster.node(1), away)()

@@ -198,7 +198,7 @@ def test_a_subscription_to_client_metrics() -> None:
 def test_loggers() -> None:
     entries = {entry.name: entry for entry in Node().result(LOGGER, "7").configs}
     assert (entries["root"].value, entries["root"].config_source) == ("INFO", 6)
-    assert "barnabas.broker.handlers.alter_loggers" in entries
+    assert "barnabas.broker.handlers.configs.alter_loggers" in entries
 
 
 def alter(kind: int, name: str, *configs: tuple[str, int, str | None]) -> IncrementalAlterConfigsRequest:

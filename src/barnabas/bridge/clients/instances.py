@@ -32,7 +32,7 @@ from barnabas.protocol.types import TopicPartition
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.callers import Caller
 
-log = get_logger("barnabas.bridge")
+log = get_logger(__name__)
 _SETTLE_SECONDS: Final = 20.0
 """How much longer than its timeout a first poll waits for the group, and for records that exist."""
 _REBALANCE_SECONDS: Final = 10.0

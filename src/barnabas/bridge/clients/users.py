@@ -19,7 +19,7 @@ from barnabas.client.schemas.rest import SchemaRegistry
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.credentials import Credentials
 
-log = get_logger("barnabas.bridge")
+log = get_logger(__name__)
 _METADATA_SECONDS: Final = 30.0
 
 

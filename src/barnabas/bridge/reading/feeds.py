@@ -26,7 +26,7 @@ from barnabas.operations.records.slices import Entry, Slice
 from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.bridge")
+log = get_logger(__name__)
 PORTION_BYTES: Final = 64 << 10
 _REFRESH_INTERVAL: Final = 5.0
 """How soon waiting readers notice new partitions."""

@@ -18,7 +18,7 @@ BASE64: Final = (
     "a text field gets base64, which shows no scale, as in its older rows; a new table or index gets the digits"
 )
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 
 def once_a_field(connector: str, **context: str) -> Warn:

@@ -23,7 +23,7 @@ from barnabas.protocol.errors import ErrorCode
 from barnabas.runtime.logging import get_logger
 from barnabas.service.changes import Changes
 
-log = get_logger("barnabas.connect.herder")
+log = get_logger(__name__)
 
 Settle: TypeAlias = Callable[[], Awaitable[None]]
 """Returns once the worker has stopped every job that is outdated, or no longer its own."""

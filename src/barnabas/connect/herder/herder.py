@@ -38,7 +38,7 @@ from barnabas.service.renamed_topics import mark_if_empty
 from barnabas.service.topic_log import Log, MemoryLog, TopicLog
 from barnabas.service.witness import Witness
 
-log = get_logger("barnabas.connect.herder")
+log = get_logger(__name__)
 
 _FRESH_SECONDS: Final = 2.0
 _LAST_WORDS_SECONDS: Final = 5.0

@@ -35,7 +35,7 @@ from barnabas.connect.runtime.worker import Worker
 from barnabas.runtime.logging import get_logger
 from barnabas.service.changes import Changes
 
-log = get_logger("barnabas.connect.herder")
+log = get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)

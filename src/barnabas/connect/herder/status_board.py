@@ -20,7 +20,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.changes import Changes
 from barnabas.service.topic_log import Log
 
-log = get_logger("barnabas.connect.herder")
+log = get_logger(__name__)
 
 _PAUSE: Final = 1.0
 _LONGEST_TRACE: Final = 32 * 1024

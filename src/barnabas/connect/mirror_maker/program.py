@@ -28,7 +28,7 @@ from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.service.program import watched
 from barnabas.service.sources import as_written
 
-log = get_logger("barnabas.connect")
+log = get_logger(__name__)
 _RETRY_SECONDS: Final = 5.0
 
 

@@ -32,7 +32,7 @@ from barnabas.service.access.permissions import NOT_IN_FILE, AccessError
 from barnabas.service.access.policy import Access, check_origin
 from barnabas.service.web.guards import peer_of
 
-log = get_logger("barnabas.connect.rest")
+log = get_logger(__name__)
 
 _ROUTES: Final = [
     (compile_path(path)[0], path, methods)

@@ -20,7 +20,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.access.permissions import AccessError
 from barnabas.service.web.events import EventStream, SendEvent
 
-_log: Final = get_logger("barnabas.connect.rest")
+_log: Final = get_logger(__name__)
 
 
 class _Request(Struct, forbid_unknown_fields=True):

@@ -35,7 +35,7 @@ from barnabas.service.renamed_topics import belongs_to_service
 
 State = Literal["UNASSIGNED", "RUNNING", "PAUSED", "FAILED", "RESTARTING"]
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _SKIPS_SECONDS: Final = 10.0
 _FIRST_WAIT: Final = 0.3
 _LONGEST_ASKED_WAIT: Final = 86_400.0

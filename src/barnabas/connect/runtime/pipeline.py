@@ -23,7 +23,7 @@ from barnabas.connect.runtime.plan import Plan
 from barnabas.runtime.logging import FieldWarning, get_logger
 from barnabas.schemas.change_headers import CHANGE_HEADERS, SEAL, SECRETS, Locked, Values, without_change_headers
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 StageName = Literal[
     "TASK_POLL", "TRANSFORMATION", "KEY_CONVERTER", "VALUE_CONVERTER", "HEADER_CONVERTER", "TASK_PUT", "KAFKA_PRODUCE"
@@ -89,7 +89,7 @@ class Pipeline:
         self._at_value: Final = Stage("VALUE_CONVERTER", type(self._value))
         self._at_header: Final = Stage("HEADER_CONVERTER", type(self._header))
         self._warn: Final = FieldWarning(
-            get_logger("barnabas.connect"),
+            get_logger(__name__),
             "a transform may hide a field, so the headers lose its exact value, its default or its mark as missing",
             connector=plan.name,
         )

@@ -22,7 +22,7 @@ from barnabas.runtime.logging import get_logger
 ENTRY_POINTS: Final = "barnabas.connect"
 CONNECTORS: Final[tuple[Kind, ...]] = ("source", "sink")
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _BASES: Final[Mapping[Kind, type]] = {
     "source": Source,
     "sink": Sink,

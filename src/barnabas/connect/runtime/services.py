@@ -29,7 +29,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.access.owners import Owners
 from barnabas.service.witness import Witness
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 
 class Services:

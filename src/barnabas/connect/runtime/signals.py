@@ -18,7 +18,7 @@ from barnabas.runtime.logging import get_logger
 
 _MAX_WAITING: Final = 100
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 
 class SignalReader:

@@ -48,7 +48,7 @@ from barnabas.service.access.permissions import on_topic
 from barnabas.service.own_topics import has_service_records
 from barnabas.service.renamed_topics import belongs_to_service
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _TICK: Final = 1.0
 _METADATA_MAX_AGE_MS: Final = 30_000
 

@@ -43,7 +43,7 @@ from barnabas.service.topics import create_if_missing
 
 _AFTER_NEW_KEYS: Final = "run `barnabas connector snapshot`, unless the connector repairs the table itself"
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 
 def transactional_id(group: str | None, connector: str, task: int) -> str:

@@ -30,7 +30,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.access.owners import OwnerRights
 from barnabas.service.access.permissions import Permission
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 
 class Task:

@@ -16,7 +16,7 @@ from barnabas.connect.transforms.reshape import CACHED_SCHEMAS, DefaultsSettings
 from barnabas.runtime.logging import get_logger
 
 _Mode = Literal["drop", "tombstone", "rewrite", "rewrite-with-tombstone", "delete-to-tombstone"]
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 DELETED: Final = "__deleted"
 _PARENTS: Final = {
     **dict.fromkeys(("op", "ts_ms", "ts_us", "ts_ns"), ""),

@@ -84,7 +84,7 @@ class ExtractField(Reshape[ExtractFieldSettings]):
     def __init__(self, settings: ExtractFieldSettings) -> None:
         super().__init__(settings)
         self._path = FieldPath(settings.field, settings, "field")
-        self._warn = FieldWarning(get_logger("barnabas.connect"), _PARTIAL_KEY)
+        self._warn = FieldWarning(get_logger(__name__), _PARTIAL_KEY)
 
     def new_schema(self, schema: Schema) -> Schema:
         return self._path.schema_in(schema)

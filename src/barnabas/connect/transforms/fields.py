@@ -115,7 +115,7 @@ class MaskFieldSettings(DefaultsSettings):
     replacement: str | None = setting("The value for masked strings and numbers. By default empty or 0.", default=None)
 
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _BLANKS: Final[dict[type, object]] = {datetime: EPOCH, date: EPOCH.date(), time: EPOCH.time()}
 
 

@@ -19,7 +19,7 @@ from barnabas.schemas.times import MILLI
 
 _PLACEMENT: Final = "table.fields.additional.placement"
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 
 class _Placed(NamedTuple):

@@ -13,7 +13,7 @@ from barnabas.connect.data.logical import timestamp_from_millis
 from barnabas.connect.transforms.patterns import TopicPattern
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 
 class RegexRouterSettings(Settings):

@@ -35,7 +35,7 @@ _FINE_FRACTION: Final = re.compile(r"(S{4,})(?=[^']*(?:'[^']*'[^']*)*$)")
 """Outside quotes."""
 _UNITS: Final = {name: unit for unit, name in UNITS.items()}
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 
 class TimestampSettings(DefaultsSettings):

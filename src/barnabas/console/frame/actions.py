@@ -20,7 +20,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.access.audit import audit
 from barnabas.service.access.permissions import AccessError
 
-log = get_logger("barnabas.console")
+log = get_logger(__name__)
 
 
 async def act(action: Action, visit: Visit) -> Response:

@@ -29,7 +29,7 @@ from barnabas.service.access.gate import FILE_USERS
 from barnabas.service.access.policy import Access, Requirement
 from barnabas.service.web.forms import read_form
 
-log = get_logger("barnabas.console")
+log = get_logger(__name__)
 
 Show = Callable[..., Awaitable[Response]]
 _BOTH: Final = ("GET", "POST")

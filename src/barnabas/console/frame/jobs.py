@@ -17,7 +17,7 @@ from barnabas.operations.wording import bytes_text
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.permissions import Permission
 
-log = get_logger("barnabas.console")
+log = get_logger(__name__)
 
 
 @dataclass(eq=False, slots=True)

@@ -28,7 +28,7 @@ from barnabas.service.access.credentials import Credentials
 from barnabas.service.access.gate import Gate
 from barnabas.service.access.permissions import AccessError, Permission
 
-log = get_logger("barnabas.console")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 _NEWS_SECONDS: Final = 5.0

@@ -20,7 +20,7 @@ from barnabas.service.access.permissions import AccessError
 from barnabas.service.web.guards import peer_of
 from barnabas.service.web.sessions import new_token
 
-log = get_logger("barnabas.console")
+log = get_logger(__name__)
 
 _LONGEST: Final = 4096
 _NO_PROVIDER: Final = ("This console has no single sign-on.", 404)

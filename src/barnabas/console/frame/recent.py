@@ -19,7 +19,7 @@ from barnabas.console.frame.trust import Age
 from barnabas.console.frame.visit import Visit
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.console")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 

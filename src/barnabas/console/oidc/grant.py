@@ -11,7 +11,7 @@ import trio
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.credentials import Credentials
 
-log = get_logger("barnabas.console")
+log = get_logger(__name__)
 
 _SHORTEST_PAUSE: Final = 1.0
 

@@ -21,7 +21,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.access.credentials import Credentials
 from barnabas.service.web.sessions import Sessions, new_token
 
-log = get_logger("barnabas.console")
+log = get_logger(__name__)
 
 _RESPONSE_TIMEOUT: Final = 30.0
 _ATTEMPT_SECONDS: Final = 600.0

@@ -38,7 +38,7 @@ from barnabas.protocol.acls import AclOperation
 from barnabas.runtime.logging import get_logger
 from barnabas.service.access.permissions import on_topic
 
-log = get_logger("barnabas.console")
+log = get_logger(__name__)
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _PIECE_BYTES: Final = 256 * 1024

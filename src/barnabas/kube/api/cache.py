@@ -12,7 +12,7 @@ from barnabas.kube.api.errors import ApiError, Expired
 from barnabas.kube.api.objects import Key, Object, ObjectType, key_of
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.operator")
+log = get_logger(__name__)
 
 Index: TypeAlias = Callable[[Object], object]
 

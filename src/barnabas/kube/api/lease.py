@@ -15,7 +15,7 @@ from barnabas.kube.api.errors import ApiError, Conflict
 from barnabas.kube.api.objects import LEASE, Key, Object
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.operator")
+log = get_logger(__name__)
 
 
 class Lease:

@@ -19,7 +19,7 @@ from barnabas.kube.certificates.plan import Progress, Wanted, Write, next_step
 from barnabas.net.certificates import Unusable
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.kube.certificates")
+log = get_logger(__name__)
 
 _HANDSHAKE_SECONDS: Final = 5.0
 Ask: TypeAlias = Callable[[str, int, ssl.SSLContext], Awaitable[str | None]]

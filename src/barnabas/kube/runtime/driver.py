@@ -18,7 +18,7 @@ from barnabas.kube.runtime.reports import Reports
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Histogram
 
-log = get_logger("barnabas.operator")
+log = get_logger(__name__)
 
 FINALIZER: Final = f"{GROUP}/cleanup"
 PAUSE: Final = f"{GROUP}/pause-reconciliation"

@@ -19,7 +19,7 @@ from barnabas.kube.runtime.reconciler import Context, Reconciler, watched_types
 from barnabas.kube.runtime.reports import Reports
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.operator")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 

@@ -11,7 +11,7 @@ from barnabas.kube.runtime.conditions import conditions_of, status_after
 from barnabas.kube.runtime.kinds import Outcome
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.operator")
+log = get_logger(__name__)
 
 _LONGEST_EVENT: Final = 1000
 

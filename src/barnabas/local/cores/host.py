@@ -27,7 +27,7 @@ from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.runtime.systemd import keep_systemd_informed
 from barnabas.server.startup.node_checks import warn_of_exposed_names
 
-log = get_logger("barnabas.server.host")
+log = get_logger(__name__)
 
 _DOWN: Final = Report(["its process"], {})
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.5, 30.0

@@ -17,7 +17,7 @@ from barnabas.registry.state import State
 from barnabas.runtime.logging import get_logger
 from barnabas.service.topic_log import Follower
 
-log = get_logger("barnabas.registry.log_reader")
+log = get_logger(__name__)
 
 
 class LogReader(Follower):

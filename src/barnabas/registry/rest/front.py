@@ -21,7 +21,7 @@ from barnabas.service.access.permissions import NOT_IN_FILE, AccessError
 from barnabas.service.access.policy import Access, Hosts, check_origin, is_from_browser
 from barnabas.service.access.users_file import read_users
 
-log = get_logger("barnabas.registry.process")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 

@@ -30,7 +30,7 @@ from barnabas.runtime.accept_errors import AcceptTrouble
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.server.http")
+log = get_logger(__name__)
 
 _SCHEME_AND_HOST: Final = re.compile(r"^https?://[^/]*/?", re.IGNORECASE)
 """A request may name a whole URL instead of a path (RFC 9112, section 3.2.2)."""

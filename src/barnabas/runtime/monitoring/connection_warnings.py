@@ -13,7 +13,7 @@ import trio
 from barnabas.net.addresses import host_of
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.server.complaints")
+log = get_logger(__name__)
 
 _AGAIN_SECONDS: Final = 60.0
 _MAX_REMEMBERED: Final = 1000

@@ -27,7 +27,7 @@ from barnabas.net import polling
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.probes import CollectorPauses
 
-log = get_logger("barnabas.server.long_turns")
+log = get_logger(__name__)
 
 _LONG_SECONDS: Final = 0.25
 """A sixth of the silence after which a broker may be fenced."""

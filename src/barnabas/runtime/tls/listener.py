@@ -22,7 +22,7 @@ from barnabas.runtime.tls.profile import CLIENT_AUTH, Profile
 from barnabas.runtime.tls.renewal import RenewedContext
 from barnabas.runtime.tls.replacement_checks import out_of_date
 
-log = get_logger("barnabas.server.tls")
+log = get_logger(__name__)
 
 _HANDSHAKE_SECONDS: Final = 60.0
 

@@ -35,7 +35,7 @@ from barnabas.runtime.tls.replacement_checks import (
     why_unfit,
 )
 
-log = get_logger("barnabas.server.tls")
+log = get_logger(__name__)
 
 _CLIENT_CERTIFICATES: Final = {
     "none": ssl.CERT_NONE,

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from barnabas.server.authentication.sasl import LoginRefused
     from barnabas.server.requests.connection import Connection
 
-log = get_logger("barnabas.server.audit")
+log = get_logger(__name__)
 
 Sink: TypeAlias = Callable[[Sequence[bytes]], Awaitable[None]]
 

@@ -27,7 +27,7 @@ except ModuleNotFoundError:
     text = "OAUTHBEARER checks tokens with two other packages: pip install PyJWT cryptography"
     raise SettingsError([text]) from None
 
-log = get_logger("barnabas.server.token_keys")
+log = get_logger(__name__)
 
 _SHORTEST_PAUSE: Final = 0.1
 _TIMEOUT: Final = 1.0

@@ -15,7 +15,7 @@ from barnabas.server.rights import Action, on_cluster
 if TYPE_CHECKING:
     from barnabas.server.requests.dispatch import Request
 
-log = get_logger("barnabas.server.refused_nodes")
+log = get_logger(__name__)
 
 _AS_A_NODE: Final = on_cluster(AclOperation.CLUSTER_ACTION)
 _MAX_USERS: Final = 100

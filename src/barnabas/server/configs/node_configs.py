@@ -23,7 +23,7 @@ from barnabas.server.configs.reconfiguration import CHANGEABLE, OF_LISTENER, is_
 from barnabas.server.configs.throttle_rates import RATES
 from barnabas.server.settings.static_configs import static_configs
 
-log = get_logger("barnabas.broker.changeable_settings")
+log = get_logger(__name__)
 
 _ONLY_IF_SET: Final = (SUPER_USERS, ALLOW_WITHOUT_ACL, "producer.id.expiration.check.interval.ms")
 _SYNONYMS: Final = (

@@ -22,7 +22,7 @@ from barnabas.runtime.settings.provided_values import hidden
 from barnabas.runtime.settings.settings import CONFIG_PROVIDERS, Settings, SettingsError
 from barnabas.server.startup.security_checks import KERBEROS_RENEWAL, NO_KERBEROS_RENEWAL, check_security_values
 
-log = get_logger("barnabas.broker.changeable_settings")
+log = get_logger(__name__)
 
 Prepare = Callable[[Settings], Callable[[], None]]
 """Checks new settings, and returns a function that applies them. Raises SettingsError."""

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from barnabas.server.authentication.login import Logins
     from barnabas.server.quotas.limits import ClientQuotas
 
-log = get_logger("barnabas.server.listener")
+log = get_logger(__name__)
 
 _RETRY_SECONDS: Final = 1.0
 """The pause before retrying a new listener whose port was in use."""

@@ -63,7 +63,7 @@ from barnabas.server.wakeup import Bell
 from barnabas.storage.disk.disk import LogSlice, StorageError
 from barnabas.storage.disk.waiting import Steps
 
-log = get_logger("barnabas.server.quorum")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 

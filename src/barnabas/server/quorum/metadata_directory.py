@@ -26,7 +26,7 @@ from barnabas.storage.disk.disk import Disk, StorageError
 from barnabas.storage.disk.folder_names import is_segment, partition_of
 from barnabas.storage.disk.real_disk import RealDisk
 
-log = get_logger("barnabas.server.metadata_home")
+log = get_logger(__name__)
 
 LOCATION: Final = "metadata-log-location"
 _SETTING: Final = "metadata.log.dir"

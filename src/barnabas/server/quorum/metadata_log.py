@@ -162,9 +162,7 @@ class MetadataLog:
             )
             raise NodeFailure(text)
         if failures := disk.keep_private():
-            get_logger("barnabas.server.metadata_log").warning(
-                "other users may be able to read credentials", files=failures
-            )
+            get_logger(__name__).warning("other users may be able to read credentials", files=failures)
         snapshots = SnapshotFiles(disk, METADATA_FOLDER)
         try:
             first = disk.read_file(_path(checkpoint_name(FIRST)))

@@ -22,7 +22,7 @@ from barnabas.raft.ready import Message
 from barnabas.runtime.logging import get_logger
 from barnabas.server.listeners.node_connections import NOT_A_NODE, connect_node
 
-log = get_logger("barnabas.server.quorum_peers")
+log = get_logger(__name__)
 
 _ConnectionKey = tuple[str, int, bool]
 """Host, port, and whether the connection is for fetches."""

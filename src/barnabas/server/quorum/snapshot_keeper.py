@@ -32,7 +32,7 @@ from barnabas.server.quorum.metadata_log import MetadataLog
 from barnabas.server.wakeup import Bell
 from barnabas.storage.disk.disk import StorageError
 
-log = get_logger("barnabas.server.snapshot_keeper")
+log = get_logger(__name__)
 
 _WRITE_BYTES: Final = 1 << 20
 _RETRY_SECONDS: Final = 60.0

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from barnabas.server.requests.request_memory import RequestMemory
     from barnabas.server.rights import Subject
 
-log = get_logger("barnabas.server.connection")
+log = get_logger(__name__)
 
 _BEFORE_YIELD_REQUESTS: Final = 64
 _BEFORE_YIELD_BYTES: Final = 4 * 1024 * 1024

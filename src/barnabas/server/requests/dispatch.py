@@ -51,7 +51,7 @@ else:
 
     M = TypeVar("M")
 
-log = get_logger("barnabas.server.dispatch")
+log = get_logger(__name__)
 
 _KEY_VERSION_ID: Final = Struct(">hhi")
 _ID_END: Final = _KEY_VERSION_ID.size

@@ -12,7 +12,7 @@ from barnabas.metadata.unusable_configs import reason_unusable
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.monitoring.metrics import Metrics
 
-log = get_logger("barnabas.server.unusable_settings")
+log = get_logger(__name__)
 
 
 def unusable_settings(configs: ConfigsImage) -> Iterator[str]:

@@ -42,7 +42,7 @@ from barnabas.storage.disk.checkpoint import CorruptCheckpoint as CorruptFile
 from barnabas.storage.disk.disk import DirectoryLocked, Disk, StorageError
 from barnabas.storage.disk.log_directory import LOCK_FILE
 
-log = get_logger("barnabas.server.first_start")
+log = get_logger(__name__)
 
 _FIRST_VOTER_SECONDS: Final = 10.0
 _PAUSE_SECONDS: Final = 0.1

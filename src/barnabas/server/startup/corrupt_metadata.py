@@ -26,7 +26,7 @@ from barnabas.storage.disk.checkpoint import META_PROPERTIES, MetaProperties
 from barnabas.storage.disk.disk import Disk
 from barnabas.storage.disk.log_directory import LogDirectory
 
-log = get_logger("barnabas.server.corrupt_metadata")
+log = get_logger(__name__)
 
 QUARANTINED: Final = f"{METADATA_FOLDER}.corrupt"
 """A number follows. Brokers ignore folders of such names."""

@@ -109,7 +109,7 @@ def notes(settings: Settings, role: Role) -> Iterator[str]:
 
 def warn_of_exposed_names(settings: Settings) -> None:
     if exposes_names(settings):
-        get_logger("barnabas.cli.node").warning(
+        get_logger(__name__).warning(
             "http.listener shows the names of topics and groups to other hosts, whatever the ACLs say",
             advice="set barnabas.metrics.password and give it to Prometheus, or listen on 127.0.0.1",
         )

@@ -35,7 +35,7 @@ from barnabas.server.quorum.metadata_log import METADATA_TOPIC
 from barnabas.server.quorum.wire import request_to_wire, response_from_wire
 from barnabas.server.startup.format import controller_listener
 
-log = get_logger("barnabas.server.running_quorum")
+log = get_logger(__name__)
 
 _PROBE_SECONDS: Final = 2.0
 _RESPONSE_SECONDS: Final = 30.0

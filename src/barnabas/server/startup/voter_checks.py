@@ -25,7 +25,7 @@ from barnabas.server.startup.format import configured_voters
 from barnabas.storage.disk.checkpoint import META_PROPERTIES, MetaProperties
 from barnabas.storage.disk.disk import Disk
 
-log = get_logger("barnabas.server.voter_checks")
+log = get_logger(__name__)
 
 VOTERS: Final = "controller.quorum.voters"
 _POLL_SECONDS: Final = 2.0

@@ -9,7 +9,7 @@ from secrets import token_hex
 
 from barnabas.runtime.logging import get_logger
 
-_log = get_logger("barnabas.access")
+_log = get_logger(__name__)
 
 
 @contextmanager

@@ -33,7 +33,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.access.credentials import Credentials
 from barnabas.service.access.permissions import AccessError, Permission
 
-log = get_logger("barnabas.access")
+log = get_logger(__name__)
 
 TRUST_SECONDS: Final = 5.0
 """How long a response of the brokers is used."""

@@ -18,7 +18,7 @@ from barnabas.service.access.permissions import NOT_IN_FILE, AccessError, Permis
 from barnabas.service.access.policy import Access, LoginThrottle, Requirement, login_limits
 from barnabas.service.access.users_file import User, has_password
 
-log = get_logger("barnabas.access")
+log = get_logger(__name__)
 
 FILE_USERS: Final = {"Barnabas-Users": "file"}
 """This header tells `doctor` that a service has a file of users."""

@@ -25,7 +25,7 @@ from starlette.types import ASGIApp, Message, Scope
 
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.web")
+log = get_logger(__name__)
 
 MAX_REQUESTS: Final = 100
 """At once on a connection. h2 tells the client this number."""

@@ -41,7 +41,7 @@ from barnabas.service.web.settings import WebSettings
 if TYPE_CHECKING:
     from barnabas.runtime.tls import TlsListener
 
-log = get_logger("barnabas.web")
+log = get_logger(__name__)
 
 _HANDSHAKE_SECONDS: Final = 10.0
 _HTTP2_PREFACE: Final = b"PRI * HTTP/2.0\r\n"

@@ -31,7 +31,7 @@ from barnabas.streams.errors import RecordError, UndecodableInput
 from barnabas.streams.policies import Policy, Reported
 from barnabas.streams.runtime.environment import Environment
 
-log = get_logger("barnabas.sql.processing")
+log = get_logger(__name__)
 
 _MAX_WAITING: Final = 16 << 20
 """Bytes. Further entries are only counted."""

@@ -399,7 +399,7 @@ def _fields_writer(avro: AvroType, type: StructType) -> Convert:
         if each.default is not None and Defaults().fits(each.default, each.type)
     }
     absent = {name: defaults.get(name) for name in left}
-    warn = FieldWarning(get_logger("barnabas.sql"), "the schema allows no NULL, so its default is written instead")
+    warn = FieldWarning(get_logger(__name__), "the schema allows no NULL, so its default is written instead")
 
     def write(values: Any) -> Any:
         record = dict(zip(converters, values, strict=True))

@@ -44,7 +44,7 @@ _KINDS: Final[dict[type, str]] = {
     list: "an array",
     dict: "an object",
 }
-_log: Final = get_logger("barnabas.sql")
+_log: Final = get_logger(__name__)
 _json: Final = msgspec.json.Encoder(decimal_format="number").encode
 
 

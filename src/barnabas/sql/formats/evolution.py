@@ -20,7 +20,7 @@ from barnabas.sql.types import Field
 if TYPE_CHECKING:
     from barnabas.sql.formats.schemas import Registry
 
-_log: Final = get_logger("barnabas.sql")
+_log: Final = get_logger(__name__)
 _LOOSE: Final = "a number is a time whose unit may change; declare its source again, with BIGINT, to fix the unit"
 
 

@@ -30,7 +30,7 @@ from barnabas.streams.errors import SchemaNotLookedUp
 if TYPE_CHECKING:
     from barnabas.sql.formats.schemas import Registry
 
-_log: Final = get_logger("barnabas.sql")
+_log: Final = get_logger(__name__)
 _MAX_FAILURES: Final = 100_000
 
 

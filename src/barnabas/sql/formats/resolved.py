@@ -26,7 +26,7 @@ UNITS: Final = {"DATE": DAY, "TIME": MILLI, "TIMESTAMP": MILLI}
 WHOLE_VALUE: Final = "the value"
 """In messages, the name of a column that is in no struct."""
 _USUAL_PRECISION: Final = 64
-_log: Final = get_logger("barnabas.sql")
+_log: Final = get_logger(__name__)
 
 
 def sql_type(node: Node) -> SqlType | None:

@@ -19,7 +19,7 @@ from barnabas.sql.errors import SqlError
 from barnabas.sql.language.masking import masked_message, masked_statement
 from barnabas.sql.rest.values import encode
 
-log = get_logger("barnabas.sql.rest")
+log = get_logger(__name__)
 
 T = TypeVar("T")
 JSON: Final = "application/json"

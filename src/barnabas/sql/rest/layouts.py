@@ -12,7 +12,7 @@ from barnabas.sql.execution.review import TRUNCATED
 from barnabas.sql.rest.values import encode, row_converter, trouble_text
 from barnabas.sql.types import Field
 
-log = get_logger("barnabas.sql")
+log = get_logger(__name__)
 
 
 class Layout(ABC):

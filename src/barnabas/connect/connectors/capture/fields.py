@@ -23,7 +23,7 @@ from barnabas.connect.connectors.capture.settings import CaptureSettings
 from barnabas.connect.data import Schema
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect.capture")
+_log: Final = get_logger(__name__)
 
 
 class Field:

@@ -21,7 +21,7 @@ from barnabas.runtime.logging import get_logger
 
 P = TypeVar("P")
 
-_log: Final = get_logger("barnabas.connect.capture")
+_log: Final = get_logger(__name__)
 
 
 class TableScan(Struct, Generic[P], frozen=True):

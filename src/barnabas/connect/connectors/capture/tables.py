@@ -24,7 +24,7 @@ Values: TypeAlias = dict[str, Any]
 
 _UNCHANGED: Final = Toast.UNCHANGED
 
-_log: Final = get_logger("barnabas.connect.capture")
+_log: Final = get_logger(__name__)
 
 
 class Table:

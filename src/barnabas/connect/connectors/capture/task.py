@@ -22,7 +22,7 @@ from barnabas.runtime.logging import get_logger
 C = TypeVar("C", bound=ChangeSettings)
 S = TypeVar("S", bound=CaptureSettings)
 
-_log: Final = get_logger("barnabas.connect.capture")
+_log: Final = get_logger(__name__)
 
 
 class Stopping(Exception):

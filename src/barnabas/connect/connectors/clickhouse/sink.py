@@ -32,7 +32,7 @@ from barnabas.connect.data import DataError, SinkRecord
 from barnabas.connect.data.errors import MissingKey
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect.clickhouse")
+_log: Final = get_logger(__name__)
 _ROWS: Final = 50_000
 _LOGIN_REFUSED: Final = (192, 193, 194, 516)
 

@@ -14,7 +14,7 @@ from barnabas.connect.connectors.clickhouse.tables import Layout, Table, new_col
 from barnabas.connect.data import DataError, Schema
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect.clickhouse")
+_log: Final = get_logger(__name__)
 _KNOWN_LAYOUTS: Final = 1000
 _WINDOW: Final = "non_replicated_deduplication_window = 1000"
 _REFUSALS: Final = frozenset((15, 36, 43, 44, 47, 48, 50, 53, 62, 80, 164, 291, 359, 386, 392, 497, 524))

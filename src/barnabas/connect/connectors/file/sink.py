@@ -27,7 +27,7 @@ from barnabas.connect.data.text import scalar_text
 from barnabas.runtime.logging import get_logger
 from barnabas.schemas.times import Temporal
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _LEFT_OUT: Final = "a captured column is left out, because the file's header lacks it; rename the file"
 _JSON: Final = msgspec.json.Encoder(decimal_format="number")
 _STANDARD_OUTPUT: Final = 1

@@ -16,7 +16,7 @@ from barnabas.connect.connectors.file.text import Text, is_readable
 from barnabas.connect.data import DataError, SourceRecord
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _HEAD: Final = 1024 * 1024
 _QUOTE_TIMEOUT: Final = 60.0
 """The seconds for which a tolerant source waits by default before it takes an open quote for a stray one."""

@@ -22,7 +22,7 @@ from zlib import crc32
 from barnabas.connect.api import ConnectError, FatalError
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _MARK: Final = 1024
 _STAMP: Final = r"[._-]\d[\d._T:-]*"
 

@@ -21,7 +21,7 @@ from barnabas.connect.data import DataError, SinkRecord
 from barnabas.connect.data.text import plain_text
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _JSON: Final = msgspec.json.Encoder(decimal_format="number")
 _LONGEST_PUT: Final = 10.0
 """Seconds. With a slow server, a whole `put` could outlast `max.poll.interval.ms`, and would begin again for ever."""

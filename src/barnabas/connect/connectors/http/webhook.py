@@ -22,7 +22,7 @@ from barnabas.runtime.settings.settings import Given
 from barnabas.runtime.settings.settings import Settings as NodeSettings
 from barnabas.runtime.tls import TlsListener
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _TEXT: Final = Schema("string", optional=True)
 _SCHEMAS: Final = {"json": None, "string": Schema("string"), "bytes": Schema("bytes")}
 _STORED: Final = text_response(200, "stored")

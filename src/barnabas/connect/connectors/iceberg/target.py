@@ -54,7 +54,7 @@ from barnabas.schemas.times import UNITS
 Retype = Callable[[Table, NestedField], None]
 """As in `retyping`, which builds on the mirror's files."""
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _KNOWN_SCHEMAS: Final = 10_000
 _ROW_MAKERS: Final = 100
 _BASE64: Final = re.compile(r"(?!Infinity)([\w+/=]{4})+")

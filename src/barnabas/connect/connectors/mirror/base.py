@@ -21,7 +21,7 @@ from barnabas.service.topics import create_if_missing
 
 F = TypeVar("F", bound=FlowSettings)
 T = TypeVar("T")
-log: Final = get_logger("barnabas.connect")
+log: Final = get_logger(__name__)
 _SOON: Final = 5.0
 """Seconds until work that has failed is tried again."""
 

@@ -41,7 +41,7 @@ _CATCH_UP_SECONDS: Final = 30
 _PASSING: Final = (6, 7, 43, 50, 63, 89, 91, 133, 134, 150, 175, 189, 234, 237, 262, 9001, 11600, 11601, 11602, 13388)
 """Elections, shutdowns, and cursors that the server has ended."""
 
-_log: Final = get_logger("barnabas.connect.mongodb")
+_log: Final = get_logger(__name__)
 
 
 class Restored(Exception):

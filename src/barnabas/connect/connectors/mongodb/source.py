@@ -40,7 +40,7 @@ _AFTER_A_GAP: Final = (
 )
 _NO_IMAGE: Final = "MongoDB has no image of a changed document; enable changeStreamPreAndPostImages on the collection"
 
-_log: Final = get_logger("barnabas.connect.mongodb")
+_log: Final = get_logger(__name__)
 
 
 class MongodbSource(ChangeSource[MongodbSettings]):

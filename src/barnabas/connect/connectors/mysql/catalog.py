@@ -33,7 +33,7 @@ _UNICODE: Final = {
 }
 _SHAPES: Final = re.compile(r"multi.*|linestring|polygon|geom.*")
 
-_log: Final = get_logger("barnabas.connect.mysql")
+_log: Final = get_logger(__name__)
 
 
 class Catalog:

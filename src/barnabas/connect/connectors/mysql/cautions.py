@@ -8,7 +8,7 @@ from barnabas.connect.connectors.capture.settings import matches
 from barnabas.connect.connectors.mysql.server import Server
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect.mysql")
+_log: Final = get_logger(__name__)
 
 
 def warn_of_tables(server: Server) -> None:

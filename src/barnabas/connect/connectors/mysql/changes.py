@@ -34,7 +34,7 @@ WillRead: TypeAlias = Callable[[Layout, Row], bool]
 _STATEMENTS: Final = ""
 """They are counted like the rows of a table with this name."""
 
-_log: Final = get_logger("barnabas.connect.mysql")
+_log: Final = get_logger(__name__)
 
 
 class Changes:

@@ -35,7 +35,7 @@ _DUMP_BY_GTID: Final = 30
 _DENIED: Final = (ER.SPECIFIC_ACCESS_DENIED_ERROR, ER.ACCESS_DENIED_ERROR)
 _RDS_RETENTION: Final = "SELECT coalesce(value, '0') FROM mysql.rds_configuration WHERE name = 'binlog retention hours'"
 
-_log: Final = get_logger("barnabas.connect.mysql")
+_log: Final = get_logger(__name__)
 
 
 class Server:

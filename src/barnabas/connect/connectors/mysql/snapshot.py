@@ -30,7 +30,7 @@ from barnabas.runtime.logging import get_logger
 TABLE_CHANGED: Final = 1412
 """The server's error for a table that is newer than the view."""
 
-_log: Final = get_logger("barnabas.connect.mysql")
+_log: Final = get_logger(__name__)
 
 
 class Snapshot(FirstSnapshot[Progress]):

@@ -44,7 +44,7 @@ _AFTER_A_LOSS: Final = (
     "event.processing.failure.handling.mode=warn and run `barnabas connector snapshot`."
 )
 
-_log: Final = get_logger("barnabas.connect.mysql")
+_log: Final = get_logger(__name__)
 
 
 class MysqlSource(CaptureSource[MysqlSettings]):

@@ -28,7 +28,7 @@ from barnabas.runtime.logging import get_logger
 _GATHER: Final = 0.01
 """Seconds after a batch that has emptied the socket. A poll costs more than a small transaction."""
 
-_log: Final = get_logger("barnabas.connect.mysql")
+_log: Final = get_logger(__name__)
 
 
 class Mark(NamedTuple):

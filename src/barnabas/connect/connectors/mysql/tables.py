@@ -34,7 +34,7 @@ _SEQUENCE: Final = ("next_not_cached_value", "minimum_value", "maximum_value", "
 """MariaDB logs a sequence as a table whose columns begin with these."""
 _SHADOW: Final = re.compile(r"_(.+)_(?:gho|del|new|old)")
 """The copies that gh-ost and pt-online-schema-change make."""
-_log: Final = get_logger("barnabas.connect.mysql")
+_log: Final = get_logger(__name__)
 
 
 class _ColumnHistory(Struct, frozen=True):

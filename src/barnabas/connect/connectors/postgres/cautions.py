@@ -29,7 +29,7 @@ _DERIVED: Final = """
 _OPERATIONS: Final = {"c": "insert", "u": "update", "d": "delete", "t": "truncate"}
 _PUBLISHES: Final = "SELECT pubinsert, pubupdate, pubdelete, pubtruncate FROM pg_publication WHERE pubname = %s"
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger(__name__)
 
 
 def warn_of_settings(connection: Connection, settings: PostgresSettings) -> None:

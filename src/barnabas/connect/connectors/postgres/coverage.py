@@ -54,7 +54,7 @@ _IS_EMPTY: Final = """
 _CURE: Final = "To send these, run `barnabas connector snapshot NAME TABLE...`"
 _LOST_PARTITION: Final = Cause("a partition was dropped, detached, truncated or rewritten", Need.REMOVAL)
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger(__name__)
 
 
 class _Leaf(NamedTuple):

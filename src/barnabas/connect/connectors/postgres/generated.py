@@ -43,7 +43,7 @@ _INPUT: Final = re.compile(r":varattno (-?\d+)")
 _CODE: Final = re.compile(r":\w*(?:funcid|opno|type|typeid) (\d+)")
 """These two search the server's parse tree of an expression."""
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger(__name__)
 
 
 class _Column(NamedTuple):

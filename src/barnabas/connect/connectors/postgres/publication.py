@@ -34,7 +34,7 @@ _WITHOUT_IDENTITY: Final = """
     )
 """
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger(__name__)
 
 
 def has_publication(connection: Connection, settings: PostgresSettings) -> bool:

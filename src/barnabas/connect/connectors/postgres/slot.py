@@ -23,7 +23,7 @@ _SLOT: Final = """
 """
 _HAS_FAILOVER: Final = 170000
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger(__name__)
 
 
 class Slot(Struct, frozen=True):

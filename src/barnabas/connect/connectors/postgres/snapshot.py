@@ -45,7 +45,7 @@ _REWRITTEN: Final = """
 """The view has the file that each table had, and the function gives the file that it has now."""
 _TIMEOUT: Final = 0.5
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger(__name__)
 
 
 class Snapshot(FirstSnapshot[Progress]):

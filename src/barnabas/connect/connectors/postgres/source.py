@@ -51,7 +51,7 @@ _AFTER_A_GAP: Final = (
     "If another connector uses that slot, choose another slot.name instead."
 )
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger(__name__)
 
 
 class PostgresSource(CaptureSource[PostgresSettings]):

@@ -44,7 +44,7 @@ _HAS_MESSAGES: Final = 140000
 _SKIPPED_PUBLICATION: Final = "55000"
 """From version 18 on, the server only warns of a missing publication, and leaves the changes out."""
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger(__name__)
 
 
 class Unpublished(Exception):

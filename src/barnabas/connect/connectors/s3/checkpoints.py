@@ -29,7 +29,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.storage.bucket.bucket import Bucket, all_objects
 from barnabas.storage.bucket.errors import Conflict, Missing, Unavailable
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _ID_ASSUMED: Final = "the checkpoint had no topic id; if the topic was created anew since, choose another topics.dir"
 
 

@@ -51,7 +51,7 @@ _KEY: Final = "$key"
 _COUNTS: Final = {DAY: "Date", MILLI: "Timestamp", MICRO: "MicroTimestamp", NANO: "NanoTimestamp"}
 _IN_PARQUET: Final = {(row.kind, row.unit): row for row in TABLE if row.family == "Avro" and row.base[:3] == "int"}
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 
 class _Stored(msgspec.Struct, frozen=True):

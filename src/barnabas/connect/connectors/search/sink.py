@@ -27,7 +27,7 @@ from barnabas.connect.connectors.search.settings import TLS_PREFIX, SearchSettin
 from barnabas.connect.data import DataError, Schema, SinkRecord
 from barnabas.runtime.logging import FieldWarning, get_logger
 
-log = get_logger("barnabas.connect.search")
+log = get_logger(__name__)
 
 _BUSY: Final = (408, 429, 500, 502, 503, 504)
 _LONGEST_WAIT: Final = 60.0

@@ -20,7 +20,7 @@ from barnabas.connect.connectors.splunk.outbox import Batch, Refused, Taken
 from barnabas.connect.connectors.splunk.settings import SplunkSettings
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _SUCCESS, _INCORRECT_INDEX, _ACK_IS_DISABLED = 0, 7, 14
 _TAKEN: Final = (_SUCCESS, 24, 25)
 """Also with a warning that HEC's queue, or its room for acknowledgements, is nearly full."""

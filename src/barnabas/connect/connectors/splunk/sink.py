@@ -17,7 +17,7 @@ from barnabas.connect.connectors.splunk.settings import SplunkSettings
 from barnabas.connect.data import SinkRecord
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _LONGEST_CALL: Final = 20.0
 """Seconds. The task has to visit its consumer, or it loses its partitions."""
 _SHORT_POLL: Final = 0.5

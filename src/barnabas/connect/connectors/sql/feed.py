@@ -35,7 +35,7 @@ from barnabas.connect.data import DataError, Schema, SourceRecord
 from barnabas.connect.data.logical import timestamp_from_millis
 from barnabas.runtime.logging import get_logger
 
-log = get_logger("barnabas.connect.sql")
+log = get_logger(__name__)
 
 _RECHECK_SECONDS: Final = 0.2
 _WARN_AFTER_SECONDS: Final = 60.0

@@ -43,7 +43,7 @@ _COUNT_EVERY_SECONDS: Final = 60.0
 _REST_AFTER_COUNT: Final = 100
 """A task spends at most one part in so many on counting."""
 
-_log: Final = get_logger("barnabas.connect.sql")
+_log: Final = get_logger(__name__)
 
 
 class _Slot(NamedTuple):

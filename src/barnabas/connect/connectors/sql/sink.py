@@ -42,7 +42,7 @@ _SKIPPED: Final = (
 _TENDING_SECONDS: Final = 1.0
 _REFRESH_SECONDS: Final = 10.0
 
-_log: Final = get_logger("barnabas.connect.sql")
+_log: Final = get_logger(__name__)
 
 
 class _Event(NamedTuple):

@@ -26,7 +26,7 @@ from barnabas.runtime.logging import FieldWarning, get_logger
 
 _SYSTEM_SCHEMAS: Final = ("information_schema",)
 
-_log: Final = get_logger("barnabas.connect.sql")
+_log: Final = get_logger(__name__)
 
 
 class SqlSource(Source[SourceSettings]):

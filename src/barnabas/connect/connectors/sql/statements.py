@@ -28,7 +28,7 @@ _ZONE: Final = "SELECT @@time_zone, TIMESTAMPDIFF(MINUTE, UTC_TIMESTAMP(), NOW()
 _OTHER_KEY: Final = re.compile("ON CONFLICT (specification|clause does not match)|for key 'PRIMARY'")
 _FURTHEST_EAST: Final = 13 * 60
 
-_log: Final = get_logger("barnabas.connect.sql")
+_log: Final = get_logger(__name__)
 
 
 class Shape(NamedTuple):

@@ -32,7 +32,7 @@ from barnabas.runtime.logging import FieldWarning, get_logger
 
 _REGISTER_SECONDS: Final = 10.0
 
-_log: Final = get_logger("barnabas.connect.sql")
+_log: Final = get_logger(__name__)
 
 
 class TableStateStore:

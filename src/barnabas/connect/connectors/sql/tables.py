@@ -52,7 +52,7 @@ _KEY_TYPES: Final = {"longtext": "varchar(255)", "mediumtext": "varchar(254)", "
 """MariaDB cannot index all of a long value."""
 _LOCK: Final = "barnabas alters a column"
 
-_log: Final = get_logger("barnabas.connect.sql")
+_log: Final = get_logger(__name__)
 
 
 class Row(NamedTuple):

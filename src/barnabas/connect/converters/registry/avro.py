@@ -61,7 +61,7 @@ class AvroCodec:
         self._read: Callable[[bytes], Any] = reading.reader(type)
         if type.kind == "bytes":
             bare = BareBytes(type, bare_bytes, "the converter's bare.bytes")
-            warn = None if is_in_doubt(type) else get_logger("barnabas.connect").warning
+            warn = None if is_in_doubt(type) else get_logger(__name__).warning
             self._write, self._read = bare.stored, partial(bare.content, warn=warn)
 
     def encode(self, value: Any) -> bytes:

@@ -23,7 +23,7 @@ from barnabas.connect.converters.settings import ConverterSettings
 from barnabas.connect.data import DataError, Schema
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 _Strategy = Literal[
     "io.confluent.kafka.serializers.subject.TopicNameStrategy",

@@ -24,7 +24,7 @@ from barnabas.schemas.tree import Node
 _Nulls = Literal["refuse", "omit", "keep"]
 _NULL: Final = {"type": "null"}
 _SHAPE: Final = msgspec.json.Decoder(float_hook=str)
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 
 
 def describe(schema: Schema, style: Style) -> dict[str, Any]:

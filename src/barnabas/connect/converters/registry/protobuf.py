@@ -33,7 +33,7 @@ from barnabas.runtime.logging import FieldWarning, get_logger
 from barnabas.schemas.protobuf.resolving import getter, is_wrapper, null_fields, resolve, without_nulls, without_parts
 from barnabas.schemas.tree import PRECISION, Node
 
-_log: Final = get_logger("barnabas.connect")
+_log: Final = get_logger(__name__)
 _Precision = Literal["exact", "microseconds", "milliseconds"]
 _Unsigned = Literal["int64", "decimal", "negative"]
 _MARK_NULLS: Final = "use Avro, or connect.meta.data=true if only Barnabas' Connect and SQL read the topic"

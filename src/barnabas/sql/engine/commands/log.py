@@ -20,7 +20,7 @@ from barnabas.sql.engine.refusals import unavailable
 from barnabas.sql.engine.settings import EngineSettings
 from barnabas.sql.errors import SqlError
 
-log = get_logger("barnabas.sql")
+log = get_logger(__name__)
 
 
 class CommandLog:

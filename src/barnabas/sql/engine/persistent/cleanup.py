@@ -20,7 +20,7 @@ from barnabas.runtime.logging import get_logger
 from barnabas.service.backoff import retry
 from barnabas.streams.runtime.waiting import is_passing
 
-log = get_logger("barnabas.sql")
+log = get_logger(__name__)
 
 _GONE: Final = (ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 _ENDINGS: Final = ("-changelog", "-repartition", "-status")

@@ -35,7 +35,7 @@ from barnabas.streams.topology.timing import reachable
 from barnabas.streams.topology.topology import Topology
 from barnabas.streams.watermark.writers import Writer, writers_in
 
-log = get_logger("barnabas.sql")
+log = get_logger(__name__)
 
 _KEPT_FAILURES: Final = 10
 _USUAL_REPLICAS: Final = 3

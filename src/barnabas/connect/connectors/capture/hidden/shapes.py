@@ -18,7 +18,7 @@ from barnabas.connect.connectors.capture.hidden.suspects import Suspects
 from barnabas.connect.connectors.capture.settings import CaptureSettings, matches
 from barnabas.runtime.logging import get_logger
 
-_log: Final = get_logger("barnabas.connect.capture")
+_log: Final = get_logger(__name__)
 
 _TABLES_IN_A_WARNING: Final = 50
 _IF_KNOWN: Final = "the hidden column {}; hide it too, or exclude its table"

@@ -28,7 +28,7 @@ _WARN_EVERY_SECONDS: Final = 60.0
 _REPAIR: Final = "automatic repair"
 """It stands for the id of a signal."""
 
-_log: Final = get_logger("barnabas.connect.capture")
+_log: Final = get_logger(__name__)
 
 
 class Reader(Protocol):

@@ -41,7 +41,7 @@ from barnabas.runtime.logging import get_logger
 _KIND: Final = attrgetter("table", "operation")
 _CODES: Final = {"INSERT": "c", "UPDATE": "u", "DELETE": "d"}
 
-_log: Final = get_logger("barnabas.connect.postgres")
+_log: Final = get_logger(__name__)
 
 
 class Unreadable(Exception):
