@@ -9,13 +9,7 @@ import random
 from fnmatch import fnmatch
 
 import pytest
-from msgspec.structs import replace
 
-from barnabas.protocol import codec
-from barnabas.protocol.messages.consumer_group_target_assignment_metadata_value import (
-    ConsumerGroupTargetAssignmentMetadataValue,
-)
-from barnabas.protocol.records.batch import iter_batches
 from barnabas.server.authorization.setup import STANDARD
 from tests.support.equality.contenders import SUFFIXES, contenders
 from tests.support.equality.steps import Steps
@@ -25,28 +19,7 @@ from tests.support.seed import seed as seed_of_run
 pytestmark = pytest.mark.cluster
 
 STEPS = 2000
-_OF_BATCHES = ("base_offset", "attributes", "producer_id", "producer_epoch", "base_sequence", "max_timestamp")
-_TARGET_METADATA = (6).to_bytes(2)
-"""The type of a record, with which its key begins."""
-
-
-def without_assignors(log):
-    """A log of __consumer_offsets, without the tag that names the assignor of a group's target."""
-    for batch in iter_batches(log):
-        yield [getattr(batch, name) for name in _OF_BATCHES]
-        for record in batch.records():
-            value = record.value
-            if value and not batch.is_control and record.key[:2] == _TARGET_METADATA:
-                value = replace(codec.decode(ConsumerGroupTargetAssignmentMetadataValue, 0, value, 2)[0], assignor="")
-            yield record.offset, record.timestamp, record.key, value, record.headers
-
-
-DIFFERENCES = {
-    "__consumer_offsets-*/*.log": lambda old, new: list(without_assignors(old)) == list(without_assignors(new)),
-    # The entries of these follow the sizes of the batches.
-    "__consumer_offsets-*/*.index": lambda old, new: True,
-    "__consumer_offsets-*/*.timeindex": lambda old, new: True,
-}
+DIFFERENCES = {}
 """The intended differences from the previous release. The two forms may never differ.
 
 A key is a pattern for the path that a failure names, such as `FetchRequest.responses.*.error_code`. Its value takes the

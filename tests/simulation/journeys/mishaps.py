@@ -149,7 +149,7 @@ async def _elect(journey, site):
 async def restore(journey):
     """Every node is lost, perhaps while the bucket has half a transaction. A new cluster gets what was uploaded."""
     old, apps, store = journey.home, journey.apps, journey.home.cluster.store
-    if not old.image.features.has_share_groups:
+    if not old.image.features.level("share.version"):
         await finalise(journey)
     await journey.tier(old)
     end = old.leader(*_FIRST).log.log_end_offset

@@ -31,6 +31,7 @@ from barnabas.cli.connection.local_cluster import find_local_cluster
 from barnabas.cli.failures import UsageError
 from barnabas.client.errors import ConfigurationError
 from barnabas.runtime.settings.provided_values import hidden
+from barnabas.runtime.settings.service_urls import SERVICE_URLS
 
 if TYPE_CHECKING:
     from barnabas.client.security import SecuritySettings
@@ -44,10 +45,6 @@ PROFILE_VARIABLE: Final = "BARNABAS_PROFILE"
 _PROFILE_KEYS: Final = ("bootstrap", "timeout", "client-id", "command-config")
 _SECURITY: Final = ("security.", "sasl.", "ssl.")
 _REGISTRY: Final = ("schema.registry.", "basic.auth.")
-
-
-SERVICE_URLS: Final = {role: f"barnabas.{role}.url" for role in ("registry", "connect", "sql", "console", "bridge")}
-"""The settings with which a client's file names the cluster's services."""
 
 
 @dataclass(frozen=True, slots=True)
