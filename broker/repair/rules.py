@@ -79,11 +79,13 @@ def best_log(responses: Mapping[int, ReadReplicaResponse]) -> int:
 def deleted_below(state: PartitionImage, responses: Mapping[int, ReadReplicaResponse]) -> int:
     """Where the best log must start, because it may have been away when records were deleted.
 
-    A log from before a cut does not count, if the best one has written other records at those offsets since.
+    A log from before a cut does not count, if the best one has written other records at those offsets since. An
+    empty log cannot show its epoch, but the last leader's is never that old.
     """
     best = responses[best_log(responses)]
     last_cut = max((epoch for epoch, _ in state.cuts if epoch <= best.last_epoch), default=-1)
-    return max(each.log_start_offset for each in responses.values() if each.last_epoch >= last_cut)
+    current = (each for it, each in responses.items() if each.last_epoch >= last_cut or it in state.last_known_elr)
+    return max(each.log_start_offset for each in current)
 
 
 def covers(state: PartitionImage, brokers: Collection[int], min_isr: int) -> bool:

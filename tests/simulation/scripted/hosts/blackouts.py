@@ -148,8 +148,12 @@ async def all_return(hosts, keep=(20, 20, 10), loses_power=True):
 
 @story
 async def one_misses_a_deletion(hosts, before=15):
-    """All logs end alike, so the preferred replica wins, although it was away."""
-    await hosts.write(20)
+    """All logs end alike, so the preferred replica wins, although it was away. An earlier crash has left a cut."""
+    await hosts.write(1)
+    await hosts.go_down(loses_power=False)
+    await hosts.boot(*hosts.nodes)
+    await hosts.heal()
+    await hosts.write(19)
     await hosts.heal()
     await hosts.nodes[hosts.topic(TOPIC).partitions[0].preferred_leader - 1].kill()
     await until(lambda: len(hosts.topic(TOPIC).partitions[0].isr) == 2, TIMEOUT, "the ISR keeps the dead")

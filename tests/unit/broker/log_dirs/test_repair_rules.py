@@ -62,10 +62,13 @@ def test_a_log_that_retention_has_emptied_beats_one_that_ends_before_its_start()
     ("cuts", "its_epoch", "start"),
     [((), 2, 30), ((), -1, 30), (((2, -1),), 2, 30), (((5, -1),), 2, 30), (((3, -1),), 2, 10), (((4, 7),), -1, 10)],
 )
-def test_the_best_log_takes_the_start_of_another_unless_it_was_cut_since(cuts, its_epoch, start):
+def test_the_best_log_takes_the_start_of_another_unless_it_was_cut_since_and_that_one_did_not_lead(
+    cuts, its_epoch, start
+):
     best = Answer(last_epoch=4, log_start_offset=10, log_end_offset=50)
     other = Answer(last_epoch=its_epoch, log_start_offset=30, log_end_offset=40 if its_epoch >= 0 else 30)
-    assert deleted_below(SimpleNamespace(cuts=cuts), {1: other, 2: best}) == start
+    assert deleted_below(SimpleNamespace(cuts=cuts, last_known_elr=(2,)), {1: other, 2: best}) == start
+    assert deleted_below(SimpleNamespace(cuts=cuts, last_known_elr=(1,)), {1: other, 2: best}) == 30
 
 
 def partition(last_leader=3, emptied=()):
