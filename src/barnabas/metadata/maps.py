@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import ItemsView, Iterator, Mapping, ValuesView
 from itertools import chain
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, overload
 
 K = TypeVar("K")
 V = TypeVar("V")
+D = TypeVar("D")
 
 _SMALL: Final = 64
 """A map with n buckets holds up to this times n² keys. So a change copies about the square root of the map."""
@@ -34,7 +35,11 @@ class Map(Mapping[K, V]):
     def __getitem__(self, key: K) -> V:
         return self.buckets[hash(key) % len(self.buckets)][key]
 
-    def get(self, key: K, default: Any = None) -> Any:
+    @overload
+    def get(self, key: K, /) -> V | None: ...
+    @overload
+    def get(self, key: K, default: V | D, /) -> V | D: ...
+    def get(self, key: K, default: Any = None, /) -> Any:
         return self.buckets[hash(key) % len(self.buckets)].get(key, default)
 
     def __contains__(self, key: object) -> bool:

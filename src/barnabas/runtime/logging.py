@@ -74,6 +74,8 @@ class Logger:
             return
         if has_provided() and not is_forced:
             values = {name: hidden_within(value, hidden_in_log) for name, value in _with_traceback(values).items()}
+        elif sys.modules["structlog"].is_configured():  # it would show each frame's variables, passwords among them
+            values = _with_traceback(values)
         getattr(output, level)(event, **values)
 
 
@@ -182,7 +184,7 @@ def set_up(settings: Settings, **bound: object) -> LineWriter:
     writer = LineWriter(stream, path)
 
     def add_bound(_logger: object, _level: str, values: MutableMapping[str, Any]) -> dict[str, Any]:
-        return _with_traceback({**values, **{name: value for name, value in bound.items() if name not in values}})
+        return {**values, **{name: value for name, value in bound.items() if name not in values}}
 
     structlog.configure(
         processors=[

@@ -125,6 +125,20 @@ def test_embedded_leaves_a_configured_structlog_alone() -> None:
     assert heard == [{"event": "started", "node": 1}]
 
 
+def test_the_programs_structlog_gets_no_variables_of_a_traceback(capsys) -> None:
+    def log_in(password):
+        raise ValueError("refused")
+
+    structlog.configure(wrapper_class=structlog.BoundLogger)
+    logging.set_up_embedded()
+    try:
+        log_in("hunter".upper())
+    except ValueError:
+        logging.get_logger("x").exception("failed")
+    printed = capsys.readouterr().out
+    assert ("refused" in printed, "HUNTER" in printed) == (True, False)
+
+
 @pytest.mark.parametrize(
     ("said", "imported"), [("log.info('x')", "False"), ("log.always('x')", "False"), ("log.error('x')", "True")]
 )

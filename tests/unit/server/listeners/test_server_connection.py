@@ -377,7 +377,7 @@ async def test_failing_handler_closes_its_connection_alone(
     assert await client.receive() is None
     assert harness.server.statistics.handler_failures == 1
     (failure,) = [event for event in events if event["log_level"] == "error"]
-    assert failure["exc_info"]
+    assert "Traceback" in failure["exception"]
     assert "Heartbeat v4 #1" in failure["request"]
     await other.request(ApiVersionsRequest(), 0)
 
