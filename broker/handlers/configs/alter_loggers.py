@@ -29,7 +29,7 @@ def alter_loggers(
         for change in resource.configs:
             level = change.value if change.config_operation == AlterOperation.SET else None
             levels.set(change.name, level)
-            log.warning("log level changed", logger=change.name, level=levels.level_of(change.name))
+            log.warning("log level changed", logger=change.name, new_level=levels.level_of(change.name))
 
 
 def _check_name(name: str, broker_id: int) -> None:

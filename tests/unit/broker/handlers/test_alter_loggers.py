@@ -91,3 +91,8 @@ def test_the_program_around_an_embedded_broker_decides(monkeypatch: pytest.Monke
     monkeypatch.setattr(logging, "_embedded", True)
     with pytest.raises(WireError, match="inside another program"):
         change((FETCHER, SET, "DEBUG"))
+
+
+def test_the_log_names_the_new_level(output: io.StringIO) -> None:
+    change((FETCHER, SET, "DEBUG"))
+    assert '"new_level": "DEBUG"' in output.getvalue()
