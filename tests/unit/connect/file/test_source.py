@@ -335,6 +335,7 @@ def test_a_table_that_cannot_be_read_says_where_and_why(log, content, problem):
         ("name\nDoe, John\nRoe, Jane\n", 1),
         ("tags\na;b\nc;d\n", 1),
         ("price\n1,5\n2,5\n", 1),
+        ("Sales report, January\nid,price\n1,3\n2,4\n", 1),
         ("1,ann\n2,bob\n", 1),
         ("ann,2026-01-31\n", 1),
     ],
@@ -352,6 +353,7 @@ def test_no_row_is_lost_to_a_guess_about_the_header(log, content, line, tolerant
         ("id,name,,,\n1,ann,x,y,\n", 0, {"id": "1", "name": "ann", "column_3": "x", "column_4": "y"}),
         ("People,\nname,city\nann,rome\n", 1, {"name": "ann", "city": "rome"}),
         ("People,\n,\nname,city\nann,rome\n", None, {"name": "ann", "city": "rome"}),
+        ("name, city\nann,rome\n", None, {"name": "ann", "city": "rome"}),
         ("city,2025\nrome,7\n", 0, {"city": "rome", "2025": "7"}),
     ],
 )
@@ -359,6 +361,15 @@ def test_the_setting_or_the_file_settles_which_line_is_the_header(log, content, 
     config = {} if skip is None else {"csv_skip_lines": skip}
     with source(saved(log, content), format="csv", **config) as driver:
         assert drain(driver) == [row]
+
+
+def test_a_note_in_a_nameless_column_gets_a_field(log):
+    with source(saved(log, "id,name,,\n1,ann,,\n2,bob,note,\n3,cy,,\n"), format="csv") as driver:
+        assert [(row["name"], row["column_3"]) for row in drain(driver)] == [
+            ("ann", None),
+            ("bob", "note"),
+            ("cy", None),
+        ]
 
 
 def test_a_title_is_no_doubt_while_the_first_row_is_still_to_come(log):

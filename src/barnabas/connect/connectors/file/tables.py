@@ -55,10 +55,10 @@ class Table:
         """Why the header may be the wrong one, so that rows would be lost, and what settles it."""
         self.preamble: Final = end
         """The lines up to the first row."""
-        self.columns: Final = list(columns) or _names(header, rows[1:] if skip is not None else [])
+        self.columns: Final = list(columns) or _names(header, rows[at + 1 :])
         self.schema: Final = Schema.struct(dict.fromkeys(self.columns, _TEXT))
         self._header: Final = _trimmed(header)
-        self._is_spaced: Final = len(header) > 1 and all(cell[:1] == " " for cell in header[1:] if cell)
+        self._is_spaced: Final = _is_spaced(header)
 
     def read(self, lines: Sequence[str], *, is_all: bool) -> Iterator[tuple[int, Any]]:
         cleaned = (line.lstrip(BYTE_ORDER_MARK) for line in lines)
@@ -133,6 +133,8 @@ def _find_header(rows: Sequence[_Row]) -> tuple[int, str | None]:
     widths = Counter(len(_trimmed(row.cells)) for row in rows)
     width = max(widths, key=lambda each: (each > 1 and widths[each] > 1, widths[each], each))
     at = next(index for index, row in enumerate(rows) if not _may_be_title(row.cells, width))
+    if at == 0 and len(rows) > 2 and _is_spaced(rows[0].cells) and not _is_spaced(rows[1].cells):
+        at = int(_names_numbers(rows[1:]))  # a sentence's commas may give a title the table's width
     first, header, names = rows[0], rows[at], _trimmed(rows[at].cells)
     has_numbers = any(map(_NUMBER.fullmatch, names))
     as_header = f"line {first.start + 1}: if this is the header, set csv.skip.lines={first.start}"
@@ -141,7 +143,7 @@ def _find_header(rows: Sequence[_Row]) -> tuple[int, str | None]:
     signs = (
         all(_filled(row.cells) == 1 for row in rows[:at]),
         rows[at - 1].end < header.start,
-        any(name and _is_numeric(rows[at + 1 :], column) for column, name in enumerate(names)),
+        _names_numbers(rows[at:]),
     )
     if sum(signs) >= 2 and not has_numbers:
         return at, None
@@ -156,6 +158,16 @@ def _may_be_title(cells: Sequence[str], width: int) -> bool:
 
 def _filled(cells: Sequence[str]) -> int:
     return sum(1 for cell in cells if cell.strip(PADDING))
+
+
+def _is_spaced(cells: Sequence[str]) -> bool:
+    return len(cells) > 1 and all(cell[:1] == " " for cell in cells[1:] if cell)
+
+
+def _names_numbers(rows: Sequence[_Row]) -> bool:
+    """Whether the first row has a name above a column of numbers."""
+    names = enumerate(_trimmed(rows[0].cells))
+    return any(name and not _NUMBER.fullmatch(name) and _is_numeric(rows[1:], column) for column, name in names)
 
 
 def _is_numeric(rows: Sequence[_Row], column: int) -> bool:

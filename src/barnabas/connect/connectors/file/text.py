@@ -26,7 +26,8 @@ class Text:
         lacks_own_mark = (needs_mark or head.startswith(_MARKS)) and not start.startswith(BYTE_ORDER_MARK)
         has_zero = "\0" in start and any(head[:4])  # a log that was truncated under its writer begins with many
         if len(head) >= 4 and (lacks_own_mark or has_zero):
-            raise DataError(f"line 1: it is not {encoding} text: set file.encoding, for example to utf-16")
+            examples = "utf-16, or to utf-16-le if it has no byte order mark"
+            raise DataError(f"line 1: it is not {encoding} text: set file.encoding, for example to {examples}")
         self.encoding: Final = name
         self._errors: Final = "surrogatepass" if self.encoding.startswith(("utf-16", "utf-32")) else "surrogateescape"
 
