@@ -23,7 +23,7 @@ TESTS_OF: Final = {
     "broker/shares": "cluster/shares interop/clients",
     "broker/tiering": "cluster/tiering simulation/scripted/tiers simulation/journeys interop/tiering",
     "client": "cluster/client unit/client simulation/client interop/test_client_suite*",
-    "controller": "unit/controller cluster/failures simulation cluster/operations",
+    "controller": "unit/controller cluster/failures simulation cluster/operations cluster/upgrades/test_upgrade.py",
     "controller/mirroring": "cluster/mirror simulation/mirror",
     "controller/policy": "simulation/scripted/security",
     "controller/security": "cluster/security simulation/scripted/security",

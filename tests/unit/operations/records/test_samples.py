@@ -12,7 +12,6 @@ import pytest
 
 from barnabas.client.schemas.formats import format_of
 from barnabas.client.schemas.schema import Schema, WithReferences
-from barnabas.operations.records.bare import Bare
 from barnabas.operations.records.samples.sample import sample_of
 from barnabas.registry.formats.protobuf_compiler import compile_file
 from barnabas.schemas.avro.parser import parse_avro
@@ -31,7 +30,7 @@ def schema(kind, raw):
 def sample(kind, raw, **references):
     written = WithReferences(schema(kind, raw), {name: schema(kind, each) for name, each in references.items()})
     value = json.loads(json.dumps(sample_of(written, "", NOW)))
-    (Bare.of(written) or format_of(written)).encode_json(value)
+    format_of(written).encode_json(value)
     return value
 
 
