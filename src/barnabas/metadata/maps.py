@@ -6,12 +6,12 @@ The package immutables has no wheel for Python 3.14, and rpds-py lists keys in a
 from __future__ import annotations
 
 from collections.abc import ItemsView, Iterator, Mapping, ValuesView
+from functools import partial
 from itertools import chain
-from typing import Any, Final, TypeVar, overload
+from typing import Any, Final, TypeVar
 
 K = TypeVar("K")
 V = TypeVar("V")
-D = TypeVar("D")
 
 _SMALL: Final = 64
 """A map with n buckets holds up to this times n² keys. So a change copies about the square root of the map."""
@@ -20,27 +20,25 @@ _SMALL: Final = 64
 class Map(Mapping[K, V]):
     """Dicts that never change, chosen by the key's hash. A small map lists numbers in ascending order."""
 
-    __slots__ = ("_size", "buckets")
+    __slots__ = ("_size", "buckets", "get")
 
     def __init__(self, items: Mapping[K, V] | None = None) -> None:
         items = items or {}
         count = 1
         while len(items) > _SMALL * count * count:
             count *= 8
-        self._size = len(items)
-        self.buckets: list[dict[K, V]] = [{} for _ in range(count)]
+        buckets: list[dict[K, V]] = [{} for _ in range(count)]
         for key in sorted(items, key=hash):
-            self.buckets[hash(key) % count][key] = items[key]
+            buckets[hash(key) % count][key] = items[key]
+        self._fill(buckets, len(items))
+
+    def _fill(self, buckets: list[dict[K, V]], size: int) -> None:
+        """Requests call `get` often, so a small map hands them its only dict's own method."""
+        self.buckets, self._size = buckets, size
+        setattr(self, "get", buckets[0].get if len(buckets) == 1 else partial(_get, buckets))  # noqa: B010 - no method
 
     def __getitem__(self, key: K) -> V:
         return self.buckets[hash(key) % len(self.buckets)][key]
-
-    @overload
-    def get(self, key: K, /) -> V | None: ...
-    @overload
-    def get(self, key: K, default: V | D, /) -> V | D: ...
-    def get(self, key: K, default: Any = None, /) -> Any:
-        return self.buckets[hash(key) % len(self.buckets)].get(key, default)
 
     def __contains__(self, key: object) -> bool:
         return key in self.buckets[hash(key) % len(self.buckets)]
@@ -96,8 +94,12 @@ class Map(Mapping[K, V]):
 
     def _with(self, buckets: list[dict[K, V]], size: int) -> Map[K, V]:
         changed: Map[K, V] = object.__new__(Map)
-        changed.buckets, changed._size = buckets, size
+        changed._fill(buckets, size)
         return changed
+
+
+def _get(buckets: list[dict[K, V]], key: K, default: V | None = None) -> V | None:
+    return buckets[hash(key) % len(buckets)].get(key, default)
 
 
 class _Values(ValuesView[V]):
