@@ -26,6 +26,7 @@ from barnabas.protocol.first_messages import FIRST_MESSAGES
 from barnabas.runtime import logging
 from barnabas.runtime.environment import Environment
 from barnabas.runtime.failure import NodeFailure
+from barnabas.runtime.logging import import_for_node
 from barnabas.runtime.monitoring.long_turns import watch_turns
 from barnabas.runtime.process import NodeProcess, report, run_process
 from barnabas.runtime.settings.settings import Settings, SettingsError
@@ -42,7 +43,7 @@ _Liaison: TypeAlias = Callable[[NodeProcess, Callable[[], Handle | None]], Await
 """Keeps in touch with whoever has started the process."""
 
 # The modules that nodes import lazily.
-LATE_IMPORTS: Final = ("cramjam", "encodings.idna", "structlog", "barnabas.runtime.http.node_pages")
+LATE_IMPORTS: Final = ("cramjam", "encodings.idna", "barnabas.runtime.http.node_pages")
 
 
 def run_node(
@@ -100,6 +101,7 @@ async def _inform_systemd(process: NodeProcess, node: Callable[[], Handle | None
 
 def preload() -> None:
     """Import everything that a node needs, once before the nodes are forked."""
+    import_for_node()
     for name in LATE_IMPORTS:
         importlib.import_module(name)
     for message, version in FIRST_MESSAGES:

@@ -168,13 +168,26 @@ class LineWriter:
     log = debug = info = warning = warn = error = critical = exception = fatal = msg
 
 
+def import_for_node() -> None:
+    """structlog imports rich if it can, to draw tracebacks. That takes 0.1 s and 5 MB, and a node's are plain text."""
+    if "rich" in sys.modules:
+        import_module("structlog")
+        return
+    sys.modules["rich"] = None  # type: ignore[assignment]  # importing it now raises ImportError
+    try:
+        import_module("structlog")
+    finally:
+        del sys.modules["rich"]
+
+
 def set_up(settings: Settings, **bound: object) -> LineWriter:
     """Send all events to the output in the settings. Each event carries `bound` (node=1, role="broker"). For a node's
     own process.
 
     NodeFailure if the log cannot be opened. Returns the writer, which the process closes at exit.
     """
-    import structlog  # noqa: PLC0415 - 0.1 s
+    import_for_node()
+    import structlog  # noqa: PLC0415 - only a node's own process needs it at once
 
     global _embedded
     _embedded = False

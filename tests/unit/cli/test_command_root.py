@@ -163,7 +163,7 @@ def test_help_does_without_what_only_draws() -> None:
 def test_nodes_and_their_supervisor_do_without_the_command_lines_libraries() -> None:
     script = (
         "import sys, barnabas.cli.without_typer, barnabas.local.run as run; run.preload()\n"
-        "print([m for m in ('typer', 'pydantic', 'prometheus_client') if m in sys.modules])"
+        "print([m for m in ('typer', 'pydantic', 'rich', 'prometheus_client') if m in sys.modules])"
     )
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == "[]"

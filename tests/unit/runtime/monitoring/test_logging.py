@@ -161,3 +161,14 @@ def test_the_log_follows_a_rotation_without_a_signal(tmp_path):
     writer.close()
     writer.msg("late")
     assert (rotated.read_text(), file.read_text()) == ("old\n", "new\n")
+
+
+@pytest.mark.parametrize("format", ["json", "console"])
+def test_a_node_logs_without_rich_and_can_still_import_it(format: str) -> None:
+    script = (
+        "import sys\nfrom barnabas.runtime import logging\nfrom barnabas.runtime.settings.settings import Settings\n"
+        f"logging.set_up(Settings.of({{'barnabas.log.format': {format!r}}}))\n"
+        "logging.get_logger('x').error('failed', exc_info=KeyError('k')); print('rich' in sys.modules); import rich"
+    )
+    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
+    assert (done.stdout.strip(), "KeyError: 'k'" in done.stderr) == ("False", True)
