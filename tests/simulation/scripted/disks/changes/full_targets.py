@@ -22,7 +22,11 @@ _SMALL_BYTES: Final = 400_000
 _LARGE_BYTES: Final = 4_000_000
 _RECORD_BYTES: Final = 10_000
 _SETTLE_SECONDS: Final = 8.0
-_SETTINGS: Final = {"barnabas.log.min.free.bytes": _KEPT_FREE, "replica.fetch.max.bytes": 2 * _RECORD_BYTES}
+_SETTINGS: Final = {
+    "barnabas.log.min.free.bytes": _KEPT_FREE,
+    "replica.fetch.max.bytes": 2 * _RECORD_BYTES,
+    "log.retention.ms": -1,  # the records are from 1970, so the first check would empty the large partition
+}
 _BALANCER: Final = {"barnabas.balancer.enable": True, "barnabas.balancer.interval.ms": 500}
 
 
