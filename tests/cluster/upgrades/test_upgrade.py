@@ -16,7 +16,6 @@ from barnabas.metadata.features import PREVIOUS_LEVELS
 from tests.support.cli.command_harness import run_command
 from tests.support.releases.previous_release import (
     FIFTH_COMMIT,
-    FIRST_COMMIT,
     PREVIOUS_COMMIT,
     NoHistory,
     previous_sources,
@@ -55,14 +54,7 @@ def restart(cluster: MixedCluster, node: Node, release: Release, load: Load) -> 
     create_topic(cluster.bootstrap, f"by-{cluster.active_controller().id}-{load.history.count}", replication=2)
 
 
-@pytest.mark.parametrize(
-    "began_on",
-    [
-        PREVIOUS_COMMIT,
-        pytest.param(FIFTH_COMMIT, marks=pytest.mark.costly),
-        pytest.param(FIRST_COMMIT, marks=pytest.mark.proof),
-    ],
-)
+@pytest.mark.parametrize("began_on", [PREVIOUS_COMMIT, pytest.param(FIFTH_COMMIT, marks=pytest.mark.costly)])
 def test_a_cluster_is_upgraded_node_by_node_and_rolled_back(
     began_on: str, cluster: MixedCluster, tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes]
 ) -> None:

@@ -26,8 +26,6 @@ FOURTH_COMMIT: Final = "6f267224"
 """Its replicas may dispute a start that they have from an earlier release."""
 THIRD_COMMIT: Final = "83a94840"
 """Its files have no checksums."""
-FIRST_COMMIT: Final = "58406ff"
-"""Its clusters have the lowest levels."""
 REPOSITORY: Final = Path(__file__).parents[3]
 
 _NAME: Final = re.compile(

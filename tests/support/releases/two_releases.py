@@ -116,10 +116,9 @@ def mixed_cluster(directory: Path, sources: Path, brokers: int = 3, controllers:
     """A new cluster of the previous release, with the files that its own `barnabas dev` makes."""
     with claimed(brokers, controllers) as port:
         layout = Layout(directory, controllers, brokers, port)
-        package = "barnabas.local" if (sources / "barnabas" / "local").exists() else "barnabas.cli.dev"
         program = (
-            f"import sys; from pathlib import Path; from {package}.layout import Layout;"
-            f"from {package}.run import prepare; prepare(Layout(Path(sys.argv[1]), *map(int, sys.argv[2:])))"
+            "import sys; from pathlib import Path; from barnabas.local.layout import Layout;"
+            "from barnabas.local.run import prepare; prepare(Layout(Path(sys.argv[1]), *map(int, sys.argv[2:])))"
         )
         arguments = [str(directory), str(controllers), str(brokers), str(port)]
         subprocess.run(
