@@ -17,7 +17,7 @@ from typing import Literal
 from barnabas.local.layout import Layout, NodeSpec
 from barnabas.local.probe import probe_ready, probe_status
 from barnabas.testing.ports import claimed
-from tests.support.waiting import SECONDS, eventually
+from tests.support.waiting import eventually
 
 Release = Literal["previous", "this"]
 
@@ -50,15 +50,6 @@ class Node:
     def check_alive(self) -> None:
         if self._process is not None:
             assert self._process.poll() is None, f"{self.spec.name} has ended:\n{self.log()[-3000:]}"
-
-    def refusal(self, release: Release) -> str:
-        """What the release says when it refuses to run."""
-        known = len(self.log())
-        self.start(release, wait=False)
-        assert self._process is not None
-        assert self._process.wait(SECONDS) > 0
-        self._process = None
-        return self.log()[known:]
 
     def _is_ready(self) -> bool:
         self.check_alive()
