@@ -8,18 +8,24 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import Protocol, TypeVar
+from functools import partial
+from typing import Protocol, TypeAlias, TypeVar
 
 import trio
 
+from barnabas.broker.disk_thread import DiskThread
 from barnabas.compiled import compiled
 from barnabas.net import polling
 from barnabas.runtime.environment import Threads, in_thread
+from barnabas.runtime.logging import get_logger
 from barnabas.runtime.steps import start_steps, take_steps
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.waiting import Steps
 
+log = get_logger(__name__)
+
 T = TypeVar("T")
+InThread: TypeAlias = Callable[[Callable[[], object], Callable[[], None], Callable[[StorageError], None]], None]
 
 
 class Background(Protocol):
@@ -36,6 +42,10 @@ class Background(Protocol):
         self, work: Callable[[], object], then: Callable[[], None], failed: Callable[[StorageError], None]
     ) -> None:
         """Run `work` in a thread, then call `then`, or `failed` if it raised a StorageError."""
+        ...
+
+    def own_thread(self, name: str) -> InThread:
+        """An `in_thread` for one piece of work at a time, which never queues behind other work."""
         ...
 
     def start(self, steps: Steps[None], *, shield: bool = False) -> None:
@@ -59,6 +69,7 @@ class EventLoopBackground:
         self._parked: trio.lowlevel.Task | None = None
         self._poller: polling.Poller | None = None
         self._failure: Exception | None = None
+        self._own_threads: dict[str, DiskThread] = {}
 
     def configure(self, at_once: int) -> None:
         """Allow this many pieces of work to run in threads at the same time."""
@@ -89,7 +100,20 @@ class EventLoopBackground:
     def in_thread(
         self, work: Callable[[], object], then: Callable[[], None], failed: Callable[[StorageError], None]
     ) -> None:
-        self._nursery.start_soon(self._work, work, then, failed)
+        self._nursery.start_soon(self._work, self._limited, work, then, failed)
+
+    def own_thread(self, name: str) -> InThread:
+        poller = polling.current.get()
+        if poller is not None and name not in self._own_threads:
+            try:
+                self._own_threads[name] = DiskThread()
+            except (OSError, RuntimeError) as error:
+                log.warning("the journal has no thread of its own, and is slower", reason=str(error))
+            else:
+                self._nursery.start_soon(self._own_threads[name].serve, poller)
+        if name in self._own_threads:
+            return self._own_threads[name].run
+        return partial(self._nursery.start_soon, self._work, self._threads)
 
     def start(self, steps: Steps[None], *, shield: bool = False) -> None:
         start_steps(self._nursery, self._limited, steps, shield=shield)
@@ -116,10 +140,14 @@ class EventLoopBackground:
         return trio.lowlevel.Abort.SUCCEEDED
 
     async def _work(
-        self, work: Callable[[], object], then: Callable[[], None], failed: Callable[[StorageError], None]
+        self,
+        threads: Threads,
+        work: Callable[[], object],
+        then: Callable[[], None],
+        failed: Callable[[StorageError], None],
     ) -> None:
         try:
-            await self._limited(work)
+            await threads(work)
         except StorageError as error:
             failed(error)
         else:

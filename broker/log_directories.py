@@ -13,6 +13,7 @@ from barnabas.server.quorum.metadata_directory import metadata_home, record_home
 from barnabas.server.settings.log_dirs import log_directories, own_log_directories
 from barnabas.storage.disk.checkpoint import META_PROPERTIES, CorruptCheckpoint, MetaProperties
 from barnabas.storage.disk.disk import DirectoryLocked, Disk, StorageError
+from barnabas.storage.disk.journal import JOURNAL_BYTES
 from barnabas.storage.disk.log_directory import LogDirectory, WrongDirectory
 from barnabas.storage.log_dirs.log_manager import LogManager
 
@@ -22,7 +23,14 @@ log = get_logger(__name__)
 class LogDirectories:
     """The directories of `log.dirs`, and that of the metadata log. `open` finds out which that is."""
 
-    def __init__(self, settings: Settings, open_disk: Callable[[str], Disk], *, has_controller: bool = False) -> None:
+    def __init__(
+        self,
+        settings: Settings,
+        open_disk: Callable[[str], Disk],
+        *,
+        has_controller: bool = False,
+        journal_bytes: int = JOURNAL_BYTES,
+    ) -> None:
         """`has_controller`: whether a controller in this process uses the same metadata log."""
         self._node_id = settings.int("node.id")
         paths = log_directories(settings)
@@ -30,7 +38,7 @@ class LogDirectories:
         self._find_home = partial(metadata_home, settings, open_disk, is_controller=has_controller)
         self.metadata_disk = disks[paths[0]]
         own = own_log_directories(settings)
-        self.logs = LogManager([disks[path] for path in dict.fromkeys(own)])
+        self.logs = LogManager([disks[path] for path in dict.fromkeys(own)], journal_bytes)
         for directory in self.logs.directories:
             directory.warn = lambda message: log.warning("log directory may be corrupt", what=message)
         apart = paths[0] not in own

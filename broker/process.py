@@ -47,7 +47,9 @@ async def run_broker(
     if settings.bool("barnabas.test.controls"):
         clock, moved_ms = MovableClock(environment.clock_ms), environment.moved_ms
         environment = replace(environment, clock_ms=clock, moved_ms=lambda: moved_ms() + clock.ahead_ms())
-    directories = LogDirectories(settings, environment.disk, has_controller=controller is not None)
+    directories = LogDirectories(
+        settings, environment.disk, has_controller=controller is not None, journal_bytes=environment.journal_bytes
+    )
     await environment.threads(directories.open)
     broker: Broker | None = None
     try:

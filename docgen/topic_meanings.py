@@ -28,8 +28,15 @@ MEANINGS: Final[Mapping[str, Mapping[str, str]]] = {
         "unclean.leader.election.enable": (
             "Lets an out-of-sync replica become the leader if no other can. The records that it lacks are lost."
         ),
-        "flush.messages": "The broker syncs the log to disk after this many records. 1 syncs before each response.",
-        "flush.ms": "The broker syncs records to disk after this time. By default, the operating system decides.",
+        "write.caching": (
+            "Lets brokers acknowledge and serve records [before they are on disk]"
+            "(../operate/reliability.md#write-caching). A power cut of all replicas can then lose them."
+        ),
+        "flush.messages": (
+            "With `write.caching`, the broker syncs the log after this many records."
+            " 1 always syncs before each response, also for `acks=1`."
+        ),
+        "flush.ms": "With `write.caching`, the broker syncs records to disk after this time.",
         "leader.replication.throttled.replicas": f"The replicas whose sending to followers is throttled. {_THROTTLED}",
         "follower.replication.throttled.replicas": f"The replicas whose fetching is throttled. {_THROTTLED}",
     },

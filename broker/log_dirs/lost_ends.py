@@ -4,8 +4,8 @@ The broker first records how far such a log had got. Unless a power cut explains
 which no longer elects the replica. If the replica follows a leader, it gets the records again. If it leads after all,
 it goes on after the last offset that it knew, reports the loss, and tells the transaction coordinators.
 
-A log cannot show what a power cut has taken since the last checkpoint. So each log may have lost its end if the host
-has restarted while the broker was running.
+A log cannot show what a power cut has taken since the last checkpoint. So each log with `write.caching` may have lost
+its end if the host has restarted while the broker was running.
 """
 
 from __future__ import annotations
@@ -150,9 +150,11 @@ class LostEnds:
         """An open transaction also depends on its coordinator's log, which an only replica syncs anyway."""
         if log.disk not in unpowered:
             return False
+        if self._logs.directory_of(log).had_corrupt_journal:
+            return True
         has_open = len(state.replicas) > 1 and log.producers.unstable.first_open is not None
         configs = [log.config, *([self._context.replicas.log_config(TRANSACTIONS_TOPIC)] if has_open else ())]
-        return any(each.flush_messages != 1 for each in configs)
+        return not all(each.syncs for each in configs)
 
     async def record(
         self, found: Mapping[TopicIdPartition, Findings], unlisted: Collection[TopicIdPartition] = ()

@@ -29,19 +29,23 @@ def error_after_append(role: LeaderRole | None) -> ErrorCode:
 
 @compiled
 class Acknowledgements:
-    __slots__ = ("_held", "_unsynced", "unreplicated")
+    __slots__ = ("_held", "_unsynced", "leader_waits", "unreplicated")
 
     def __init__(self) -> None:
         self.unreplicated: Final[deque[AwaitedOffset]] = deque()
         self._unsynced: Final[deque[AwaitedOffset]] = deque()
         self._held: list[tuple[AwaitedOffset, int]] | None = None
+        self.leader_waits = False
+        """Whether acks=1 waits until its records count on the leader."""
 
     @compiled
     def is_due(self, role: LeaderRole | None, offset: int, acks: int) -> bool:
         """Whether a produce with these acks may be acknowledged now, if its batch ends before `offset`."""
         if role is None or self._held is not None:
             return False
-        return offset <= (role.high_watermark if acks == ACKS_ALL else role.acked_end_offset)
+        if acks == ACKS_ALL:
+            return offset <= role.high_watermark
+        return not self.leader_waits or offset <= role.acked_end_offset
 
     @compiled
     def add(self, part: AwaitedOffset, acks: int) -> None:
@@ -77,6 +81,7 @@ class Acknowledgements:
         while waiting and waiting[0].offset <= high_watermark:
             waiting.popleft().settle(error)
 
+    @compiled
     def settle_synced(self, role: LeaderRole) -> None:
         waiting = self._unsynced
         while waiting and waiting[0].offset <= role.acked_end_offset:

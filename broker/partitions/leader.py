@@ -2,7 +2,7 @@
 
 The high watermark is the smallest log end offset of the replicas that must have a record before it is acknowledged:
 
-- this broker, up to its log's end, or with `flush.messages` up to the synced offset;
+- this broker, up to its synced offset, or with `write.caching` up to its log's end;
 - each follower in the maximal ISR (see `barnabas.broker.partitions.isr`);
 - each follower that has caught up and may join the ISR. Otherwise a follower of a busy partition could chase the high
   watermark for ever, and never join;
@@ -214,6 +214,7 @@ class LeaderRole:
         self.acked_end_offset = end_offset
         return self.advance(now)
 
+    @compiled
     def synced(self, end_offset: int, now: float) -> bool:
         """The log is on disk up to `end_offset`. Returns whether the high watermark moved."""
         if end_offset <= self.acked_end_offset:

@@ -12,7 +12,7 @@ These wait for a partition:
 - A fetch session is called once when the partition has changed since it last checked (`readers`).
 
 These rules hold: the high watermark is within the log, and never goes back on a leader or for the readers of a
-follower. The leader epoch of every request is checked first. With `flush.messages=1` only synced records count.
+follower. The leader epoch of every request is checked first. Without `write.caching` only synced records count.
 """
 
 from __future__ import annotations
@@ -70,7 +70,6 @@ class Partition:
         "readers",
         "rules",
         "statistics",
-        "syncs",
         "topic",
         "topic_id",
     )
@@ -121,13 +120,12 @@ class Partition:
         self.is_doubtful = False
         """Whether other brokers may have elected another leader without this broker knowing."""
         self.rules = ProduceRules.of(log.config, full=full_validation)
-        self.syncs = log.config.flush_messages == 1
-        """Whether records count only once they are synced."""
         self.on_change: Callable[[], None] | None = None
         """Called when the high watermark has moved, the leadership or its epoch has changed, or this replica was
         closed.
         """
         self.acks: Final = Acknowledgements()
+        self._heed_durability(log.config)
         self._waiting_for_starts: deque[AwaitedOffset] = deque()
         self.readers: Final = Readers()
 
@@ -182,15 +180,20 @@ class Partition:
         """
         self.log.config = config
         self.rules = ProduceRules.of(config, full=self.rules.full)
-        self.syncs = config.flush_messages == 1
+        self._heed_durability(config)
         if self.leader is not None:
             self.leader.require_in_sync(config.min_insync_replicas)
+
+    def _heed_durability(self, config: LogConfig) -> None:
+        """With caching, only a sync that was asked for holds records back (`replicas/appends.py`)."""
+        self.log.syncs = config.syncs
+        self.acks.leader_waits = config.write_caching or config.flush_messages == 1
 
     def commit_more(self, now: float) -> None:
         """Commit and acknowledge the records that a new configuration, or a new checkpoint of the metadata, allows."""
         role = self.leader
         if role is not None:
-            if not self.syncs:
+            if not self.log.syncs:
                 role.acked_end_offset = self.log.log_end_offset
             if role.advance(now):
                 self._high_watermark_moved()
@@ -348,7 +351,7 @@ class Partition:
 
     @compiled
     def _appended(self, role: LeaderRole, now: float) -> None:
-        if role.appended(self.log.log_end_offset, now, durable=not self.syncs):
+        if role.appended(self.log.log_end_offset, now, durable=not self.log.syncs):
             self._high_watermark_moved()
         if self.readers.at_end:
             self.readers.log_grew()
@@ -365,6 +368,7 @@ class Partition:
         """End `acks.hold`."""
         self.acks.release(self.leader)
 
+    @compiled
     def synced(self, offset: int, now: float) -> None:
         """The log is durable up to `offset`."""
         role = self.leader
@@ -374,7 +378,7 @@ class Partition:
             self.acks.settle_synced(role)
 
     def _durable_end_offset(self) -> int:
-        return self.log.recovery_point if self.syncs else self.log.log_end_offset
+        return self.log.durable_offset if self.log.syncs else self.log.log_end_offset
 
     def _settle_all(self, error: ErrorCode) -> None:
         self.acks.fail_all(error)

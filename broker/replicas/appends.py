@@ -1,6 +1,6 @@
 """A leader's append of validated batches: producers' records, coordinators' records and transaction markers.
 
-An only replica syncs some appends before they count, whatever its topic's `flush.messages` says. A power cut takes
+An only replica syncs some appends before they count, even if its topic has `write.caching`. A power cut takes
 another part of each log, and that breaks whatever spans several logs:
 
 - A transaction would be committed in part, or stay open for ever. So its records, markers and states are synced.
@@ -42,9 +42,9 @@ def append(
 
     Raises WireError(KAFKA_STORAGE_ERROR) if the disk fails. The first batches may be in the log then.
     """
-    syncs = sync_if_alone and not partition.syncs and not role.followers and manager.config.syncs_only_replica
+    syncs = sync_if_alone and not partition.log.syncs and not role.followers and manager.config.syncs_only_replica
     if syncs:
-        partition.syncs = True
+        partition.log.syncs = True
     try:
         partition.append_checked(role, batches, now, now_ms)
     except StorageError as error:
@@ -62,9 +62,9 @@ def _catch_up(partition: Partition, flusher: LogFlusher) -> None:
 
     def synced() -> None:
         log = partition.log
-        if end_offset <= log.recovery_point < log.log_end_offset:
+        if end_offset <= log.durable_offset < log.log_end_offset:
             _catch_up(partition, flusher)
         else:
-            partition.syncs = log.config.flush_messages == 1
+            log.syncs = log.config.syncs
 
-    flusher.sync_then(partition, synced)
+    flusher.durable_then(partition, synced)

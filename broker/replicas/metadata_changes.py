@@ -217,10 +217,8 @@ class ReplicaChanges:
         except StorageError as error:
             manager.storage_failed(error)
             return
-        if partition.syncs:
-            manager.flusher.sync_then(
-                partition, lambda: None
-            )  # records that an earlier role left unsynced may count now
+        if partition.log.syncs:
+            manager.flusher.make_durable(partition)  # records that an earlier role left unsynced may count now
         # If this includes the result of an ISR change, the controller's response to it adds nothing.
         manager.recheck_expansion(partition)
         if new_epoch:
@@ -514,5 +512,5 @@ class ReplicaChanges:
 
     def _heed_config(self, partition: Partition) -> None:
         partition.commit_more(self._manager.clock())
-        if partition.syncs:
-            self._manager.flusher.sync_then(partition, lambda: None)
+        if partition.log.syncs:
+            self._manager.flusher.make_durable(partition)

@@ -4,8 +4,8 @@ Replicas that are not in sync use a second task and connection, with small respo
 while producers are waiting for the in-sync replicas.
 
 A `LeaderFetcher` drives a `ReplicaFetcher`. When a response arrives, it applies the outcomes to the logs, and sends the
-next fetch at once. Its task wakes only for chores that must wait. With `flush.messages=1` one of them is to sync the
-new records, because the next fetch tells the leader that this broker has them.
+next fetch as soon as the new records are durable, because that fetch tells the leader that this broker has them. Its
+task wakes only for chores that must wait.
 
 A fetcher without partitions does not wait long for its last response. A leader whose host has vanished never closes the
 connection. If it came back and led again, its followers would otherwise still be waiting there.
@@ -170,6 +170,8 @@ class LeaderFetcher:
         self._attempt = trio.CancelScope()
         self._heard_at = self._manager.clock()
         self._owes_nudge = False
+        self._syncing = 0
+        """How many partitions must become durable before the next fetch."""
         self._troubles: set[tuple[str, str]] = set()
         self._skipping: dict[TopicIdPartition, trio.CancelScope] = {}
 
@@ -268,7 +270,7 @@ class LeaderFetcher:
             if not self._partitions and not core.in_flight:
                 return
             if not self._chores:
-                deadline = core.next_deadline() if may_nudge and core.in_flight < 2 else None
+                deadline = core.next_deadline() if may_nudge and core.in_flight < 2 and not self._syncing else None
                 with trio.move_on_at(inf if deadline is None else deadline) as delay:
                     await self._changed.wait()
                 may_nudge = not (delay.cancelled_caught and core.in_flight) or self._nudge()
@@ -277,13 +279,21 @@ class LeaderFetcher:
     @compiled
     def _on_response(self, response: ResponseMessage | ConnectionLost) -> None:
         self._responses.append(response)
-        if self._connection is not None and self._failure is None and not isinstance(response, ConnectionLost):
+        if isinstance(response, ConnectionLost):
+            self._changed.set()
+        else:
+            self._go_on_at_once()
+
+    @compiled
+    def _go_on_at_once(self) -> None:
+        if self._connection is not None and self._failure is None:
             try:
                 self._go_on(self._connection)
             except Exception as error:  # noqa: BLE001 - `_fetch` raises it
                 self._failure = error
             else:
-                if self._core.in_flight and not self._chores and self._core.next_deadline() is None:
+                is_waiting = self._core.in_flight > 0 or self._syncing > 0
+                if is_waiting and not self._chores and self._core.next_deadline() is None:
                     return
         self._changed.set()
 
@@ -298,12 +308,12 @@ class LeaderFetcher:
             self._handle(response, connection)
         if self._owes_nudge:
             self._nudge()
-        if self._chores or self._core.in_flight or not self._partitions:
+        if self._chores or self._core.in_flight or self._syncing or not self._partitions:
             return
         self._hold_back()
-        if self._unsynced():
-            self._chores.append(self._sync)
-        elif (request := self._core.next_fetch(self._fetchers.broker_epoch(), self._manager.clock())) is not None:
+        if self._sync():
+            return
+        if (request := self._core.next_fetch(self._fetchers.broker_epoch(), self._manager.clock())) is not None:
             connection.send(request).then(self._on_response)
 
     @compiled
@@ -312,16 +322,25 @@ class LeaderFetcher:
         found = []
         for key in self._core.changed:
             partition = self._partitions[key]
-            if partition.syncs and partition.log.recovery_point < partition.log.log_end_offset:
+            if partition.log.syncs and partition.log.durable_offset < partition.log.log_end_offset:
                 found.append(partition)
         return found
 
-    async def _sync(self) -> None:
-        while unsynced := self._unsynced():
-            for partition in unsynced:
-                synced = trio.Event()
-                self._manager.flusher.sync_then(partition, synced.set)
-                await synced.wait()
+    @compiled
+    def _sync(self) -> bool:
+        """Returns whether the next fetch must wait for the disk."""
+        unsynced = self._unsynced()
+        self._syncing = len(unsynced) + 1  # a sync that ends at once must not send the fetch from within this loop
+        for partition in unsynced:
+            self._manager.flusher.durable_then(partition, self._synced)
+        self._syncing -= 1
+        return self._syncing > 0
+
+    @compiled
+    def _synced(self) -> None:
+        self._syncing -= 1
+        if not self._syncing:
+            self._go_on_at_once()
 
     def _nudge(self) -> bool:
         """Tell the leader about partitions that were added after the fetch that waits there.

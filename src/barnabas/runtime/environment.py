@@ -16,6 +16,7 @@ from barnabas.net.transport import Network, TcpNetwork
 from barnabas.runtime.late_imports import import_late
 from barnabas.runtime.logging import get_logger
 from barnabas.storage.disk.disk import Disk
+from barnabas.storage.disk.journal import JOURNAL_BYTES
 from barnabas.storage.disk.real_disk import NodeDisk
 
 if TYPE_CHECKING:
@@ -127,6 +128,8 @@ class Environment(msgspec.Struct, frozen=True):
     network: Network = msgspec.field(default_factory=TcpNetwork)
     disk: Callable[[str], Disk] = NodeDisk
     """Opens a log directory by its path."""
+    journal_bytes: int = JOURNAL_BYTES
+    """The size of each log directory's journal."""
     clock_ms: Callable[[], int] = wall_clock_ms
     random: random.Random = msgspec.field(default_factory=random.SystemRandom)
     """For ids, and for waits that should differ between nodes."""

@@ -66,6 +66,12 @@ class LogConfig(msgspec.Struct, frozen=True):
     segment_index_bytes: int = default_of("segment.index.bytes")
     segment_jitter_ms: int = default_of("segment.jitter.ms")
     segment_ms: int = default_of("segment.ms")
+    write_caching: bool = default_of("write.caching")
+
+    @property
+    def syncs(self) -> bool:
+        """Whether records count only once they are on disk."""
+        return not self.write_caching or self.flush_messages == 1
 
     @property
     def compact(self) -> bool:

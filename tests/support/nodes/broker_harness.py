@@ -105,6 +105,9 @@ class FakeBackground:
         self.calls: list[Callable[[], None]] = []
         self.held: list[Callable[[], None]] | None = None
 
+    def own_thread(self, name):
+        return self.in_thread
+
     def soon(self, call: Callable[[], None]) -> None:
         self.calls.append(call)
 

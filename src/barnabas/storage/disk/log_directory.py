@@ -5,6 +5,7 @@
     .kafka_cleanshutdown exists only after a clean shutdown, until the directory is used again
     *-offset-checkpoint  one offset for each partition
     new-logs             the logs that no checkpoint names yet; not synced
+    journal              recent appends of all logs; only while a broker runs, and after a crash
     repair-state         lost records, and the scrubber's progress
 
 The clean shutdown marker becomes durable only after everything else is. It is durably removed before anything is
@@ -36,6 +37,8 @@ from barnabas.storage.disk.checkpoint import (
 )
 from barnabas.storage.disk.disk import Disk, Lock, StorageError, read_replaceable
 from barnabas.storage.disk.folder_names import DELETED, mark_of, marked, partition_of
+from barnabas.storage.disk.journal import JOURNAL, JOURNAL_BYTES, Journal
+from barnabas.storage.disk.journal_replay import replay_journal
 from barnabas.storage.disk.legacy import import_directory
 from barnabas.storage.disk.repair_state import REPAIR_STATE, RepairState
 from barnabas.storage.disk.waiting import wait_for
@@ -73,8 +76,11 @@ class LogDirectory:
     If the disk works again, a new object takes its place (`storage/log_dirs/recovered_directory.py`).
     """
 
-    def __init__(self, disk: Disk) -> None:
+    def __init__(self, disk: Disk, journal_bytes: int = JOURNAL_BYTES) -> None:
         self.disk = disk
+        self.journal = Journal(disk, journal_bytes)
+        self.had_corrupt_journal = False
+        """Whether its logs may lack records that were durable only in the journal."""
         self.path = disk.directory
         """Absolute."""
         self.directory_id = ZERO_UUID
@@ -130,6 +136,9 @@ class LogDirectory:
                 raise WrongDirectory(f"{self.path} has a new directory id, so it is on a different disk")
             self._lock = self.disk.lock(LOCK_FILE)
             self._read_checkpoints()
+            if not replay_journal(self.disk):
+                self.had_corrupt_journal = True
+                self._add_warning(f"{self.path}/{JOURNAL} is corrupt, so a power cut may have taken the newest records")
             self.is_inherited = import_directory(self.disk, self.partition_folders(), self._written, self._add_warning)
             self.knows_starts = LOG_START_OFFSETS in self._written and not self.is_inherited
             self.is_new = not self._written
@@ -378,6 +387,7 @@ class LogDirectory:
         then.
         """
         try:
+            self.journal.close(is_clean=broker_epoch is not None and self.offline is None)
             if broker_epoch is not None and self.offline is None:
                 self.disk.remove(NEW_LOGS)
                 self.disk.write_file(CLEAN_SHUTDOWN, format_clean_shutdown(broker_epoch))

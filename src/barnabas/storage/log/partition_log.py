@@ -5,7 +5,7 @@ Invariants:
 - The segments begin at `local_start_offset`. Only a tiered log starts earlier. Its epochs cover both tiers.
 - A batch is in the file before the end offset, the indexes, the epochs and the producer state reflect it.
 - Everything up to `recovery_point` is durable. A crash may lose or tear later writes, so recovery (`recovery.py`)
-  starts reading there.
+  starts reading there. The journal can restore the records from there up to `durable_offset` (`journal_share.py`).
 - A reader's `LogSlice` holds the file itself, so it may outlive the segment.
 
 - A rewind needs several syncs, so it is `Steps`. It changes the memory in one of them, and the files in later ones.
@@ -47,6 +47,7 @@ from barnabas.storage.disk.waiting import Steps, Work, finish, without_waiting
 from barnabas.storage.log.blocking_work import Flush, Removal
 from barnabas.storage.log.follower_append import batches_to_append, runs
 from barnabas.storage.log.gaps import write_accepted
+from barnabas.storage.log.journal_share import JournalShare
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.log.log_folder import LogFolder
 from barnabas.storage.log.producer_snapshots import load_producers
@@ -90,6 +91,7 @@ class PartitionLog:
     - `log_start_offset`: the first record that a consumer may read. Retention and DeleteRecords raise it.
     - `local_start_offset`: the first record on this disk. It is higher only if the log is tiered.
     - `recovery_point`: the end of the last complete flush. It may lag behind both starts.
+    - `durable_offset`: the end of the records that survive a power cut, in the segments or in the journal.
     - `log_end_offset`: the next record. Appends raise it, and only a truncation or a reset lowers it.
 
     The high watermark belongs to the replica (`broker/partitions/`), and not to its log.
@@ -130,7 +132,9 @@ class PartitionLog:
         "recovery_messages",
         "recovery_point",
         "removed_below",
+        "share",
         "snapshots",
+        "syncs",
         "topic",
         "topic_id",
     )
@@ -186,6 +190,10 @@ class PartitionLog:
         """Everything before it is durable."""
         self.removed_below = folder.markers.last(REMOVED_BELOW)
         """It may lack tombstones and transaction markers below this offset (`storage/compaction/missed.py`)."""
+        self.share = JournalShare(None, findings.end)
+        """Set by the `LogManager`."""
+        self.syncs = False
+        """Whether each append must become durable at once. Its replica decides that."""
         self.last_flush_ms = now_ms
         self.needs_flusher = False
         """Whether the last append may have made a flush or a write-back due."""
@@ -295,16 +303,28 @@ class PartitionLog:
         """Whether the names of its folder and its first files may not be durable yet."""
         return self._new_folder or (self._flush is not None and self._flush.new_folder)
 
+    @property
+    @compiled
+    def durable_offset(self) -> int:
+        """The records before it survive a power cut."""
+        return self.share.durable_offset(self.recovery_point)
+
+    @compiled
+    def journaled(self, generation: int, end_offset: int) -> None:
+        """The journal has synced its entries of the log, which had this generation and this end."""
+        if generation == self.generation:
+            self.share.written(end_offset)
+
     def flush_needed(self, now_ms: int) -> bool:
         """Whether a flush is needed now, because of the topic's configuration or a complete segment."""
         unflushed = self.log_end_offset - self.recovery_point
         if unflushed <= 0 or not self._segments:
             return False
-        return (
-            unflushed >= self.config.flush_messages
-            or now_ms - self.last_flush_ms >= self.config.flush_ms
-            or self._segments[-1].base_offset > self.recovery_point
-        )
+        if self._segments[-1].base_offset > self.recovery_point:
+            return True
+        if self.syncs:
+            return self.recovery_point < self.share.begins
+        return unflushed >= self.config.flush_messages or now_ms - self.last_flush_ms >= self.config.flush_ms
 
     def prepare_flush(self) -> Flush | None:
         """Begin to make everything durable (`blocking_work.py`). None if it is durable, or if a flush or a rewind is
@@ -335,10 +355,11 @@ class PartitionLog:
         return flush
 
     def complete_flush(self, flush: Flush, now_ms: int) -> None:
-        """`flush.run()` has finished."""
+        """`flush.run()` has finished. Raises StorageError."""
         self._flush = None
         self.last_flush_ms = now_ms
         if flush.generation == self.generation:
+            self.share.flushed(self.disk, flush.offset)
             self.recovery_point = max(self.recovery_point, flush.offset)
 
     def flush(self, now_ms: int) -> None:
@@ -409,10 +430,15 @@ class PartitionLog:
         if self._flush is not None:
             self.take_back(self._flush)
         self.active.complete_time_index()
+        self._end_journal_share()
         begun = self.log_end_offset > self._segments[0].base_offset
         if begun and self.snapshots.take(self.producers):
             self.sync_with_next_flush(self.snapshots.path(self.log_end_offset))
         return self.prepare_flush()
+
+    def _end_journal_share(self) -> None:
+        self.share.end_segment(self.log_end_offset)
+        self.share.flushed(self.disk, self.recovery_point)
 
     def take_back(self, flush: Flush) -> None:
         """The current or failed flush may have stopped anywhere, so all of it must be repeated."""
@@ -548,8 +574,9 @@ class PartitionLog:
         """Write the batches' bytes, and then update everything that depends on them."""
         assert not self.is_changing
         segment = self._segments[-1]
-        file = segment.file()
-        if batches[-1].leader_epoch != self._recent_epoch:
+        file, position = segment.file(), segment.size
+        is_only_bytes = batches[-1].leader_epoch == self._recent_epoch
+        if not is_only_bytes:
             self._write_recent_epochs(batches)
         try:
             file.pwritev(data, segment.size)
@@ -562,13 +589,20 @@ class PartitionLog:
             last_offset = batch.base_offset + batch.last_offset_delta
             if batch.base_offset > self.log_end_offset:
                 segment.record_gap(self.log_end_offset, batch)
+                is_only_bytes = False
             segment.record_batch(batch.size, last_offset, batch.max_timestamp)
             if batch.leader_epoch != self.epochs.latest and batch.leader_epoch >= 0:
                 self.epochs.assign(batch.leader_epoch, batch.base_offset)
             if (completed := self.producers.replay(batch)) is not None:
                 segment.record_ended(self.producers, completed)
             self.log_end_offset = last_offset + 1
-        bounds = segment.bounds
+        if self.syncs:
+            self.needs_flusher, size = True, segment.size - position
+            if not is_only_bytes or self._new_files or not self.share.add(position, data, size):
+                self.share.begins = self.log_end_offset
+                self._new_files |= self.share.mark(segment.name, size, self.last_flush_ms)
+            return
+        self.share.begins, bounds = self.log_end_offset, segment.bounds
         self.needs_flusher = (
             bounds is None or segment.size >= bounds.flush_size or segment.base_offset > self.recovery_point
         )
@@ -589,6 +623,7 @@ class PartitionLog:
             write_accepted(self.markers, gaps, sync=False)
             self._unsynced += [self.markers.path(ACCEPTED_GAPS)] if gaps else []
             self.accepted_gaps = gaps
+        self._end_journal_share()
         segment = new_segment(self.disk, self.directory, base, self.config, now_ms)
         try:
             self.producers.end_offset = base
@@ -751,6 +786,7 @@ class PartitionLog:
             raise Unreadable(self.disk.directory, kept[-1].log_path, OSError(errno.EIO, str(error))) from error
 
     def _cut_files(self, removed: SegmentList, local_start: int, last: Segment) -> None:
+        self.share.release(self.disk, self.directory)
         self._forget_recent_epochs()
         self.markers.remove(LOCAL_START, after=local_start)
         removed.remove_from(0, self.markers)
@@ -807,6 +843,7 @@ class PartitionLog:
         first.cut_file()
 
     def _remove_all(self, segments: SegmentList) -> None:
+        self.share.drop(self.disk)
         self._forget_recent_epochs()
         segments.remove_from(0, self.markers)
         self.snapshots.remove_after(-1)
@@ -883,6 +920,7 @@ class PartitionLog:
         self.generation += 1
         self.log_end_offset = self.fresh_from = self._aging_until = offset
         self.recovery_point = min(self.recovery_point, offset)
+        self.share.rewound(offset)
         self.epochs.truncate_from_end(offset)
 
     @contextmanager

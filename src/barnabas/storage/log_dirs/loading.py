@@ -68,6 +68,7 @@ class LogLoad(msgspec.Struct):
             kept_from=self.uploaded if self.knows_start and knows_start else None,
             last_end=closed_at if self.before is None else self.before.last_end,
         )
+        directory.journal.release(self.folder)  # opening removes the markers of its entries
         log = open_log(
             directory.disk,
             self.folder,

@@ -27,6 +27,7 @@ from barnabas.storage.disk.checkpoint import (
 )
 from barnabas.storage.disk.disk import Disk, StorageError, Unreadable
 from barnabas.storage.disk.folder_names import DELETED, STRAY, partition_of
+from barnabas.storage.disk.journal import JOURNAL_BYTES
 from barnabas.storage.disk.log_directory import LogDirectory, Pin, WrongDirectory
 from barnabas.storage.disk.markers import (
     LOST_RECORDS,
@@ -34,6 +35,7 @@ from barnabas.storage.disk.markers import (
 )
 from barnabas.storage.disk.waiting import Steps, Work, wait_for
 from barnabas.storage.log.blocking_work import Checkpoint, Removal, Write
+from barnabas.storage.log.journal_share import JournalShare
 from barnabas.storage.log.partition_log import CheckpointEntries, PartitionLog
 from barnabas.storage.log.recovery import open_log
 from barnabas.storage.log.verdict import Findings, Verdict, judge
@@ -58,8 +60,8 @@ class LogManager:
       (`_pin`), and so does `add` if recovery has shortened the log.
     """
 
-    def __init__(self, disks: Sequence[Disk]) -> None:
-        self.directories = [LogDirectory(disk) for disk in disks]
+    def __init__(self, disks: Sequence[Disk], journal_bytes: int = JOURNAL_BYTES) -> None:
+        self.directories = [LogDirectory(disk, journal_bytes) for disk in disks]
         self.on_corruption: Callable[[PartitionLog], None] | None = None
         """See `PartitionLog.on_corruption`."""
         self._logs: dict[TopicPartition, PartitionLog] = {}
@@ -244,6 +246,7 @@ class LogManager:
         directory.logs += 1
         self._changed.add(directory)
         log.on_corruption = self.on_corruption
+        log.share = JournalShare(directory.journal, log.log_end_offset)
         log.checkpoints = CheckpointEntries(partial(self._pin, directory, key), partial(directory.unpin, key))
 
     # Single logs

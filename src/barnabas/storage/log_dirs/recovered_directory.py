@@ -20,7 +20,7 @@ def reopen(failed: LogDirectory, others: Collection[bytes], cluster_id: str, nod
     No writes through the `failed` object may be in progress. `others` are the ids of the other log directories.
     """
     failed.close(None)  # so that a disk that is gone can be unmounted
-    found = LogDirectory(failed.disk)
+    found = LogDirectory(failed.disk, failed.journal.size)
     found.warn = failed.warn
     try:
         if found.disk.read_file(META_PROPERTIES) is None:
