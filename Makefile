@@ -172,11 +172,12 @@ bench: $(VENV)/installed-check ## compare the speed with that of a warm Apache K
 	$(BIN)/python -m bench $(if $(ONLY),--only $(ONLY)) $(if $(AGAINST),--against $(AGAINST)) --json $(BENCH_JSON) \
 		$(if $(SECONDS),--seconds $(SECONDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SMALL),--small) \
 		$(if $(RUNS),--runs $(RUNS)) $(if $(NODES),--nodes $(NODES)) $(if $(PAIR),--pair) $(if $(SECURE),--secure) \
-		$(if $(GIGABYTES),--gigabytes $(GIGABYTES))
+		$(if $(GIGABYTES),--gigabytes $(GIGABYTES)) $(if $(CACHING),--caching) $(if $(DEFAULTS),--defaults)
 	$(if $(PUBLISH),$(BIN)/python -m bench --publish $(BENCH_JSON))
 
-figures: ## measure the broker beside Apache Kafka, and write the README's and the manual's tables; takes an hour
-	$(MAKE) bench ONLY=headline RUNS=3 MINUTES=24 JSON=.barnabas/figures.json PUBLISH=1
+figures: ## measure the broker beside Apache Kafka, and write the README's and the manual's tables; takes two hours
+	$(MAKE) bench ONLY=synced DEFAULTS=1 PAIR=1 RUNS=3 JSON=.barnabas/synced-figures.json PUBLISH=1
+	$(MAKE) bench ONLY=headline CACHING=1 RUNS=3 MINUTES=24 JSON=.barnabas/figures.json PUBLISH=1
 
 messages: $(VENV)/installed-dev ## generate protocol/messages
 	$(BIN)/python -m barnabas.protocol.generate

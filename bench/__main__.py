@@ -3,6 +3,7 @@
 python -m bench                          the broker and the Python clients
 python -m bench --only NAME ...          some loads or benchmarks
 python -m bench --against COMMIT         with another commit of Barnabas as a contender
+python -m bench --caching                no server waits for its disk; otherwise all do
 python -m bench --runs 3                 three times, so that each ratio has a range
 python -m bench --render FILE            measure nothing: print the tables of an earlier run
 python -m bench --publish FILE           measure nothing: write them into the README and the manual
@@ -15,6 +16,7 @@ import contextlib
 import signal
 import sys
 from collections.abc import Collection
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -38,7 +40,7 @@ from bench.scenarios.queues import QUEUE_TABLE
 from bench.scenarios.registry import registry
 from bench.scenarios.tiered import TIERED_TABLE, UPLOAD_TABLE
 from bench.servers import contenders, security
-from bench.servers.contenders import LIMIT, PURE, ROOT, Contender
+from bench.servers.contenders import LIMIT, PURE, ROOT, UNSYNCED_KAFKA, Contender
 from bench.workloads.catalog import JAVA_LOADS, LIBRDKAFKA_LOADS, LOADS, REPLAY_LOADS, Load
 
 MINUTES = 19.0
@@ -60,6 +62,7 @@ GROUPS = {
     "loads": LIBRDKAFKA_LOADS,
     "java": JAVA_LOADS,
     "replay": REPLAY_LOADS,
+    "synced": ("one-at-a-time", "many-producers", "100b", "1kb", "commits", "java-small"),
     "parts": (CLIENT_TABLE, *PARTS, "console", "pipeline"),
     "headline": ("start", *LIBRDKAFKA_LOADS, *JAVA_LOADS, *REPLAY_LOADS, "kill"),
 }
@@ -105,6 +108,8 @@ def parse() -> argparse.Namespace:
     add("--nodes", type=int, choices=(1, 3), help="run all chosen loads on this many nodes, and on no other cluster")
     add("--barnabas", action="store_true", help="without Apache Kafka")
     add("--against", nargs="+", default=[], metavar="COMMIT", help="other commits of Barnabas, as contenders")
+    add("--caching", action="store_true", help="Barnabas with write.caching, and Kafka with its defaults")
+    add("--defaults", action="store_true", help="also Kafka with its defaults, which do not sync; only for the loads")
     add("--tls", action="store_true", help="encrypt all connections, also those between nodes")
     add("--secure", action="store_true", help="--tls with SCRAM, ACLs and a quota; only for the loads")
     add("--minutes", type=float, help="cut Kafka's warm-ups short, if need be, to end a run in this time")
@@ -123,6 +128,8 @@ def parse() -> argparse.Namespace:
     options.only += [EVENT_TABLE] * bool(options.events)
     if options.secure and not {*options.only} <= {*LOADS}:
         parser.error("--secure needs --only with loads, such as `--only loads java`")
+    if options.defaults and (options.caching or options.barnabas or not {*options.only} <= {*LOADS}):
+        parser.error("--defaults needs --only with loads, and neither --caching nor --barnabas")
     options.seconds = options.seconds or 60 * (options.minutes or 0)
     options.minutes = options.minutes or MINUTES
     options.tls |= options.secure
@@ -151,16 +158,18 @@ def chosen_contenders(options: argparse.Namespace) -> list[Contender]:
             found.append(contenders.kafka())
         else:
             print(f"without Apache Kafka: {why}", file=sys.stderr)
-    return found if options.tls else [*found, contenders.limit()]
+    unsynced = [replace(each, name=UNSYNCED_KAFKA) for each in found if each.has_jit and options.defaults]
+    found = [each.promising(synced=not options.caching) for each in found] + unsynced
+    return [*found, contenders.limit()] if options.caching and not options.tls else found
 
 
 def measure(options: argparse.Namespace) -> None:
     players = chosen_contenders(options)
     rivals = [each for each in players if each.name not in (PURE, LIMIT)]
     results = Results.read(options.json) if options.add else Results()
-    if results.loads and results.secure != options.secure:
-        sys.exit("--add cannot mix runs with and without --secure")
-    results.secure = options.secure
+    if results.loads and (results.secure, results.synced) != (options.secure, not options.caching):
+        sys.exit("--add cannot mix runs with and without --secure, or with and without --caching")
+    results.secure, results.synced = options.secure, not options.caching
     guards = ", with TLS, SCRAM, ACLs and a quota" if options.secure else ", with TLS" if options.tls else ""
     results.machine = this_machine() + guards + (", in a small run" if options.small else "")
     results.versions |= {each.name: each.version for each in players}

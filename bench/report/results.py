@@ -83,6 +83,8 @@ class Results(msgspec.Struct):
     """Why a step has no figures."""
     secure: bool = False
     """Whether the loads ran with TLS, SCRAM, ACLs and a quota."""
+    synced: bool = False
+    """Whether the servers responded only when the records were on disk."""
     repeats: list[Results] = []
     """The figures of the second run and later ones."""
 

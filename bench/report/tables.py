@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass
 
 from bench.report.results import UNSTEADY, Figures, Outcome, Results, is_unsteady
-from bench.servers.contenders import BARNABAS, KAFKA, LIMIT, PURE
+from bench.servers.contenders import BARNABAS, KAFKA, LIMIT, PURE, UNSYNCED_KAFKA
 from bench.workloads.catalog import LOADS, Load
 
 NODE_TABLE, CLIENT_TABLE, BLOCKING_TABLE = "nodes", "python-clients", "blocking-client"
@@ -229,12 +229,25 @@ def headline(results: Results) -> str:
     return markdown(["less is better", BARNABAS, KAFKA, "ours ÷ Kafka"], lines)
 
 
+def synced_headline(results: Results) -> str:
+    """The README's table: Barnabas with its defaults, beside a Kafka that syncs and one that does not."""
+    rivals = (KAFKA, UNSYNCED_KAFKA)
+    lines = [
+        [f"{shape.lower()}: {row.title}", row.cell(BARNABAS), *(row.ratio(BARNABAS, rival) for rival in rivals)]
+        for nodes, shape in SHAPES.items()
+        for row in _load_rows(results, nodes, _cpu_row, HEADLINE_LOADS)
+    ]
+    return markdown(["server CPU", BARNABAS, "÷ Kafka that syncs too", "÷ Kafka with its defaults"], lines)
+
+
 def setting(results: Results) -> str:
     """The machine, and what ran on it."""
     if not results.machine:
         return ""
-    programs = [version for name, version in results.versions.items() if name not in (PURE, LIMIT)]
+    programs = [version for name, version in results.versions.items() if name not in (PURE, LIMIT, UNSYNCED_KAFKA)]
     text = f"Measured on {results.machine}. The programs: {'; '.join(programs)}."
+    if results.synced:
+        text += " Records are on disk before the response."
     if results.repeats:
         text += f" Figures are medians of {len(results.runs)} runs, and each ratio has its range in brackets."
     return textwrap.fill(text, 120, break_on_hyphens=False)
@@ -245,6 +258,9 @@ def blocks(results: Results) -> dict[str, str]:
     found = {"setting": setting(results), "headline": headline(results), "warm-up": warm_ups(results)}
     for nodes in SHAPES:
         found[f"loads-{nodes}"] = _joined(table(results, nodes) for table in (cpu, rates, latencies))
+    if results.synced and not results.secure and UNSYNCED_KAFKA in results.versions:
+        found["synced-headline"] = synced_headline(results)
+        found |= {f"synced-{nodes}": found[f"loads-{nodes}"] for nodes in SHAPES}
     if results.secure:
         found |= {"secure": cpu(results, 1), "secure-3": cpu(results, 3)}
     found |= {table: figures(results, table) for table in results.figures}

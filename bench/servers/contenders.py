@@ -15,6 +15,8 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 BARNABAS, PURE, KAFKA, LIMIT = "Barnabas", "without C", "Kafka", "limit"
+UNSYNCED_KAFKA = "Kafka without syncs"
+CACHING = "barnabas.log.write.caching"
 JVM = (
     "-Xms1g",
     "-Xmx1g",
@@ -45,10 +47,18 @@ class Contender:
     settings: Mapping[str, str] = field(default_factory=dict)
     least_warm_seconds: float = 0.0
     """A JVM can rest on a plateau before it compiles again, so its first steady seconds prove nothing."""
+    syncs_by_default: bool = False
 
     @property
     def has_jit(self) -> bool:
         return self.least_warm_seconds > 0
+
+    def promising(self, *, synced: bool) -> Contender:
+        """The same program, set to respond only when the records are on disk, or before that."""
+        if synced == self.syncs_by_default:
+            return self
+        setting = {"log.flush.interval.messages": "1"} if synced else {CACHING: "true"}
+        return replace(self, settings={**self.settings, **setting})
 
 
 def barnabas(name: str = BARNABAS, scripts: Path = Path(sys.executable).parent, *, pure: bool = False) -> Contender:
@@ -56,7 +66,8 @@ def barnabas(name: str = BARNABAS, scripts: Path = Path(sys.executable).parent, 
     command = str(scripts / "barnabas")
     environment = {"BARNABAS_PURE_PYTHON": "1"} if pure else {}
     version = _output("env", *(f"{key}={value}" for key, value in environment.items()), command, "--version")
-    return Contender(name, version, (command, "server", "--config"), (command, "format"), environment)
+    run, format_ = (command, "server", "--config"), (command, "format")
+    return Contender(name, version, run, format_, environment, syncs_by_default=True)
 
 
 def this_checkout(name: str = BARNABAS, *, pure: bool = False) -> Contender:
@@ -79,7 +90,8 @@ def barnabas_at(commit: str) -> Contender:
             _output(sys.executable, "-m", "venv", "--clear", home)
             _output(home / "bin" / "python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check", source)
         (home / "installed").touch()
-    return barnabas(full[:7], home / "bin")
+    found = subprocess.run(["git", "-C", ROOT, "grep", "--quiet", "--fixed-strings", CACHING, full, "--", "src"])
+    return replace(barnabas(full[:7], home / "bin"), syncs_by_default=found.returncode == 0)
 
 
 def kafka_missing() -> str | None:

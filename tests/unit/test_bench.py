@@ -22,6 +22,7 @@ from bench.report import pages, tables
 from bench.report.results import Outcome, Results, note_warm_up
 from bench.run import warm_allowance
 from bench.scenarios.memory import Sample, growth
+from bench.servers.contenders import UNSYNCED_KAFKA, Contender
 from bench.servers.processes import cpu_of
 from bench.warmup import WarmUp, Window, is_steady, warm_up
 from bench.workloads.catalog import LOADS
@@ -289,6 +290,33 @@ def test_publishing_fills_the_real_pages_and_changes_nothing_else(results, copie
     blanks = dict.fromkeys(tables.blocks(results), "")
     for page, text in zip(pages.PAGES, (readme, manual), strict=True):
         assert pages.filled(text, blanks) == pages.filled(page.read_text(encoding="utf-8"), blanks)
+
+
+def test_a_synced_run_changes_only_the_tables_of_durability(results, copies, parts):
+    results.synced = True
+    with pytest.raises(pages.Incomplete):
+        pages.publish(results, copies, parts)
+    results.versions[UNSYNCED_KAFKA] = results.versions["Kafka"]
+    outcomes = results.loads[1]["one-at-a-time"] = results.loads[1]["pipelined"]
+    outcomes[UNSYNCED_KAFKA] = outcomes["Barnabas"]
+    pages.publish(results, copies, parts)
+    assert "| one broker: one record at a time, µs a request | 30.0 | 0.50 | 1.00 |" in copies[0].read_text("utf-8")
+    blanks = dict.fromkeys(pages.SYNCED, "")
+    for page, copy in zip(pages.PAGES, copies, strict=True):
+        assert pages.filled(copy.read_text("utf-8"), blanks) == pages.filled(page.read_text("utf-8"), blanks)
+
+
+@pytest.mark.parametrize(
+    ("syncs_by_default", "synced", "settings"),
+    [
+        (True, True, {}),
+        (True, False, {"barnabas.log.write.caching": "true"}),
+        (False, True, {"log.flush.interval.messages": "1"}),
+        (False, False, {}),
+    ],
+)
+def test_all_contenders_make_the_same_promise(syncs_by_default, synced, settings):
+    assert Contender("a", "1", (), syncs_by_default=syncs_by_default).promising(synced=synced).settings == settings
 
 
 @pytest.mark.parametrize("with_loads", [True, False])
