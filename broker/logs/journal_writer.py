@@ -1,7 +1,7 @@
 """Writes one log directory's journal (`storage/disk/journal.py`), one block at a time, in a thread.
 
-Appends that arrive during a write share the next one. While there is no journal, or it has no room, the logs are flushed
-instead. So a slow disk only slows the producers.
+Appends that arrive during a write share the next one. While there is no journal, or it has no room, the logs are
+flushed instead. So a slow disk only slows the producers.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 An entry says which bytes a segment has at a position. It counts only while its marker, an empty file in the log's
 folder, exists (`storage/log/journal_share.py`). Only `journal_replay.py` reads the journal, after a crash.
 
-    block   salt (8 bytes), CRC-32C of the rest (4), sequence (8), oldest needed sequence (8), size of the entries (4)
+    block   salt (8 bytes), sequence (8), oldest needed sequence (8), size of the entries (4), entries, CRC-32C (4)
     entry   size of the marker's path (2), size of the data (4), position (8), the marker's path, the data
 
 The file has three parts, which are filled in turn. When the writer leaves a part, the segments that it names are
@@ -35,10 +35,10 @@ LARGEST_APPEND: Final = 64 << 10
 """A larger one syncs its segment instead, because writing it twice would cost more than the sync."""
 SALT_BYTES: Final = 8
 CHECKSUM: Final = struct.Struct(">I")
-BLOCK: Final = struct.Struct(">QQI")
+BLOCK: Final = struct.Struct(">8sQQI")
 ENTRY: Final = struct.Struct(">HIQ")
 
-_BLOCK_OVERHEAD: Final = SALT_BYTES + CHECKSUM.size + BLOCK.size
+_BLOCK_OVERHEAD: Final = BLOCK.size + CHECKSUM.size
 _ENTRY_OVERHEAD: Final = ENTRY.size
 _PARTS: Final = 3
 _SHARE_OF_DISK: Final = 100
@@ -181,8 +181,8 @@ class Journal:
 
     @compiled
     def _framed(self, entries: bytes) -> bytes:
-        checked = BLOCK.pack(self._sequence, self._oldest_needed, len(entries)) + entries
-        return self._salt + CHECKSUM.pack(crc32c(checked)) + checked
+        checked = BLOCK.pack(self._salt, self._sequence, self._oldest_needed, len(entries)) + entries
+        return checked + CHECKSUM.pack(crc32c(checked))
 
     @compiled
     def write(self) -> None:

@@ -58,12 +58,11 @@ def _counts(disk: Disk, marker: str) -> bool:
 def _blocks(data: bytes) -> Iterator[tuple[int, _Block]]:
     """The sound blocks of all rounds, with their sequences. The file begins with a block, and so with the salt."""
     salt, view, at = data[:SALT_BYTES], memoryview(data), 0
-    while any(salt) and 0 <= at <= len(data) - SALT_BYTES - CHECKSUM.size - BLOCK.size:
-        (crc,), start = CHECKSUM.unpack_from(data, at + SALT_BYTES), at + SALT_BYTES + CHECKSUM.size
-        sequence, oldest_needed, size = BLOCK.unpack_from(data, start)
-        checked = view[start : start + BLOCK.size + size]
-        if len(checked) == BLOCK.size + size and crc32c(checked) == crc:
-            yield sequence, _Block(oldest_needed, checked[BLOCK.size :])
+    while any(salt) and 0 <= at <= len(data) - BLOCK.size:
+        _, sequence, oldest_needed, size = BLOCK.unpack_from(data, at)
+        end = at + BLOCK.size + size
+        if CHECKSUM.pack(crc32c(view[at:end])) == data[end : end + CHECKSUM.size]:
+            yield sequence, _Block(oldest_needed, view[at + BLOCK.size : end])
         at = data.find(salt, at + SALT_BYTES)
 
 

@@ -1,8 +1,8 @@
 """One log's share of its directory's journal (`storage/disk/journal.py`), and how far that makes the log durable.
 
-The journal holds only bytes of a segment. So an append that needs more to be durable needs a flush of the log: the first
-one of a segment or a leader epoch, or one after a gap. So does a large one. Later appends go to the journal at once, and
-count when that flush has finished too.
+The journal holds only bytes of a segment. So an append that needs more to be durable needs a flush of the log: the
+first one of a segment or a leader epoch, or one after a gap. So does a large one. Later appends go to the journal at
+once, and count when that flush has finished too.
 
 A marker in the log's folder makes the entries of one segment count. The log removes it before those bytes change or go,
 and so a replay undoes nothing:

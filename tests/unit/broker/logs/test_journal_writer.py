@@ -23,7 +23,7 @@ def begin(broker, journal_bytes=300_000):
     for topic in "tu":
         broker.create_topic(topic, write_caching="false")
         for _ in range(2):
-            assert produced(broker.produce((topic, 0, batch(b"first")))).error_code == 0
+            assert produced(produce(broker, b"first", topic)).error_code == 0
     broker.background.held = []
     return directory
 

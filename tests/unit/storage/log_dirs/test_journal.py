@@ -126,7 +126,7 @@ def test_corruption_is_reported(needle):
     host.file(JOURNAL).data[host.file(JOURNAL).data.index(needle)] ^= 1
     host.start()
     assert host.directory.had_corrupt_journal
-    assert "journal is corrupt" in host.directory.notes[0]
+    assert "journal is corrupt" in host.directory.notes[-1]
     assert host.values() == [b"first", b"sound"][: 2 if needle else 1]
 
 
