@@ -7,7 +7,8 @@ with those of the partition's open transactions that it has committed. The other
 Until then, the partition refuses those producers' records and markers. They may belong to a later transaction, whose
 outcome would then hold for this one too.
 
-A coordinator whose own partition has lost its end serves nobody until it has fenced all its producers.
+A coordinator whose own partition has lost its end serves nobody until it has retired all its producer ids. Their
+producers abort, and go on with new ones.
 """
 
 from __future__ import annotations

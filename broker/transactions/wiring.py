@@ -21,7 +21,7 @@ from barnabas.broker.transactions.marker_sender import MarkerSender
 from barnabas.broker.transactions.verification import TransactionVerification, VerificationConfig
 from barnabas.broker.transactions.verification_requests import TransactionQuestions
 from barnabas.metadata.features import TRANSACTION_VERSION
-from barnabas.protocol.errors import WireError
+from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.replicated.runtime import Result
 from barnabas.replicated.transactions.marker_queue import NO_LEADER
 from barnabas.server.configs.reconfiguration import VERIFICATION, named
@@ -128,6 +128,29 @@ class Transactions:
 
         timer = self._replicas.timers.call_at(self._replicas.clock() + _LONGEST_WAIT_FOR_MARKERS, release)
         self._after_markers[transactional_id] = release
+
+    def after_sync(self, transactional_id: str, waiter: Waiter) -> None:
+        """A new producer has taken over the id. Even with `write.caching`, it hears so only when that is on this disk.
+
+        Otherwise the producer before it could go on after a power cut (`handle_lost_state`).
+        """
+        coordinators = self.coordinators
+        try:
+            partition = self._replicas.find(coordinators.topic, coordinators.partition_for(transactional_id))
+        except WireError:
+            waiter.fail(WireError(ErrorCode.NOT_COORDINATOR))
+            return
+
+        def synced() -> None:
+            if partition.error:
+                waiter.fail(WireError(ErrorCode.NOT_COORDINATOR))
+            else:
+                waiter.reply(None)
+
+        if partition.log.config.syncs:  # so it is committed only on disk
+            waiter.reply(None)
+        else:
+            self._replicas.flusher.durable_then(partition, synced)
 
     def _is_ending_alone(self, transactional_id: str) -> bool:
         coordinators = self.coordinators

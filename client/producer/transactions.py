@@ -55,6 +55,9 @@ _UNCHECKED: Final = (
 _END_SECONDS: Final = 10.0
 _COMMIT_AGAIN: Final = "the last transaction may be committed or not: call commit_transaction() again until it returns"
 _FENCED: Final = frozenset({ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH})
+_ABORT_HELPS: Final = frozenset({ErrorCode.TRANSACTION_ABORTABLE, ErrorCode.UNKNOWN_PRODUCER_ID})
+_NEEDS_NEW_EPOCH: Final = _FENCED | {ErrorCode.INVALID_TXN_STATE, ErrorCode.UNKNOWN_PRODUCER_ID}
+"""After these responses to an abort, InitProducerId shows whether the producer can go on."""
 _GROUP_REFUSES: Final = frozenset(
     {
         ErrorCode.ILLEGAL_GENERATION,
@@ -159,7 +162,7 @@ class Transactions:
         if self._second and not response.error_code:
             self._use(response.producer_id, response.producer_epoch)
             return
-        if response.error_code not in _FENCED and response.error_code != ErrorCode.INVALID_TXN_STATE:
+        if response.error_code not in _NEEDS_NEW_EPOCH:
             self._check(response.error_code)
         # Batches that were in flight may still reach the brokers, and must not count toward the next transaction. That
         # transaction therefore needs a new epoch. If the coordinator aborted the transaction by itself, its response
@@ -304,6 +307,9 @@ class Transactions:
         if response.error_code == ErrorCode.INVALID_TXN_STATE and not (commit or self._batcher.wrote):
             await self._initialise()  # nothing has joined, but a request for that may still be on its way
             return
+        if response.error_code == ErrorCode.UNKNOWN_PRODUCER_ID and not commit:
+            await self._initialise()  # the coordinator has retired the producer id after a power cut
+            return
         self._check(response.error_code)
         if self._second:
             self._use(response.producer_id, response.producer_epoch)
@@ -326,7 +332,7 @@ class Transactions:
         error = BrokerError(code, str(self._coordinator))
         if code in _FENCED:
             error = ProducerFenced(code, str(self._coordinator))
-        if code != ErrorCode.TRANSACTION_ABORTABLE and not error.retriable:
+        if code not in _ABORT_HELPS and not error.retriable:
             self._error, self.state = error, TransactionState.FAILED
         raise error
 

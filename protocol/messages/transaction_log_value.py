@@ -22,6 +22,7 @@ class TransactionLogValue(Message, kw_only=True):
     transaction_last_update_timestamp_ms: int = 0
     transaction_start_timestamp_ms: int = 0
     client_transaction_version: int = 0
+    interrupted_epoch: int = -1
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("producer_id", "int64", (0, 32767), None, None, -1, 0, False, True),
@@ -35,6 +36,7 @@ class TransactionLogValue(Message, kw_only=True):
         ("transaction_last_update_timestamp_ms", "int64", (0, 32767), None, None, -1, 0, False, True),
         ("transaction_start_timestamp_ms", "int64", (0, 32767), None, None, -1, 0, False, True),
         ("client_transaction_version", "int16", (1, 32767), None, (1, 32767), 2, 0, False, True),
+        ("interrupted_epoch", "int16", (1, 32767), None, (1, 32767), 10000, -1, True, True),
     )
     NAME: ClassVar[str] = "TransactionLogValue"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 1)

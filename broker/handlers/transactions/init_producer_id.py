@@ -6,6 +6,7 @@ in Kafka. v4: PRODUCER_FENCED. (v6, two-phase commit, is not stable in Kafka 4.3
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -13,7 +14,7 @@ from barnabas.broker.handlers.transactions.transaction_requests import submit, t
 from barnabas.broker.parts import BrokerParts
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.init_producer_id import InitProducerIdRequest, InitProducerIdResponse
-from barnabas.replicated.responses import OnceWaiter
+from barnabas.replicated.responses import OnceWaiter, Waiter
 from barnabas.replicated.transactions.init_producer_id import Initialization, ProducerIdentity
 from barnabas.server.requests.dispatch import Handler, Request
 
@@ -29,17 +30,24 @@ def make_handler(parts: BrokerParts) -> Handler:
     return InitProducerIdHandler(
         parts.transactions.producer_ids,
         parts.transactions.coordinators,
+        parts.transactions.after_sync,
         max_timeout_ms=parts.config.transaction_max_timeout_ms,
     ).handle
 
 
 class InitProducerIdHandler:
     def __init__(
-        self, producer_ids: ProducerIds, coordinators: TransactionCoordinators, *, max_timeout_ms: int
+        self,
+        producer_ids: ProducerIds,
+        coordinators: TransactionCoordinators,
+        after_sync: Callable[[str, Waiter], None],
+        *,
+        max_timeout_ms: int,
     ) -> None:
         """`max_timeout_ms` is the limit for a transaction."""
         self._producer_ids: Final = producer_ids
         self._coordinators: Final = coordinators
+        self._after_sync: Final = after_sync
         self._max_timeout_ms: Final = max_timeout_ms
 
     def handle(self, request: Request[InitProducerIdRequest]) -> None:
@@ -72,13 +80,14 @@ class InitProducerIdHandler:
             )
 
         def reply(made: Initialization) -> None:
+            metadata = made.metadata
+            response = InitProducerIdResponse(producer_id=metadata.producer_id, producer_epoch=metadata.producer_epoch)
             if made.ask_again:
                 request.reply(_refusal(ErrorCode.CONCURRENT_TRANSACTIONS))
+            elif expected is None:
+                self._after_sync(transactional_id, OnceWaiter(lambda _: request.reply(response), fail))
             else:
-                metadata = made.metadata
-                request.reply(
-                    InitProducerIdResponse(producer_id=metadata.producer_id, producer_epoch=metadata.producer_epoch)
-                )
+                request.reply(response)
 
         def fail(error: WireError) -> None:
             request.reply(_refusal(told(error.code, request.version, _FIRST_VERSION_FENCED)))

@@ -160,6 +160,11 @@ class TransactionHarness:
             self.machine.commit(offset)
         self.machine.loaded(self.now, self.now_ms)
 
+    def doubt_the_log(self) -> None:
+        """The coordinator hears that its log may have lost its end."""
+        waiter = OnceWaiter(lambda _: None, lambda _: None)
+        self.submit(lambda machine, _, now_ms: machine.handle_lost_state(waiter, now_ms), waiter)
+
     def advance(self, seconds: float) -> None:
         """Time passes, and what is due is done."""
         self.now += seconds
@@ -213,7 +218,8 @@ class TransactionHarness:
             transaction_timeout_ms=timeout_ms,
             **({} if version < 3 else {"producer_id": producer[0], "producer_epoch": producer[1]}),
         )
-        return self._ask(InitProducerIdHandler(self, self, max_timeout_ms=900_000), message, version)  # type: ignore[arg-type]
+        handler = InitProducerIdHandler(self, self, lambda _, waiter: waiter.reply(None), max_timeout_ms=900_000)  # type: ignore[arg-type]
+        return self._ask(handler, message, version)
 
     def initialized(self, **fields: Any) -> tuple[int, int]:
         """The producer id and epoch that InitProducerId gives."""

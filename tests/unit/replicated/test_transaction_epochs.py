@@ -84,3 +84,71 @@ def test_a_transaction_in_the_last_epoch_ends_with_another_producer_id(coordinat
     again = coordinator.end(producer, commit=True, version=SECOND).response
     assert (again.error_code, again.producer_id, again.producer_epoch) == (ErrorCode.NONE, 1002, 0)
     assert coordinator.add((1002, 0), T0, version=5) == {T0: ErrorCode.NONE}
+
+
+# After a possible loss of the coordinator's records
+
+
+def resume(coordinator, producer, version):
+    """Do what a client of this version does after an abortable error."""
+    response = coordinator.end(producer, commit=False, version=version).response
+    if version == SECOND:
+        assert response.error_code == ErrorCode.NONE
+        return response.producer_id, response.producer_epoch
+    assert response.error_code == ErrorCode.UNKNOWN_PRODUCER_ID
+    return coordinator.initialized(producer=producer)
+
+
+@pytest.mark.parametrize("epoch", [0, 7, 32766])
+@pytest.mark.parametrize(
+    ("version", "adding", "error"),
+    [(4, 3, ErrorCode.UNKNOWN_PRODUCER_ID), (SECOND, 5, ErrorCode.TRANSACTION_ABORTABLE)],
+)
+def test_an_interrupted_producer_aborts_and_gets_a_new_producer_id(coordinator, epoch, version, adding, error):
+    coordinator.initialized()
+    old = with_epoch(coordinator, epoch)
+    coordinator.doubt_the_log()
+    coordinator.fail_over()
+    assert coordinator.add(old, version=adding) == {T0: error}
+    assert resume(coordinator, old, version) == (1002, 0)
+    coordinator.fail_over()
+    assert resume(coordinator, old, version) == (1002, 0), "the first response may have been lost"
+    assert coordinator.add((1002, 0), version=adding) == {T0: ErrorCode.NONE}
+    assert coordinator.ended(old, commit=False, version=version) == ErrorCode.INVALID_PRODUCER_ID_MAPPING
+    assert coordinator.ended((1002, 0), commit=True, version=version) == ErrorCode.NONE
+
+
+@pytest.mark.parametrize("version", [4, SECOND])
+def test_an_interrupted_transaction_can_only_be_aborted(coordinator, version):
+    producer = begun(coordinator, version=version)
+    coordinator.doubt_the_log()
+    assert coordinator.ended(producer, commit=False, version=version) == ErrorCode.CONCURRENT_TRANSACTIONS
+    coordinator.write_markers()
+    assert coordinator.state().state is TransactionState.COMPLETE_ABORT
+    assert coordinator.ended(producer, commit=True, version=version) == ErrorCode.PRODUCER_FENCED
+    assert resume(coordinator, producer, version)[0] > producer[0]
+    assert coordinator.ended(producer, commit=True, version=version) == ErrorCode.INVALID_PRODUCER_ID_MAPPING
+
+
+@pytest.mark.parametrize("steps", ["replace doubt", "doubt replace", "doubt resume replace"])
+def test_a_replaced_producer_does_not_resume(coordinator, steps):
+    zombie = coordinator.initialized()
+    actions = {
+        "replace": coordinator.initialized,
+        "doubt": coordinator.doubt_the_log,
+        "resume": lambda: resume(coordinator, zombie, SECOND),
+    }
+    for step in steps.split():
+        actions[step]()
+    fatal = (ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_ID_MAPPING)
+    assert coordinator.add(zombie)[T0] in fatal
+    assert coordinator.ended(zombie, commit=False, version=SECOND) in fatal
+    assert coordinator.init(producer=zombie).response.error_code == ErrorCode.PRODUCER_FENCED
+
+
+def test_an_interrupted_producer_waits_for_a_producer_id(coordinator):
+    producer = coordinator.initialized()
+    coordinator.doubt_the_log()
+    coordinator.has_producer_ids = False
+    assert coordinator.init(producer=producer).response.error_code == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+    assert coordinator.ended(producer, commit=False, version=SECOND) == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS

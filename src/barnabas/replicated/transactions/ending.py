@@ -5,6 +5,9 @@ whether the request is repeated. In the second version (v5, KIP-890) the request
 repeats the last EndTxn, and the current epoch ends the next transaction. So a delayed EndTxn can never end a later
 transaction. In this version a producer may also abort without a transaction. It does so if it does not know the outcome
 of its last one.
+
+A producer that a possible loss has interrupted may abort, and go on. Its commit is fenced: an abortable error would say
+that the transaction has failed, but the lost records may have committed it.
 """
 
 from __future__ import annotations
@@ -31,14 +34,20 @@ def end_transaction(
     now_ms: int,
 ) -> TransactionMetadata | None:
     """The prepared state, or None if the transaction was already ended in this way. `version` is the client's version
-    of the protocol.
+    of the protocol. An interrupted producer has no markers to wait for, so its state is Empty at once.
 
     `new_producer_id` is needed if `needs_producer_id` said so. Raises WireError: INVALID_PRODUCER_ID_MAPPING,
     PRODUCER_FENCED, CONCURRENT_TRANSACTIONS, INVALID_TXN_STATE; COORDINATOR_LOAD_IN_PROGRESS if a producer id is
-    missing.
+    missing; UNKNOWN_PRODUCER_ID if the producer must ask for one with InitProducerId.
     """
     if metadata is None:
         raise WireError(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
+    if not commit and metadata.has_interrupted(producer_id, epoch):
+        if metadata.state.is_prepared:
+            raise WireError(ErrorCode.CONCURRENT_TRANSACTIONS)
+        if version < FIRST_VERSION_WITH_EPOCH_BUMP:
+            raise WireError(ErrorCode.UNKNOWN_PRODUCER_ID)
+        return metadata.resumed(new_producer_id, metadata.timeout_ms, now_ms)
     if version < FIRST_VERSION_WITH_EPOCH_BUMP:
         return _end_first_version(metadata, producer_id, epoch, commit=commit, now_ms=now_ms)
     return _end_second_version(
@@ -111,10 +120,8 @@ def _repeats_before_rotation(metadata: TransactionMetadata, producer_id: int, ep
 
 def needs_producer_id(metadata: TransactionMetadata | None, epoch: int, version: int) -> bool:
     """Whether the decision needs a new producer id."""
-    return (
-        metadata is not None
-        and version >= FIRST_VERSION_WITH_EPOCH_BUMP
-        and not metadata.state.is_prepared
-        and metadata.producer_epoch == epoch
-        and is_exhausted(epoch)
-    )
+    if metadata is None or version < FIRST_VERSION_WITH_EPOCH_BUMP or metadata.state.is_prepared:
+        return False
+    if metadata.awaits_resumption:
+        return metadata.interrupted_epoch == epoch
+    return metadata.producer_epoch == epoch and is_exhausted(epoch)

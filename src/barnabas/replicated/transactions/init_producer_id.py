@@ -37,7 +37,9 @@ def needs_producer_id(
     metadata: TransactionMetadata | None, expected: ProducerIdentity | None, server_version: int
 ) -> bool:
     """Whether the decision needs a new producer id."""
-    if metadata is None:
+    if metadata is None or (
+        expected is not None and metadata.awaits_resumption and metadata.has_interrupted(*expected)
+    ):
         return True
     if metadata.state is TransactionState.ONGOING:
         return metadata.fencing_rotates(server_version)
@@ -74,6 +76,8 @@ def initialize(
         return Initialization(metadata.with_next_epoch(timeout_ms, NO_EPOCH, now_ms))
     if metadata.state.is_prepared:
         raise WireError(ErrorCode.CONCURRENT_TRANSACTIONS)
+    if expected is not None and metadata.has_interrupted(*expected):
+        return Initialization(metadata.resumed(new_producer_id, timeout_ms, now_ms))
     if expected is not None and not _may_continue(metadata, expected):
         raise WireError(ErrorCode.PRODUCER_FENCED)
     next_id = _given(new_producer_id) if needs_producer_id(metadata, expected, server_version) else None

@@ -175,8 +175,10 @@ class TransactionCoordinator:
         prepared = ending.end_transaction(
             metadata, *producer, commit=commit, version=version, new_producer_id=new_producer_id, now_ms=now_ms
         )
-        after = metadata if prepared is None else prepared.completed(now_ms)
+        after = prepared or metadata
         assert after is not None
+        if after.state.is_prepared:
+            after = after.completed(now_ms)
         return self._decide(prepared, waiter, ProducerIdentity(after.producer_id, after.producer_epoch))
 
     def handle_markers_written(self, order: MarkerOrder, waiter: Waiter, now_ms: int) -> Decision:
@@ -228,7 +230,10 @@ class TransactionCoordinator:
     def handle_lost_state(self, waiter: Waiter, now_ms: int) -> Decision:
         """This coordinator's own log may have lost its end, so any producer may be in a forgotten transaction.
 
-        Retires all producer ids. Raises CONCURRENT_TRANSACTIONS while markers are on their way.
+        Retires all producer ids. A producer with the last known epoch gets a new one after an abort. It cannot have
+        been replaced, because a new producer hears its epoch only once that is on the leader's disk.
+
+        Raises CONCURRENT_TRANSACTIONS while markers are on their way.
         """
         working = [each for each in self if each.producer_epoch < MAX_EPOCH]
         if any(each.state.is_prepared for each in working):

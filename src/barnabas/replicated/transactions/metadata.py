@@ -14,6 +14,8 @@
 - Producers work only in epochs up to 32766, so that there is always one left to fence them. After that the id gets a
   new producer id with epoch 0: at once from InitProducerId, or in the second version with Complete*, however the
   transaction ended (KAFKA-20090).
+- A coordinator that may have lost records retires the producer id. The producer that had the last known epoch must
+  abort, and then gets a new producer id (KIP-360).
 
 A state is immutable. Each transition returns a new one, and writes one record to `__transaction_state`. Like Kafka's,
 the record does not have the previous epoch, by which a repeated InitProducerId is recognised. The machine remembers
@@ -29,6 +31,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.transaction_log_key import TransactionLogKey
 from barnabas.protocol.messages.transaction_log_value import TransactionLogValue
 from barnabas.protocol.types import TopicPartition, by_topic
@@ -92,6 +95,8 @@ class TransactionMetadata(msgspec.Struct, frozen=True, kw_only=True):
     """The producer id that Complete* will give, or -1 if the producer keeps its own."""
     last_producer_epoch: int = NO_EPOCH
     """The previous epoch, or -1 if it is unknown. A producer that repeats its request names this epoch."""
+    interrupted_epoch: int = NO_EPOCH
+    """The epoch in which `previous_producer_id` was retired, or -1. It stays until the new producer id is used."""
     state: TransactionState = TransactionState.EMPTY
     partitions: frozenset[TopicPartition] = frozenset()
     start_ms: int = NO_TIME
@@ -105,6 +110,15 @@ class TransactionMetadata(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def bumps_epoch(self) -> bool:
         return self.version >= FIRST_VERSION_WITH_EPOCH_BUMP
+
+    @property
+    def awaits_resumption(self) -> bool:
+        """Whether the producer id is retired, and its producer has no new one yet."""
+        return self.interrupted_epoch != NO_EPOCH and self.producer_id == self.previous_producer_id
+
+    def has_interrupted(self, producer_id: int, epoch: int) -> bool:
+        """Whether only `retired` has fenced this producer, and no other producer has."""
+        return epoch != NO_EPOCH and (producer_id, epoch) == (self.previous_producer_id, self.interrupted_epoch)
 
     # Transitions
 
@@ -131,6 +145,7 @@ class TransactionMetadata(msgspec.Struct, frozen=True, kw_only=True):
             next_producer_id=NO_PRODUCER_ID,
             producer_epoch=epoch,
             last_producer_epoch=last_epoch,
+            interrupted_epoch=NO_EPOCH,
             timeout_ms=timeout_ms,
             partitions=frozenset(),
             start_ms=NO_TIME,
@@ -147,6 +162,7 @@ class TransactionMetadata(msgspec.Struct, frozen=True, kw_only=True):
             self,
             state=TransactionState.ONGOING,
             previous_producer_id=self.producer_id,
+            interrupted_epoch=NO_EPOCH,
             partitions=self.partitions.union(added),
             start_ms=self.start_ms if self.state is TransactionState.ONGOING else now_ms,
             last_update_ms=now_ms,
@@ -169,10 +185,24 @@ class TransactionMetadata(msgspec.Struct, frozen=True, kw_only=True):
         return fenced.prepared(commit=False, version=version, now_ms=now_ms)
 
     def retired(self, now_ms: int) -> TransactionMetadata:
-        """With its epochs used up. This fences every producer, and the next one gets a new producer id."""
+        """With its epochs used up, so that no transaction of this producer id can be committed any more."""
         if self.state is TransactionState.ONGOING:
-            return replace(self, producer_epoch=MAX_EPOCH).aborted_and_fenced(0, None, now_ms)
-        return self._emptied(self.producer_id, MAX_EPOCH, NO_EPOCH, self.timeout_ms, now_ms)
+            fenced = replace(self, producer_epoch=MAX_EPOCH).aborted_and_fenced(0, None, now_ms)
+        else:
+            fenced = self._emptied(self.producer_id, MAX_EPOCH, NO_EPOCH, self.timeout_ms, now_ms)
+        return replace(fenced, interrupted_epoch=self.producer_epoch)
+
+    def resumed(self, new_producer_id: int | None, timeout_ms: int, now_ms: int) -> TransactionMetadata:
+        """Empty, with a new producer id for the interrupted producer. If it asks again, it gets the same one.
+
+        Raises WireError(COORDINATOR_LOAD_IN_PROGRESS) if `awaits_resumption`, and there is no `new_producer_id`.
+        """
+        if not self.awaits_resumption:
+            return self
+        if new_producer_id is None:
+            raise WireError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+        emptied = self.with_producer_id(new_producer_id, timeout_ms, NO_EPOCH, now_ms)
+        return replace(emptied, interrupted_epoch=self.interrupted_epoch)
 
     def prepared(
         self, *, commit: bool, version: int, next_producer_id: int = NO_PRODUCER_ID, now_ms: int
@@ -188,6 +218,7 @@ class TransactionMetadata(msgspec.Struct, frozen=True, kw_only=True):
             previous_producer_id=self.producer_id,
             producer_epoch=epoch,
             last_producer_epoch=last_epoch,
+            interrupted_epoch=NO_EPOCH,
             next_producer_id=next_producer_id,
             start_ms=self.start_ms if self.state is TransactionState.ONGOING else now_ms,
             last_update_ms=now_ms,
@@ -231,6 +262,7 @@ class TransactionMetadata(msgspec.Struct, frozen=True, kw_only=True):
             transaction_last_update_timestamp_ms=self.last_update_ms,
             transaction_start_timestamp_ms=self.start_ms,
             client_transaction_version=self.version,
+            interrupted_epoch=self.interrupted_epoch,
         )
         return Record(TransactionLogKey(transactional_id=self.transactional_id), value)
 
@@ -243,6 +275,7 @@ class TransactionMetadata(msgspec.Struct, frozen=True, kw_only=True):
             previous_producer_id=value.previous_producer_id,
             next_producer_id=value.next_producer_id,
             producer_epoch=value.producer_epoch,
+            interrupted_epoch=value.interrupted_epoch,
             timeout_ms=value.transaction_timeout_ms,
             state=TransactionState(value.transaction_status),
             partitions=frozenset(

@@ -6,7 +6,11 @@ from collections.abc import Iterable
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.types import TopicPartition
-from barnabas.replicated.transactions.metadata import TransactionMetadata, TransactionState
+from barnabas.replicated.transactions.metadata import (
+    FIRST_VERSION_WITH_EPOCH_BUMP,
+    TransactionMetadata,
+    TransactionState,
+)
 
 
 def check_producer(metadata: TransactionMetadata | None, producer_id: int, epoch: int) -> TransactionMetadata:
@@ -36,9 +40,15 @@ def add_partitions(
     version: int,
     now_ms: int,
 ) -> TransactionMetadata | None:
-    """The state with these partitions, or None if it already has them. Raises like `check_producer`."""
+    """The state with these partitions, or None if it already has them.
+
+    Raises like `check_producer`. An interrupted producer gets the error after which its version of the protocol aborts.
+    """
     # This check comes first, as in Kafka: even a fenced producer gets its error only when the transaction has ended.
     _check_not_ending(metadata)
+    if metadata is not None and metadata.has_interrupted(producer_id, epoch):
+        is_second = version >= FIRST_VERSION_WITH_EPOCH_BUMP
+        raise WireError(ErrorCode.TRANSACTION_ABORTABLE if is_second else ErrorCode.UNKNOWN_PRODUCER_ID)
     known = check_producer(metadata, producer_id, epoch)
     if known.state is TransactionState.ONGOING and partitions <= known.partitions:
         return None
