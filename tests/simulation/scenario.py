@@ -22,6 +22,7 @@ from tests.simulation.workloads.queues import QueueLoad
 from tests.simulation.workloads.tiers import TierLoad
 from tests.simulation.workloads.transactions import TransactionLoad
 from tests.simulation.workloads.unclean_elections import UncleanLoad
+from tests.simulation.world.cluster import CACHING
 
 NODE_SETTINGS: Final[Mapping[str, tuple[object, ...]]] = {
     "replica.lag.time.max.ms": (1000, 5000, 30000),
@@ -58,6 +59,8 @@ REPLICAS: Final = ((3, 1), (3, 2), (3, 2), (3, 3), (2, 2), (2, 1))
 """How many replicas a topic has, and how many of them must be in sync."""
 
 _CHANCE: Final = 0.3
+_CACHING_CHANCE: Final = 0.4
+_FLUSHES_CHANCE: Final = 0.15
 _GROUPS_CHANCE: Final = 0.4
 _TRANSACTIONS_CHANCE: Final = 0.3
 _CLEANING_CHANCE: Final = 0.3
@@ -101,14 +104,15 @@ class Scenario:
         "pipelined"; None: as the seed draws it.
         """
         rng = random.Random(f"{seed}/scenario")
-        synced = rng.random() < 0.3
+        flushes = rng.random() < _FLUSHES_CHANCE  # `flush.messages=1`, which also overrides caching
+        caches = random.Random(f"{seed}/caching").random() < _CACHING_CHANCE
         settings: dict[str, object] = {
             name: rng.choice(values) for name, values in NODE_SETTINGS.items() if rng.random() < _CHANCE
         }
         configs = {name: rng.choice(values) for name, values in TOPIC_SETTINGS.items() if rng.random() < _CHANCE}
         replicas, min_isr = rng.choice(REPLICAS)
         configs["min.insync.replicas"] = str(min_isr)
-        if synced:
+        if flushes:
             configs["flush.messages"] = "1"
         drawn = cls(
             controllers=3,
@@ -117,6 +121,7 @@ class Scenario:
                 "http.listener": "none",
                 "broker.heartbeat.interval.ms": 1000,
                 "barnabas.log.dir.retry.ms": 100,
+                **(CACHING if caches else {}),
                 **settings,
             },
             load=Load(
@@ -128,7 +133,7 @@ class Scenario:
                 replicas=replicas,
                 features=frozenset(feature for feature in FEATURES if rng.random() < 0.4),
             ),
-            plan=Plan.drawn(rng, synced=synced, lonely=min_isr == 1) if faults else None,
+            plan=Plan.drawn(rng, synced=flushes or not caches, lonely=min_isr == 1) if faults else None,
             seconds=seconds,
             directories=rng.choice([1, 1, 2]),
             capacity=rng.choice([65536, 65536, 300]),
@@ -144,7 +149,7 @@ class Scenario:
             plan = None if drawn.plan is None else drawn.plan.stretched(pace)
             drawn, load = replace(drawn, plan=plan, settings=patient(drawn.settings)), load.stretched(pace)
         own = {} if load.balancer is None else load.balancer.settings
-        drawn = replace(drawn, load=load, settings=drawn.settings | _coordinators_settings(load, synced=synced) | own)
+        drawn = replace(drawn, load=load, settings=drawn.settings | _coordinators_settings(load) | own)
         if "large batches" in load.extremes or (load.cleaning is not None and load.cleaning.is_large):
             drawn = replace(drawn, capacity=_WIDE)  # otherwise replicas would take tens of seconds to catch up
         rng = random.Random(f"{seed}/unclean")
@@ -181,7 +186,7 @@ class Scenario:
         if rng.random() >= _QUEUES_CHANCE and not always:
             return self
         queues = QueueLoad.drawn(rng).stretched(self.load.pace)
-        settings = queues.settings | _safe_coordinators(synced="flush.messages" in self.load.topic_configs)
+        settings = queues.settings | _safe_coordinators(self.load)
         return replace(self, load=replace(self.load, queues=queues), settings=settings | self.settings)
 
     def with_tiers(self, seed: int, *, always: bool = False) -> Scenario:
@@ -206,7 +211,7 @@ class Scenario:
 
     def tiered(self, tiers: TierLoad) -> Scenario:
         """The same with this tiered storage."""
-        settings = tiers.settings | _safe_coordinators(synced="flush.messages" in self.load.topic_configs)
+        settings = tiers.settings | _safe_coordinators(self.load)
         return replace(self, load=replace(self.load, tiers=tiers), settings=settings | self.settings)
 
     def with_only(self, faults: tuple[str, ...]) -> Scenario:
@@ -274,18 +279,19 @@ def _cleaning(rng: random.Random, seed: int) -> CleaningLoad:
     return drawn.with_trims(random.Random(f"{seed}/trims"))
 
 
-def _coordinators_settings(load: Load, *, synced: bool) -> dict[str, object]:
+def _coordinators_settings(load: Load) -> dict[str, object]:
     """The topics of the coordinators promise as much as the others."""
     cleaning = {} if load.cleaning is None else load.cleaning.settings
     ledger = None if load.cleaning is None else load.cleaning.ledger
     parts = [part.settings for part in (ledger, load.transactions, load.groups) if part is not None]
     if not parts:
         return cleaning
-    found = _safe_coordinators(synced=synced)
+    found = _safe_coordinators(load)
     for settings in parts:
         found |= settings
     return found | cleaning
 
 
-def _safe_coordinators(*, synced: bool) -> dict[str, object]:
-    return {"min.insync.replicas": 2, **({"log.flush.interval.messages": 1} if synced else {})}
+def _safe_coordinators(load: Load) -> dict[str, object]:
+    flushes = "flush.messages" in load.topic_configs
+    return {"min.insync.replicas": 2, **({"log.flush.interval.messages": 1} if flushes else {})}

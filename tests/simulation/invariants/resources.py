@@ -1,8 +1,8 @@
 """What nodes must not keep: of a node that has ended nothing is left, and nobody waits in a cluster that nobody uses.
 
-A file is open as long as somebody refers to it. Of each segment of a log up to four files are its own. All others are
-of segments that are gone, or were closed for being idle, and on their way to a reader, or just being written by the
-cleaner: there are few at any time, and none when nobody reads any more.
+A file is open as long as somebody refers to it. Of each segment of a log up to four files are its own, and each log
+directory has one journal. All others are of segments that are gone, or were closed for being idle, and on their way to
+a reader, or just being written by the cleaner: there are few at any time, and none when nobody reads any more.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from typing import Any, Final
 
 import trio
 
+from barnabas.storage.disk.journal import JOURNAL
 from barnabas.storage.segments.segment import DELETED_SUFFIX
 from tests.simulation.world.anatomy import copies_of, metadata_log_of, replicas_of
 from tests.simulation.world.cluster import Cluster, Node, Violation
@@ -80,7 +81,9 @@ def _others(node: Node) -> list[SimulatedFile]:
     logs = [metadata_log_of(node)]
     if node.is_broker:
         logs += [*(replica.log for replica in replicas_of(node)), *copies_of(node)]
-    return [file for file in unexplained(node.open_files, logs) if not file.path.startswith(_CACHE)]
+    files = unexplained(node.open_files, logs)
+    journals = {file.disk.directory: file for file in files if file.path == JOURNAL}.values()
+    return [file for file in files if not file.path.startswith(_CACHE) and file not in journals]
 
 
 def unexplained(files: Iterable[SimulatedFile], logs: Iterable[Any]) -> list[SimulatedFile]:

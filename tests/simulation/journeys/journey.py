@@ -24,10 +24,11 @@ from tests.simulation.journeys.plan import LEVELS
 from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.world.anatomy import local_start_of
 from tests.simulation.world.bucket import MOODS, URL
-from tests.simulation.world.cluster import Cluster, Violation
+from tests.simulation.world.cluster import CACHING, Cluster, Violation
 from tests.simulation.world.disk import Loss
 from tests.simulation.world.releases import PreviousRelease, Release
 
+_CACHING_CHANCE = 0.5
 _SETTINGS = {
     "http.listener": "none",
     "auto.create.topics.enable": False,
@@ -126,7 +127,10 @@ class Journey:
             f"{each}.min.isr": plan.min_isr for each in ("transaction.state.log", "share.coordinator.state.topic")
         }
         settings |= {"barnabas.remote.storage.url": URL} if plan.has("tiers") else {}
-        settings |= {"log.flush.interval.messages": 1} if plan.has("synced") else {}
+        if plan.has("synced"):
+            settings |= {"log.flush.interval.messages": 1} if release else {}  # the previous release needs that
+        else:
+            settings |= CACHING if random.Random(f"{self._seed}/caching").random() < _CACHING_CHANCE else {}
         first = self.sites[0].cluster if self.sites else None
         cluster = Cluster(
             self._seed + number * 1_000_000,

@@ -18,7 +18,7 @@ from tests.simulation.mirror.sites import TIMEOUT, play, until_copied
 from tests.simulation.scripted.script import until
 from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.bucket import URL
-from tests.simulation.world.cluster import START_MS
+from tests.simulation.world.cluster import CACHING, START_MS
 from tests.simulation.world.disk import Loss
 
 PLACE = ("t", 0)
@@ -162,7 +162,7 @@ async def test_a_copy_that_is_outrun_stops_and_keeps_its_records(source, target)
     assert await values(target) == {3: b"d"}
 
 
-@in_two_clusters()
+@in_two_clusters(settings=CACHING)
 async def test_records_that_the_source_loses_stop_the_copy_also_after_its_own_restart(source, target):
     await linked(source, target, b"a")
     await source.cluster.nodes[0].stop()
@@ -263,7 +263,7 @@ async def test_the_seal_outlasts_compaction_and_a_restart(source, target):
     assert seals == [1], "the seal is gone"
 
 
-@in_two_clusters()
+@in_two_clusters(settings=CACHING)
 async def test_a_seal_that_a_power_cut_takes_is_written_again(source, target):
     await linked(source, target, b"a")
     await target.cluster.nodes[0].stop()
@@ -339,7 +339,7 @@ def test_a_seal_that_is_written_again_aborts_no_transaction_of_this_cluster(is_t
         await lose_the_promoted_copy(source, target, is_tiered=is_tiered)
         await check_a_commit_across_a_restart(target)
 
-    play(1, script, settings={"barnabas.remote.storage.url": URL})
+    play(1, script, settings={**CACHING, "barnabas.remote.storage.url": URL})
 
 
 async def check_a_commit_across_a_restart(target):
@@ -350,7 +350,7 @@ async def check_a_commit_across_a_restart(target):
     assert list((await values(target)).values()) == [b"own"]
 
 
-@in_two_clusters()
+@in_two_clusters(settings=CACHING)
 async def test_a_reversed_link_stops_if_the_other_side_has_lost_copied_records(source, target):
     await lose_the_promoted_copy(source, target)
     await write(target, b"w", b"x", b"y", b"z")

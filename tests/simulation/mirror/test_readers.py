@@ -32,9 +32,8 @@ _QUEUES = {
     "share.coordinator.state.topic.replication.factor": 1,
     "share.coordinator.state.topic.min.isr": 1,
     "share.coordinator.state.topic.num.partitions": 1,
-    "log.flush.interval.messages": 1,
 }
-_UNSYNCED = {"flush_messages": 1000}
+_UNSYNCED = {"write_caching": "true"}
 
 
 async def place_groups(site, offset):

@@ -14,6 +14,7 @@ from unittest import mock
 from tests.simulation.faults.schedule import Plan
 from tests.simulation.run import play_seed
 from tests.simulation.scenario import Scenario
+from tests.simulation.world.cluster import WRITE_CACHING
 from tests.simulation.world.disk import Loss
 from tests.support.deliberate_bugs import CI_SEEDS, SEARCH_SEEDS, broken
 
@@ -60,7 +61,7 @@ class Mutant:
     """The script, or the simulation of one part, that shows it. None: a whole cluster, shaped by the fields below."""
     kinds: tuple[str, ...] = CRASHES
     synced: bool = False
-    """Whether acknowledged means synced."""
+    """Whether acknowledged means synced, as by default. Otherwise the topics have `write.caching`."""
     replicas: tuple[int, int] | None = None
     """Replicas of a partition, and how many of them must be in sync."""
     settings: Mapping[str, object] = field(default_factory=dict)
@@ -92,8 +93,6 @@ class Mutant:
         configs = dict(drawn.load.topic_configs)
         replicas = drawn.load.replicas
         configs.pop("flush.messages", None)
-        if self.synced:
-            configs["flush.messages"] = "1"
         if self.replicas is not None:
             replicas, min_isr = self.replicas
             configs["min.insync.replicas"] = str(min_isr)
@@ -105,7 +104,7 @@ class Mutant:
         return replace(
             drawn,
             brokers=3,
-            settings={**drawn.settings, **quick, **self.settings},
+            settings={**drawn.settings, **quick, WRITE_CACHING: not self.synced, **self.settings},
             load=load,
             plan=plan,
             directories=self.directories,

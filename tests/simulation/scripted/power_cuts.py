@@ -33,7 +33,7 @@ from tests.simulation.scripted.registry.one_registry import Node
 from tests.simulation.scripted.script import play, until
 from tests.simulation.scripted.setting_life import ONE_BROKER
 from tests.simulation.sql.hosts import Host
-from tests.simulation.world.cluster import Violation
+from tests.simulation.world.cluster import WRITE_CACHING, Violation
 from tests.simulation.world.disk import Loss
 from tests.support.small_snapshots import small_snapshots
 
@@ -210,11 +210,14 @@ async def cut_power_under_services(cluster, *, cuts=2, exactly_once=True, old_to
                 await machine.check_rows(client, topic)
 
 
-def run_seed(seed, **chosen):
+def run_seed(seed, *, caches=None, **chosen):
+    """`caches`: whether the node has write caching, so that the services must ask for their syncs."""
+    settings = {**ONE_BROKER, WRITE_CACHING: seed % 8 < 4 if caches is None else caches}
+
     async def script(cluster):
         cluster.start()
         await until(cluster.is_ready, _TIMEOUT, "the cluster is not ready")
         await cut_power_under_services(cluster, **{"exactly_once": seed % 2 == 0, "old_topics": seed % 4 < 2} | chosen)
 
     with small_snapshots():
-        play(seed, script, controllers=1, brokers=1, both_roles=True, settings=ONE_BROKER)
+        play(seed, script, controllers=1, brokers=1, both_roles=True, settings=settings)

@@ -18,7 +18,7 @@ from barnabas.client.producer import Producer
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.anatomy import replicas_of
-from tests.simulation.world.cluster import Cluster, Node
+from tests.simulation.world.cluster import CACHING, Cluster, Node
 
 RECORDS = 5
 PARTITIONS = 4
@@ -224,7 +224,7 @@ def test_a_log_that_was_never_synced_keeps_its_new_start_through_a_loss_of_power
             await until(partial(has_replicas, broker))
             assert starts(broker) == [RECORDS - 1]
 
-    play(script, settings={"log.retention.ms": -1})
+    play(script, settings={**CACHING, "log.retention.ms": -1})
 
 
 def has_replicas(node: Node) -> bool:

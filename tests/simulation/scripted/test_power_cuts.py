@@ -15,35 +15,36 @@ from tests.simulation.scripted.registry.one_registry import play_registry
 from tests.simulation.world.anatomy import replicas_of
 
 NEVER = str(2**63 - 1)
+_CACHES = {"write.caching": "true"}
 
 
 @pytest.mark.costly
-@pytest.mark.parametrize("seed", [0, 3, *(pytest.param(each, marks=pytest.mark.proof) for each in range(4, 24))])
+@pytest.mark.parametrize("seed", [0, 3, 4, *(pytest.param(each, marks=pytest.mark.proof) for each in range(5, 24))])
 def test_the_services_of_one_node_outlive_power_cuts(seed):
     run_seed(seed)
 
 
 @pytest.mark.parametrize("acks", [1, "all"])
-def test_only_a_producer_that_asks_waits_for_the_disk(acks):
+def test_with_caching_only_a_producer_that_asks_waits_for_the_disk(acks):
     async def script(cluster, client, nursery):
-        await Admin(client).create_topics([NewTopic("t", 1, 1)])
+        await Admin(client).create_topics([NewTopic("t", 1, 1, _CACHES)])
         for kind, synced_to in (SyncedProducer, 1), (Producer, 1), (SyncedProducer, 3):
             async with kind(client, acks=acks, enable_idempotence=False) as producer:
                 await producer.send("t", b"x")
-                assert replicas_of(cluster.brokers[0]).find("t", 0).log.recovery_point == synced_to
+                assert replicas_of(cluster.brokers[0]).find("t", 0).log.durable_offset == synced_to
 
     play_registry(script)
 
 
 def test_an_only_replica_has_the_marker_on_disk_when_a_commit_returns():
     async def script(cluster, client, nursery):
-        await Admin(client).create_topics([NewTopic("t", 1, 1)])
+        await Admin(client).create_topics([NewTopic("t", 1, 1, _CACHES)])
         async with Producer(client, transactional_id="id") as producer:
             with patch.object(cluster.weather, "work", return_value=0.05):
                 async with producer.transaction():
                     await producer.send("t", b"x")
                     began = trio.current_time()
-            assert replicas_of(cluster.brokers[0]).find("t", 0).log.recovery_point == 2
+            assert replicas_of(cluster.brokers[0]).find("t", 0).log.durable_offset == 2
             assert trio.current_time() - began < 0.4
 
     play_registry(script)

@@ -39,6 +39,11 @@ BROKER_PORT = 9092
 FIRST_CONTROLLER = 101
 START_MS = 1_750_000_000_000
 DIRECTORY = "/disk"
+WRITE_CACHING = "barnabas.log.write.caching"
+CACHING = {WRITE_CACHING: True}
+"""For a world that is about the records which a power cut takes."""
+_JOURNAL_BYTES = (6_000, 20_000, 60_000, 240_000)
+"""Small journals turn often, and cost little."""
 
 
 class Violation(AssertionError):
@@ -197,6 +202,7 @@ class Node:
         return Environment(
             network=network,
             disk=disks.__getitem__,
+            journal_bytes=self.cluster.journal_bytes,
             clock_ms=lambda: START_MS + self.clock_offset_ms + int(trio.current_time() * 1000),
             random=random.Random(seed),
             threads=self.cluster.in_no_thread,
@@ -333,6 +339,7 @@ class Cluster:
         self.releases = releases
         self._site = "" if beside is None else prefix
         self._clients = 0
+        self.journal_bytes = random.Random(f"{seed}/journal").choice(_JOURNAL_BYTES)
         self.spoilt_files: list[str] = []
         """The paths of the indexes, snapshots and checkpoints that faults have changed or removed."""
         self.has_lost_starts = False

@@ -19,7 +19,7 @@ from tests.simulation.scripted.script import until
 from tests.simulation.trace import Trace
 from tests.simulation.world import scheduler
 from tests.simulation.world.bucket import URL, small_scale
-from tests.simulation.world.cluster import Cluster
+from tests.simulation.world.cluster import CACHING, Cluster
 from tests.simulation.world.small_portions import small_portions
 from tests.simulation.year import files
 from tests.simulation.year.applications import (
@@ -39,6 +39,7 @@ AGE = 2 * _MINUTE + 1
 """The seconds after which a broker checks a record before sending it, and has synced it."""
 SCRUB_INTERVAL = "barnabas.log.scrub.interval.ms"
 _SETTINGS = {
+    **CACHING,
     **wrong_clocks.SETTINGS,
     **new_disks.SETTINGS,
     "http.listener": "none",

@@ -41,8 +41,7 @@ class Broker:
     def __init__(self, simulation: Simulation, broker_id: int) -> None:
         self.simulation = simulation
         self.id = broker_id
-        flush = 1 if simulation.faults.syncs else LogConfig().flush_messages
-        config = LogConfig(min_insync_replicas=simulation.faults.min_isr, flush_messages=flush)
+        config = LogConfig(min_insync_replicas=simulation.faults.min_isr, write_caching=not simulation.faults.syncs)
         self.logs = {index: FakeLog(config) for index in PARTITIONS}
         self.checkpoints = dict.fromkeys(PARTITIONS, 0)
         self.throttles = ReplicationThrottles(broker_id, lambda *_: "")
@@ -127,7 +126,7 @@ class Broker:
         new_epoch = partition.become(state, self.clock())
         if partition.leader is not None and not leads:
             self.stop_fetching(partition)
-            if partition.syncs:
+            if partition.log.syncs:
                 self.sync_then(lambda: None)
         elif partition.leader is None and new_epoch:
             self.stop_fetching(partition)
@@ -194,7 +193,7 @@ class Broker:
     def send_fetch(self, leader: int, *, nudge: bool = False) -> bool:
         simulation, fetcher = self.simulation, self.fetchers[leader]
         changed = [self.partitions[index] for _, index in fetcher.changed]
-        if any(part.syncs and part.log.recovery_point < part.log.log_end_offset for part in changed):
+        if any(part.log.syncs and part.log.durable_offset < part.log.log_end_offset for part in changed):
             if not nudge and not fetcher.in_flight:
                 self.sync_then(lambda: self.fetch_on(leader))
             return False
@@ -315,7 +314,7 @@ class Broker:
         batch: Any = FakeBatch(value)
         offset = partition.log.log_end_offset
         partition.append_checked(role, [batch], self.clock(), 0)
-        if partition.syncs:
+        if partition.log.syncs:
             self.sync_then(lambda: None)
         answer = ProduceResponse.PartitionProduceResponse()
 

@@ -3,7 +3,7 @@ one seed.
 
 The brokers run the real cores: `Partition`, `FetchSessionCache`, `PendingFetch`, `ReplicaFetcher`. The controller is
 a few lines that never fail. The network delays, and is cut; brokers crash and come back with an older high watermark,
-and where `flush.messages` is 1 also without what they had not synced. Clients produce with acks=all, and read.
+and unless they have `write.caching` also without what they had not synced. Clients produce with acks=all, and read.
 Checked after every event:
 
 - a record that anybody could read, below some replica's high watermark, is there for ever, at the same offset, and

@@ -15,13 +15,14 @@ import trio
 
 from tests.simulation.scripted.script import Sends, play, until
 from tests.simulation.world.anatomy import replicas_of
-from tests.simulation.world.cluster import Cluster, Node, Violation
+from tests.simulation.world.cluster import CACHING, Cluster, Node, Violation
 
 TOPIC: Final = "t"
 PARTITIONS: Final = 8
 
 _TIMEOUT: Final = 30.0
 _SETTINGS: Final[dict[str, object]] = {
+    **CACHING,
     "broker.session.timeout.ms": 3000,
     "min.insync.replicas": 2,
     "barnabas.log.dir.retry.ms": 200,

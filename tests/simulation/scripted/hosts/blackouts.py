@@ -1,4 +1,7 @@
-"""All three hosts go down at once. Each script says exactly what each disk keeps, and who comes back when."""
+"""All three hosts go down at once. Each script says exactly what each disk keeps, and who comes back when.
+
+The topics have `write.caching`. Without it a power cut takes nothing (`scripted/durability`).
+"""
 
 import random
 from contextlib import asynccontextmanager, suppress
@@ -15,7 +18,7 @@ from barnabas.operations.repairs import acknowledge_losses, list_losses, retry_r
 from barnabas.protocol.records.batch import iter_batches
 from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.scripted.script import play, until
-from tests.simulation.world.cluster import DIRECTORY, Violation
+from tests.simulation.world.cluster import CACHING, DIRECTORY, Violation
 from tests.simulation.world.disk import Loss
 from tests.simulation.world.doctor import alarms
 from tests.simulation.year import files
@@ -26,6 +29,7 @@ CONTINUE = "barnabas.log.continue.after.loss"
 SCRUBS = {"barnabas.log.scrub.interval.ms": 2000}
 _CHECKPOINT = 6.0
 _SETTINGS = {
+    **CACHING,
     "metadata.log.dir": "/metadata",
     "min.insync.replicas": 2,
     "transaction.state.log.num.partitions": 2,

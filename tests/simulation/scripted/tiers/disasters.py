@@ -30,13 +30,14 @@ from tests.simulation.workloads.tiers import TierLoad
 from tests.simulation.workloads.trimming import Deletions
 from tests.simulation.world.anatomy import replicas_of
 from tests.simulation.world.bucket import LATEST_SECONDS, MOODS
-from tests.simulation.world.cluster import CLUSTER_ID, START_MS, Cluster, Violation
+from tests.simulation.world.cluster import CACHING, CLUSTER_ID, START_MS, Cluster, Violation
 
 TOPIC = "archive"
 LATER = "later"
 PLACE = (TOPIC, 0)
 _LOAD = TierLoad({"local.retention.bytes": "0"}, {}, segment_ms=300)
 _SETTINGS = {
+    **CACHING,
     **_LOAD.settings,
     "broker.heartbeat.interval.ms": 1000,
     "replica.fetch.wait.max.ms": 2000,

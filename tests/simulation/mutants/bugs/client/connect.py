@@ -35,8 +35,8 @@ async def _appends_plainly(topic_log, decide):
 
 
 _bug = partial(Mutant, alone=run_workers)
-_at_least_once = partial(power_cuts.run_seed, exactly_once=False)
-_in_transactions = partial(power_cuts.run_seed, exactly_once=True, old_topics=True)
+_at_least_once = partial(power_cuts.run_seed, caches=True, exactly_once=False)
+_in_transactions = partial(power_cuts.run_seed, caches=True, exactly_once=True, old_topics=True)
 
 MUTANTS: Final = (
     Mutant(
