@@ -22,7 +22,8 @@ COMPACTED: Final = {"cleanup.policy": "compact"}
 
 _SETTINGS: Final = {**COMPACTED, "segment.bytes": str(64 * 1024 * 1024), "max.compaction.lag.ms": str(86_400_000)}
 """The cleaner leaves the newest segment alone, so segments are small and end after a day."""
-_INHERITED: Final = ("max.message.bytes", "min.insync.replicas", "flush.messages")
+_INHERITED: Final = ("max.message.bytes", "min.insync.replicas", "flush.messages", "write.caching")
+"""Only where the target itself sets them, so the cluster knows them."""
 
 
 async def create_waiting_topic(cluster: Cluster, target: str) -> bool:

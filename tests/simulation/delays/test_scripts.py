@@ -360,10 +360,11 @@ def test_a_record_whose_tombstone_is_too_large_holds_up_no_others():
 
 def test_a_waiting_topic_inherits_the_limits_that_are_set_on_its_target():
     async def story(shop):
-        await shop.create("v", {"max.message.bytes": "5000", "flush.messages": "1", "retention.ms": "1000"})
+        inherited = {"max.message.bytes": "5000", "flush.messages": "1", "write.caching": "true"}
+        await shop.create("v", inherited | {"retention.ms": "1000"})
         found = (await shop.admin.describe_configs(TOPIC, ["barnabas.delayed.v"]))["barnabas.delayed.v"]
         own = {each.name: each.value for each in found if each.source == "topic"}
-        assert own.items() >= {("max.message.bytes", "5000"), ("flush.messages", "1"), ("cleanup.policy", "compact")}
+        assert own.items() >= {*inherited.items(), ("cleanup.policy", "compact")}
         assert not own.keys() & {"retention.ms", "min.insync.replicas"}
         with pytest.raises(BrokerError, match="MESSAGE_TOO_LARGE"):
             await shop.producer.send("v", bytes(5001), delay=1)
