@@ -23,6 +23,7 @@ _LOCAL: Final = (
     "min.insync.replicas",
     "remote.",
     "unclean.leader.election.enable",
+    "write.caching",
 )
 """These describe a cluster's brokers, disks and services, so each side has its own."""
 _ALWAYS: Final = ("cleanup.policy", "delete.retention.ms", "retention.bytes", "retention.ms")

@@ -30,6 +30,7 @@ _OWN_CONFIGS: Final = [
     "message.timestamp.type",
     "unclean.leader.election.enable",
     "min.insync.replicas",
+    "write.caching",
 ]
 
 
