@@ -1,6 +1,7 @@
 """A broker's replicas on a real disk, without sockets, tasks or waiting:
 
-Time is set by hand, and work in threads is done on the spot.
+Time is set by hand, and work in threads is done on the spot. Topics have `write.caching` unless they say otherwise,
+because a journal's write would wait for `settle`.
 """
 
 from __future__ import annotations
@@ -57,6 +58,7 @@ from tests.support.nodes.log_loading import load_all
 CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAQ"
 DIRECTORY_ID = b"d" * 16
 NOW_MS = 1_700_000_000_000
+CACHING = LogConfig(write_caching=True)
 
 
 class FakeTimers:
@@ -300,7 +302,7 @@ class BrokerHarness:
         self.fetching.pop(partition.key, None)
 
     def log_config(self, topic: str) -> LogConfig:
-        return parse_log_config(self.cache.image.configs.of_topic(topic))
+        return parse_log_config(self.cache.image.configs.of_topic(topic), CACHING)
 
     # The cluster
 
