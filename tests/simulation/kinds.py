@@ -85,6 +85,12 @@ def _power(seed, _trace):
     power_cuts.run_seed(seed)
 
 
+def _durability(seed, trace):
+    from tests.simulation.scripted.durability.story import run_seed
+
+    return run_seed(seed, trace=trace)
+
+
 def _replays(seed, trace):
     from tests.simulation.replays.drawing import drawn
     from tests.simulation.replays.run import run_case
@@ -136,6 +142,7 @@ KINDS: Final = {
     "connect": Kind(20, _connect, takes_seconds=True),
     "sql": Kind(10, _sql, takes_seconds=True),
     "power": Kind(20, _power),
+    "durability": Kind(40, _durability),
     "replays": Kind(500, _replays),
     "shapes": Kind(200, _shapes),
     "standard": Kind(200, _standard),

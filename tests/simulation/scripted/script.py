@@ -29,6 +29,7 @@ def play(
     spares: int = 0,
     both_roles: bool = False,
     releases: Sequence[Release] = (Release(),),
+    trace: Trace | None = None,
 ) -> None:
     """The script gets the nodes before they are started. Raises the first Violation, by itself."""
 
@@ -37,7 +38,7 @@ def play(
             cluster = Cluster(
                 seed,
                 nursery,
-                Trace(),
+                trace or Trace(),
                 controllers=controllers,
                 brokers=brokers,
                 clients=2,
@@ -50,7 +51,7 @@ def play(
             await script(cluster)
             nursery.cancel_scope.cancel()
 
-    with Trace().takes_logs():
+    with (trace or Trace()).takes_logs():
         scheduler.run(seed, main)
 
 

@@ -85,13 +85,18 @@ class Inode:
         if torn and random.random() < 0.5:
             self.data += torn[: random.randrange(len(torn))]
 
-    def _lose_any(self, random: Random) -> None:
-        """Each sector is as it was at the last sync, or as it is now."""
-        now = bytes(self.data)
-        for position, old, size in reversed(self.undo):
+    def lose_all(self) -> None:
+        """The file is as it was at the last sync."""
+        while self.undo:
+            position, old, size = self.undo.pop()
             del self.data[size:]
             self.data[position : position + len(old)] = old
             self.data += bytes(size - len(self.data))
+
+    def _lose_any(self, random: Random) -> None:
+        """Each sector is as it was at the last sync, or as it is now."""
+        now = bytes(self.data)
+        self.lose_all()
         for start in range(0, len(now), SECTOR):
             sector = now[start : start + SECTOR]
             if sector != self.data[start : start + SECTOR] and random.random() < 0.5:
@@ -126,6 +131,8 @@ class Platter:
         self.root = Folder()
         self.journal: list[Change] = []
         self.failing: int | None = None
+        self.fails_to_sync = ""
+        """The next sync of a file whose path ends so fails, and the file loses what was not synced."""
         self.free = ROOM
         """What the file system says; nothing takes any of it."""
         self.size: int | None = None
@@ -137,6 +144,26 @@ class Platter:
         """Files that are not as they were written."""
         self.unplugged: set[Inode] = set()
         """Files that lie elsewhere, where nothing is now: what is here are links to them."""
+
+    def copy(self) -> Platter:
+        """A sound disk with the same files, and the same changes that were not synced."""
+        copies: dict[Inode | Folder | None, Any] = {None: None}
+
+        def copied(entry: Any) -> Any:
+            if entry not in copies:
+                own = copies[entry] = type(entry)()
+                if isinstance(entry, Folder):
+                    own.names = {name: copied(each) for name, each in entry.names.items()}
+                else:
+                    own.data, own.undo = entry.data.copy(), entry.undo.copy()
+            return copies[entry]
+
+        other = Platter(Random(0))
+        other.root = copied(self.root)
+        for change in self.journal:
+            before = [(copied(folder), name, copied(entry)) for folder, name, entry in change.before]
+            other.journal.append(Change(copied(change.folder), before))
+        return other
 
     def crash(self, random: Random, loss: Loss = Loss.LATEST) -> None:
         """The host lost its power: no process may use the disk when this is called."""
@@ -253,6 +280,11 @@ class SimulatedFile:
     def fdatasync(self) -> None:
         self.disk.waits(f"syncs {self.path}")
         if self.disk.may_change(self.path):
+            platter = self.disk.platter
+            if platter.fails_to_sync and self.path.endswith(platter.fails_to_sync):
+                platter.fails_to_sync = ""
+                self.inode.lose_all()
+                raise self.disk.error(self.path, errno.EIO)
             self.inode.undo.clear()
 
     def close(self) -> None:
