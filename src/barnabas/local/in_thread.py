@@ -22,7 +22,7 @@ from barnabas import system
 from barnabas.broker.process import run_broker
 from barnabas.controller.process import run_controller
 from barnabas.local.errors import EmbeddedError
-from barnabas.local.layout import bucket_settings, why_unfit
+from barnabas.local.layout import WRITE_CACHING, bucket_settings, why_unfit
 from barnabas.local.secure.protection import BROKERS, client_listeners
 from barnabas.net import polling, real_time
 from barnabas.net.addresses import host_port_text
@@ -183,6 +183,7 @@ class _Nodes:
                 "log.dirs": str(self._directory / role),
                 "http.listener": "none",
                 **({**_ONE_BROKER, "barnabas.delayed.forwarder.enable": True} if role == "broker" else {}),
+                **(WRITE_CACHING if self._is_scratch else {}),
                 **self._overrides,
                 **(self._broker_overrides if role == "broker" else {}),
             }

@@ -27,6 +27,8 @@ from barnabas.protocol.types import parse_uuid, uuid_text
 SECURITY_FOLDER = "secure"
 BUCKET_FOLDER = "remote-storage"
 BUCKET_SETTING = "barnabas.remote.storage.url"
+WRITE_CACHING = {"barnabas.log.write.caching": "true"}
+"""For a cluster whose data is thrown away."""
 DEFAULT_NAME = ".barnabas"
 HOST = "127.0.0.1"
 CONTROLLER_OFFSET = 100

@@ -62,7 +62,7 @@ def embedded(
 
     Args:
         directory: the data directory. The default is a temporary one, which is removed at the end. Writes to it are not
-            synced to disk.
+            synced to disk, and its topics have `write.caching`. A directory that you name is durable.
         port: the broker's port. 0 chooses a free one.
         settings: the settings of both nodes, under Kafka's names.
         secure: encrypt all connections, and require a password from clients. The block then gets a `ClientAccess`,
@@ -108,7 +108,8 @@ def kafka(
         brokers: one broker runs in this process, and more run in processes of their own.
         secure: encrypt all connections, and require a password from clients. `Kafka.access` has their settings.
         settings: the settings of all nodes, under Kafka's names.
-        directory: the directory for the data. By default a temporary one, which is removed at the end.
+        directory: the directory for the data. By default a temporary one, which is removed at the end, and whose topics
+            have `write.caching`.
         kafka_version: a release of Apache Kafka to `pretend`.
         tiered: turn tiered storage on, with the folder `remote-storage` in the directory as the bucket.
     """
@@ -161,7 +162,7 @@ def cluster(
     ready_timeout: float = 180.0,
     tiered: bool = False,
 ) -> AbstractContextManager[Cluster]:
-    """Controllers and brokers, each in its own process, as `barnabas dev` starts them.
+    """Controllers and brokers, each in its own process, as `barnabas dev` starts them. Topics are durable.
 
     Args:
         brokers: the number of brokers.

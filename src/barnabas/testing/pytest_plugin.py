@@ -159,5 +159,7 @@ def barnabas_secure() -> Iterator[ClientAccess]:
 @pytest.fixture(scope="session")
 def barnabas_cluster() -> Iterator[Cluster]:
     """One controller and one broker, each in its own process. Handles can kill, stop, start and pause them."""
-    with cluster(brokers=1, controllers=1) as running:
+    from barnabas.local.layout import WRITE_CACHING  # noqa: PLC0415 - keeps pytest quick
+
+    with cluster(brokers=1, controllers=1, settings=WRITE_CACHING) as running:
         yield running

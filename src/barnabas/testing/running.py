@@ -17,6 +17,7 @@ from barnabas.client.deserializer import RecordDeserializer
 from barnabas.client.errors import ClientError, successes
 from barnabas.client.positions import ConsumerRecord
 from barnabas.client.service_topics import WAITING_PREFIX
+from barnabas.local.layout import WRITE_CACHING
 from barnabas.local.leaders import move_coordinator, move_leader
 from barnabas.local.services import SERVICES
 from barnabas.local.services.in_thread import service_in_thread
@@ -478,7 +479,7 @@ def running_kafka(
                 cluster(
                     brokers=brokers,
                     directory=directory,
-                    settings=overrides,
+                    settings={**(WRITE_CACHING if directory is None else {}), **overrides},
                     secure=secure,
                     tiered=tiered,
                 )

@@ -77,6 +77,7 @@ def test_started_again_it_has_all_data(tmp_path: Path) -> None:
         dev.wait_ready()
         create_topic(dev.bootstrap, TOPIC)
         produce(dev.bootstrap, 0, 500)
+        eventually(lambda: len(list(tmp_path.glob("broker-*/data/journal"))) == 3, "records are durable")
         assert dev.stop()[0] == 0
     with Dev(tmp_path, controllers=3, brokers=3, base_port=dev.base_port) as dev:
         dev.wait_ready()
