@@ -62,6 +62,10 @@ class Node:
             assert code in (0, -how), f"{self.spec.name} ended with {code}:\n{self.log()[-3000:]}"
             self._process = None
 
+    def pause(self) -> None:
+        if self._process is not None:
+            self._process.send_signal(signal.SIGSTOP)
+
     def kill(self) -> None:
         if self._process is not None:
             self._process.kill()
