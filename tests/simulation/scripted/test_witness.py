@@ -24,9 +24,11 @@ from barnabas.service.own_topics import MARKS, witness_of
 from barnabas.service.topic_log import RecordsLost
 from barnabas.sql.engine.commands.log import CommandLog
 from barnabas.sql.engine.settings import Connections, EngineSettings
+from barnabas.storage.disk.journal_replay import replay_journal
 from tests.simulation.scripted.registry.one_registry import play_registry
 from tests.simulation.scripted.script import until
-from tests.simulation.world.cluster import START_MS
+from tests.simulation.world.cluster import DIRECTORY, START_MS
+from tests.simulation.world.disk import SimulatedDisk
 
 TOPIC = "own_command_topic"
 
@@ -80,6 +82,7 @@ async def stopped(cluster, client):
 async def spoil(cluster, change):
     await (broker := cluster.brokers[0]).kill()
     (platter,) = broker.platters.values()
+    replay_journal(SimulatedDisk(platter, DIRECTORY))  # or else it would restore the records
     log = next(inode for _, inode in platter.files() if b"Marked" in inode.data)
     change(log.data, log.data.index(b"Marked"))
     broker.start()
@@ -178,9 +181,11 @@ def test_the_holes_of_compaction_are_no_loss(is_witnessed):
         if is_witnessed:
             await registry(cluster, client)
         (platter,) = cluster.brokers[0].platters.values()
-        await until(
-            lambda: sum(inode.data.count(b"Marked") for _, inode in platter.files()) == is_witnessed, 200, "not cleaned"
-        )
+
+        def copies():
+            return sum(inode.data.count(b"Marked") for path, inode in platter.files() if path.endswith(".log"))
+
+        await until(lambda: copies() == is_witnessed, 200, "not cleaned")
         await registry(cluster, client)
 
     play_registry(script)

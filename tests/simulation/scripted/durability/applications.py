@@ -9,6 +9,7 @@ import trio
 from barnabas.client import Admin, ClientError, Consumer, NewTopic, Producer
 from barnabas.storage.disk.journal import LARGEST_APPEND
 from tests.simulation.journeys.applications import now_ms
+from tests.simulation.scripted.script import until
 from tests.simulation.world.cluster import Violation
 
 PLAIN, COMPACTED, TRANSACTIONAL, AGAIN = "plain", "compacted", "transactional", "again"
@@ -17,6 +18,7 @@ PARTITIONS = 2
 PATIENCE = 600.0
 _ABORTED = b"aborted"
 _LARGE_CHANCE = 0.03
+_MARKER_SECONDS = 5.0
 
 
 class Applications:
@@ -52,6 +54,12 @@ class Applications:
 
     async def audit(self):
         site = self._site
+
+        def has_all_markers():
+            leader = site.leader(TRANSACTIONAL, 0)
+            return leader and leader.last_stable_offset == leader.log.log_end_offset
+
+        await until(has_all_markers, _MARKER_SECONDS, "a transaction hangs")
         for name, index in site.places([PLAIN, COMPACTED, TRANSACTIONAL, AGAIN]):
             records = await site.records(name, index)
             by_key = {key_of(key, offset): (offset, value) for offset, (key, value) in records.items()}
