@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from functools import partial
 from typing import Protocol, TypeAlias, TypeVar
 
 import trio
@@ -113,7 +112,7 @@ class EventLoopBackground:
                 self._nursery.start_soon(self._own_threads[name].serve, poller)
         if name in self._own_threads:
             return self._own_threads[name].run
-        return partial(self._nursery.start_soon, self._work, self._threads)
+        return lambda work, then, failed: self._nursery.start_soon(self._work, self._threads, work, then, failed)
 
     def start(self, steps: Steps[None], *, shield: bool = False) -> None:
         start_steps(self._nursery, self._limited, steps, shield=shield)

@@ -21,7 +21,7 @@ from barnabas.broker.topics.internal_topics import TRANSACTIONS_TOPIC
 from barnabas.metadata.cluster import is_known
 from barnabas.metadata.records import DIRECTORY_LOST, SOME_FAILED_DIRECTORY
 from barnabas.runtime.logging import get_logger
-from barnabas.storage.disk.disk import Disk, StorageError
+from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.repair_state import LostEnd
 from barnabas.storage.log.mending import stand_ins
 from barnabas.storage.log.verdict import Findings, Verdict, judge
@@ -112,6 +112,7 @@ class LostEnds:
         logs, topics, me = self._logs, self._context.image().topics, self._context.broker_id
         all_work, ids = all(each.offline is None for each in directories), {each.directory_id for each in directories}
         found: dict[TopicIdPartition, Findings] = {}
+        cached = [each.disk for each in directories if self._has_stopped_caching(each)]
         unpowered = [each.disk for each in directories if self._has_lost_power(each)]
         unlisted, flawed, missing = set(), [], dict(logs.missing) if all_work else {}
         for state in topics.hosted_by(me):
@@ -126,7 +127,7 @@ class LostEnds:
                 is_outdated = log.latest_epoch < state.emptied_epoch and name not in logs.failed_in
                 if is_outdated and is_unlisted and me not in state.emptied:
                     unlisted.add(state.key)
-                is_torn = self._may_be_torn(log, state, unpowered)
+                is_torn = log.disk in unpowered and self._may_be_torn(log, state, was_cached=log.disk in cached)
                 found[state.key] = replace(log.findings, is_foreign=state.key in unlisted, may_be_torn=is_torn)
             elif name in missing:
                 found[state.key] = missing[name]
@@ -146,15 +147,19 @@ class LostEnds:
         directory.repairs.boot_id = now
         return not directory.clean and before not in ("", now)
 
-    def _may_be_torn(self, log: PartitionLog, state: PartitionImage, unpowered: Collection[Disk]) -> bool:
+    def _has_stopped_caching(self, directory: LogDirectory) -> bool:
+        """After an upgrade, or a change of the node's file. Like the boot, the new default is recorded."""
+        before = directory.repairs.was_caching
+        directory.repairs.was_caching = self._context.settings.bool("barnabas.log.write.caching")
+        return before and not directory.repairs.was_caching
+
+    def _may_be_torn(self, log: PartitionLog, state: PartitionImage, *, was_cached: bool) -> bool:
         """An open transaction also depends on its coordinator's log, which an only replica syncs anyway."""
-        if log.disk not in unpowered:
-            return False
         if self._logs.directory_of(log).had_corrupt_journal:
             return True
         has_open = len(state.replicas) > 1 and log.producers.unstable.first_open is not None
         configs = [log.config, *([self._context.replicas.log_config(TRANSACTIONS_TOPIC)] if has_open else ())]
-        return not all(each.syncs for each in configs)
+        return not all(each.flush_messages == 1 if was_cached else each.syncs for each in configs)
 
     async def record(
         self, found: Mapping[TopicIdPartition, Findings], unlisted: Collection[TopicIdPartition] = ()

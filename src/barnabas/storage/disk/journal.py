@@ -18,7 +18,7 @@ from __future__ import annotations
 import errno
 import secrets
 import struct
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from threading import Lock
 from typing import Final
@@ -27,6 +27,7 @@ from barnabas.compiled import compiled
 from barnabas.protocol.records.crc32c import crc32c
 from barnabas.storage.disk.disk import Disk, File, StorageError
 from barnabas.storage.disk.file_kinds import LOG_SUFFIX
+from barnabas.storage.disk.write_back import begin_writing
 
 JOURNAL: Final = "journal"
 UNFINISHED: Final = "journal.tmp"
@@ -45,7 +46,6 @@ _SHARE_OF_DISK: Final = 100
 _PIECE: Final = 16 << 10
 """The page cache holds a file in pieces as large as its first writes, and each sync goes through a whole piece."""
 _MARKER: Final = ".journal-"
-_SYNC_ALL_ABOVE: Final = 32
 
 
 def marker_of(segment_name: str, number: int) -> str:
@@ -60,17 +60,23 @@ def segment_of(marker: str) -> str:
 
 
 def sync_segments(disk: Disk, markers: Collection[str]) -> None:
-    """Afterwards the entries with these markers are not needed. Raises StorageError."""
-    paths = sorted(set(map(segment_of, markers)))
-    if len(paths) > _SYNC_ALL_ABOVE:
-        disk.sync()
-        return
+    """Afterwards the entries with these markers are not needed. Raises StorageError.
+
+    The disk gets all segments at once, and then each is synced. A sync of the whole disk would report no error.
+    """
+    paths = sorted({segment_of(marker) for marker in markers if disk.exists(marker)})
+    for path in paths[1:]:
+        _unless_deleted(disk, path, lambda file: begin_writing(file, 0, file.size()))
     for path in paths:
-        try:
-            disk.open(path).fdatasync()
-        except StorageError as error:
-            if error.errno != errno.ENOENT:  # the segment or its log was deleted
-                raise
+        _unless_deleted(disk, path, lambda file: file.fdatasync())
+
+
+def _unless_deleted(disk: Disk, path: str, work: Callable[[File], None]) -> None:
+    try:
+        work(disk.open(path))
+    except StorageError as error:
+        if error.errno != errno.ENOENT:
+            raise
 
 
 @compiled
@@ -109,8 +115,11 @@ class Journal:
         with self._writing:
             if self._is_closed:
                 return
-            self._part_bytes = min(self.size, self.disk.space()[0] // _SHARE_OF_DISK) // _PARTS
+            total, free = self.disk.space()
+            self._part_bytes = min(self.size, total // _SHARE_OF_DISK) // _PARTS
             self._salt, size = secrets.token_bytes(SALT_BYTES), self._part_bytes * _PARTS
+            if free < size:  # a write that fails would use up the directory's reserve
+                raise StorageError(self.disk.directory, JOURNAL, OSError(errno.ENOSPC, "No space left on device"))
             try:
                 file = self.disk.open(UNFINISHED, create=True)
                 for position in range(0, size, _PIECE):

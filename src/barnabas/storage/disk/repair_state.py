@@ -78,6 +78,7 @@ class _Stored(msgspec.Struct):
     scrub: Scrub = Scrub()
     expiry_time_ms: int = 0
     boot_id: str = ""
+    was_caching: bool = True
 
 
 class RepairState:
@@ -104,10 +105,14 @@ class RepairState:
         """The last time that retention trusted, or 0."""
         self.boot_id = stored.boot_id
         """That of the host when the logs were last opened. Empty if it is unknown."""
+        self.was_caching = stored.was_caching
+        """Whether the node's own settings then made write caching the default. Earlier releases always cached."""
         self.saved = self.to_file()
         """What the disk has."""
 
     def to_file(self) -> bytes:
         losses, lost_ends = list(self.losses.values()), list(self.lost_ends.values())
-        stored = _Stored(losses, lost_ends, self.quarantined, self.scrub, self.expiry_time_ms, self.boot_id)
+        stored = _Stored(
+            losses, lost_ends, self.quarantined, self.scrub, self.expiry_time_ms, self.boot_id, self.was_caching
+        )
         return with_checksum(msgspec.json.encode(stored))

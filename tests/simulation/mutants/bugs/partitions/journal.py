@@ -107,7 +107,7 @@ MUTANTS = (
     ),
     _bug(
         "each power cut is a possible loss",
-        Patch(LostEnds, "_may_be_torn", lambda _, log, __, unpowered: log.disk in unpowered),
+        Patch(LostEnds, "_may_be_torn", lambda *_, **__: True),
         "a loss is reported|an application must restart",
     ),
     _bug(
