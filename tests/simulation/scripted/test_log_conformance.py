@@ -69,7 +69,7 @@ async def create(cluster, records, policy="compact"):
 
 def damage(cluster, text):
     (platter,) = cluster.brokers[0].platters.values()
-    log = next(inode for _, inode in platter.files() if text in inode.data)
+    log = next(inode for path, inode in platter.files() if path.endswith(".log") and text in inode.data)
     platter.rot(log, log.data.index(text), platter.random)
 
 

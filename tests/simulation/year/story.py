@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import trio
 
+from tests.simulation.world.cluster import WRITE_CACHING
 from tests.simulation.year.applications import INTERNAL, TOPICS, TRANSACTIONS
 from tests.simulation.year.audit import audit, read
 from tests.simulation.year.events import EVENTS
@@ -28,7 +29,8 @@ def drawn(rng):
 
 def run_year(seed, trace=None):
     rng, nodes = random.Random(f"{seed}/year"), 1 if seed % 2 else 3
-    return run_steps(seed, nodes, [drawn(rng) for _ in range(6 if nodes == 1 else 3)], trace=trace)
+    steps = [drawn(rng) for _ in range(6 if nodes == 1 else 3)]
+    return run_steps(seed, nodes, steps, settings={WRITE_CACHING: seed % 4 < 2}, trace=trace)
 
 
 def run_steps(seed, nodes, steps, **more):

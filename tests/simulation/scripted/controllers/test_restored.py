@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from barnabas.storage.disk.journal import JOURNAL
 from tests.simulation.fixed_seeds import seeds
 from tests.simulation.scripted.controllers.restored import LastCopy, LastCopyAfterStop, LastCopyTooLate, run_restored
 
@@ -39,7 +40,8 @@ def test_a_log_is_set_aside_only_if_two_stale_replicas_do_not_wait_for_it(wait_m
 
         def _check(self):
             platters = (each for node in self._cluster.brokers for each in node.platters.values())
-            kept.extend(name for each in platters for name, inode in each.files() if b"alone" in inode.data)
+            files = (file for each in platters for file in each.files() if file[0] != JOURNAL)
+            kept.extend(name for name, inode in files if b"alone" in inode.data)
 
     run_restored(4, kind=Overruled)
     assert [name.split("/")[0].split(".")[0] for name in kept] == folders
