@@ -14,6 +14,7 @@ from tests.support.nodes.compaction import clean
 
 def write(house: LedgerHarness, *records: CoordinatorRecord) -> None:
     asker = house.ask(lambda _, waiter: Result(list(records), [(waiter, "written")], atomic=False))
+    house.settle()
     assert asker.answer == "written"
 
 

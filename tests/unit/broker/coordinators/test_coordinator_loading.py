@@ -82,6 +82,7 @@ async def test_transactions_count_when_their_marker_says_so(house: LedgerHarness
         )
     for end in (TransactionEnd(7, 0, True), TransactionEnd(8, 0, False)):
         house.ask(lambda ledger, waiter, end=end: ledger.end(end, waiter))  # type: ignore[misc]
+    house.settle()
     machine = await lead_again(house)
     assert machine.values == {"committed": 1}
     assert machine.pending == {9: {"open": 1}}

@@ -307,7 +307,9 @@ async def test_a_fenced_producer_is_refused_before_anything_changes(house: Ledge
 async def test_records_of_several_producers_are_batches_of_their_own(house: LedgerHarness) -> None:
     await house.lead()
     records = [entry("a", 1), entry("b", 2, 7, 0), entry("c", 3, 8, 0), entry("d", 4, 8, 0), TransactionEnd(7, 0, True)]
-    assert house.ask(lambda _, waiter: Result(records, [(waiter, 1)], atomic=False)).answer == 1
+    asker = house.ask(lambda _, waiter: Result(records, [(waiter, 1)], atomic=False))
+    house.settle()
+    assert asker.answer == 1
     batches = list(house.partition(TOPIC).log.read_batches(0))
     assert [(batch.base_offset, batch.last_offset, batch.producer_id) for batch in batches] == [
         (0, 0, -1), (1, 1, 7), (2, 3, 8), (4, 4, 7),

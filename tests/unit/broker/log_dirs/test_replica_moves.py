@@ -259,7 +259,9 @@ async def test_all_goes_on_while_the_disks_are_slow(
         sent = []
         while disks.place is disks.a or disks.moves.futures():
             sent.append(disks.broker.produce(("t", 0, batch(b"%d" % len(sent))), acks=-1, timeout_ms=1_000_000))
+            disks.broker.settle()
             await trio.sleep(1)
+    disks.broker.settle()
     assert calls > 4
     assert disks.read() == [b"%d" % number for number in range(len(sent))]
     assert all(each.response.responses[0].partition_responses[0].error_code == 0 for each in sent)

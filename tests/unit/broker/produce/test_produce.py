@@ -358,7 +358,7 @@ def test_acknowledged_means_synced(broker: BrokerHarness) -> None:
     broker.background.held = []
     requests = [broker.produce(("t", 0, batch(b"v")), acks=acks) for acks in (-1, 1, -1)]
     assert all(request.waits for request in requests)
-    assert len(broker.background.held) == 1, "one sync is under way, for what was there when it began"
+    assert len(broker.background.held) == 2, "a sync of what was there when it began, and the journal's creation"
     run_held(broker)
     assert [request.waits for request in requests] == [False, True, True]
     run_held(broker)

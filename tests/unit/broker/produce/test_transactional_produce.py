@@ -65,7 +65,9 @@ class Transactions:
 
     def produce(self, value: bytes, *, index: int = 0, sequence: int = 0, version: int = 12, **fields: Any) -> Any:
         data = self.batch(value, sequence=sequence, **fields)
-        return self.broker.produce(("t", index, data), version=version, transactional_id="tx")
+        request = self.broker.produce(("t", index, data), version=version, transactional_id="tx")
+        self.broker.settle()
+        return request
 
     def batch(self, value: bytes, *, producer: int = 7, epoch: int = 0, sequence: int = 0) -> bytearray:
         return batch(value, producer_id=producer, producer_epoch=epoch, base_sequence=sequence, transactional=True)
@@ -129,6 +131,7 @@ def test_later_batches_of_the_transaction_are_not_verified(transactions: Transac
 def test_batches_that_come_meanwhile_are_written_in_their_order_after_one_question(transactions: Transactions) -> None:
     requests = [transactions.produce(bytes([number]), sequence=number) for number in range(3)]
     transactions.coordinators.answer()
+    transactions.broker.settle()
     assert [produced(request).base_offset for request in requests] == [0, 1, 2]
     assert not transactions.coordinators.asked
 
