@@ -1,4 +1,4 @@
-"""All three brokers die, and their logs end at different records, as after a power cut."""
+"""All three brokers die, and their logs end at different records, as after a power cut with write caching."""
 
 import os
 
@@ -18,7 +18,7 @@ RECORDS = [(offset, b"record %d" % offset) for offset in range(3)]
 
 def cut_power(running):
     """The first broker keeps one record, the second two, and the third all."""
-    create_topic(running.bootstrap, TOPIC, replication=3, config={"min.insync.replicas": "2"})
+    create_topic(running.bootstrap, TOPIC, replication=3, config={"min.insync.replicas": "2", "write.caching": "true"})
     wait_for_isr(running.bootstrap, TOPIC, 3)
     producer, sizes = Producer({"bootstrap.servers": running.bootstrap, "enable.idempotence": True}), []
     for _, value in RECORDS:
