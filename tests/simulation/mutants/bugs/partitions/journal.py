@@ -11,7 +11,7 @@ from barnabas.storage.disk import journal, journal_replay, log_directory
 from barnabas.storage.disk.disk import StorageError
 from barnabas.storage.disk.journal import Journal
 from barnabas.storage.log.journal_share import JournalShare
-from tests.simulation.mutants.mutant import Mutant, Patch, nothing, wrapped
+from tests.simulation.mutants.mutant import Mutant, Patch, always, nothing, wrapped
 from tests.simulation.scripted.durability import one_journal, story
 
 _LOST, _UNDONE = "lacks the promised", "the replay changes"
