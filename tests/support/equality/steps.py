@@ -208,17 +208,22 @@ class Steps:
             self.nodes.pipeline(
                 [self._produce(places, partial(batch, is_alone=True), versions, 0, transactional_id), _BARRIER]
             )
-            for name, _, indexes in places:
-                for index in {0, 1}.intersection(indexes) if name in TOPICS else ():
-                    self._await_high_watermark(name, index)
+            self._await_high_watermarks(places)
             return
         count = self.rng.choice((1, 1, 2, 5)) if sum(len(indexes) for *_, indexes in places) < 5 else 1
         batch = partial(batch, is_alone=count == 1)
         acks = [self._rarely(self.rng.choice((1, -1)), (2, -2, 2**15 - 1), 0.02) for _ in range(count)]
         self.nodes.pipeline([self._produce(places, batch, versions, each, transactional_id) for each in acks])
+        if 1 in acks:
+            self._await_high_watermarks(places)
+
+    def _await_high_watermarks(self, places):
+        for name, _, indexes in places:
+            for index in {0, 1}.intersection(indexes) if name in TOPICS else ():
+                self._await_high_watermark(name, index)
 
     def _await_high_watermark(self, name, index):
-        """It follows a sync, if the topic or a transaction asks for one."""
+        """It follows a sync, for which only acks=all waits."""
         topic = EndOfEpoch.OffsetForLeaderTopic(
             topic=name, partitions=[EndOfEpoch.OffsetForLeaderPartition(partition=index)]
         )
