@@ -41,7 +41,8 @@ from bench.scenarios.registry import registry
 from bench.scenarios.tiered import TIERED_TABLE, UPLOAD_TABLE
 from bench.servers import contenders, security
 from bench.servers.contenders import LIMIT, PURE, ROOT, UNSYNCED_KAFKA, Contender
-from bench.workloads.catalog import JAVA_LOADS, LIBRDKAFKA_LOADS, LOADS, REPLAY_LOADS, Load
+from bench.servers.slow_syncs import with_slow_syncs
+from bench.workloads.catalog import JAVA_LOADS, LIBRDKAFKA_LOADS, LOADS, MANY_PARTITIONS, REPLAY_LOADS, Load
 
 MINUTES = 19.0
 DEFAULT = ("start", *LIBRDKAFKA_LOADS, *REPLAY_LOADS, "kill", CLIENT_TABLE)
@@ -102,7 +103,7 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         "python -m bench", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    names = (*DEFAULT, *JAVA_LOADS, *GROUPS, *PARTS, *scenarios(), *EVENTS)
+    names = (*DEFAULT, *JAVA_LOADS, MANY_PARTITIONS.name, *GROUPS, *PARTS, *scenarios(), *EVENTS)
     add = parser.add_argument
     add("--only", nargs="+", choices=names, default=DEFAULT, metavar="NAME", help=", ".join(names))
     add("--nodes", type=int, choices=(1, 3), help="run all chosen loads on this many nodes, and on no other cluster")
@@ -110,6 +111,7 @@ def parse() -> argparse.Namespace:
     add("--against", nargs="+", default=[], metavar="COMMIT", help="other commits of Barnabas, as contenders")
     add("--caching", action="store_true", help="Barnabas with write.caching, and Kafka with its defaults")
     add("--defaults", action="store_true", help="also Kafka with its defaults, which do not sync; only for the loads")
+    add("--sync-ms", type=float, help="each sync takes this much longer, as on a cloud disk")
     add("--tls", action="store_true", help="encrypt all connections, also those between nodes")
     add("--secure", action="store_true", help="--tls with SCRAM, ACLs and a quota; only for the loads")
     add("--minutes", type=float, help="cut Kafka's warm-ups short, if need be, to end a run in this time")
@@ -160,6 +162,8 @@ def chosen_contenders(options: argparse.Namespace) -> list[Contender]:
             print(f"without Apache Kafka: {why}", file=sys.stderr)
     unsynced = [replace(each, name=UNSYNCED_KAFKA) for each in found if each.has_jit and options.defaults]
     found = [each.promising(synced=not options.caching) for each in found] + unsynced
+    if options.sync_ms:
+        found = [with_slow_syncs(each, options.sync_ms) for each in found]
     return [*found, contenders.limit()] if options.caching and not options.tls else found
 
 
@@ -171,6 +175,7 @@ def measure(options: argparse.Namespace) -> None:
         sys.exit("--add cannot mix runs with and without --secure, or with and without --caching")
     results.secure, results.synced = options.secure, not options.caching
     guards = ", with TLS, SCRAM, ACLs and a quota" if options.secure else ", with TLS" if options.tls else ""
+    guards += f", with {options.sync_ms:g} ms more for each sync" if options.sync_ms else ""
     results.machine = this_machine() + guards + (", in a small run" if options.small else "")
     results.versions |= {each.name: each.version for each in players}
     results.versions["client"] = f"librdkafka {confluent_kafka.libversion()[0]}"

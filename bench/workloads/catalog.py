@@ -46,10 +46,10 @@ def stream(size: int, window: int, **settings: object) -> Callable[[str], client
     return partial(clients.Stream, size=size, window=window, settings=dotted)
 
 
-def java(name: str, title: str, unit: str, *, records: int, consumers: int = 0) -> Load:
+def java(name: str, title: str, unit: str, *, records: int, consumers: int = 0, replicated: bool = False) -> Load:
     client = partial(java_clients.Rounds, records=records, consumers=consumers)
     partitions = java_clients.PARTITIONS
-    return Load(name, title, unit, client, bulk=records > partitions, partitions=partitions)
+    return Load(name, title, unit, client, replicated=replicated, bulk=records > partitions, partitions=partitions)
 
 
 COMPACTION = Load(
@@ -58,6 +58,9 @@ COMPACTION = Load(
     "GB",
     partial(clients.Updates, size=200, keys=50_000, times=8),
     paced=True,
+)
+MANY_PARTITIONS = Load(
+    "many-partitions", "100 B to 1,000 partitions", "record", stream(100, 4000, linger_ms=5), partitions=1000
 )
 _BACKLOG = partial(clients.Backlog, size=1024, count=200_000)
 _SINGLES = partial(clients.Backlog, size=clients.SMALL, count=100_000, single=True)
@@ -114,7 +117,7 @@ _LIBRDKAFKA = (
     COMPACTION,
 )
 _JAVA = (
-    java("java-small", "Java: one record for each of 12 partitions", "record", records=12),
+    java("java-small", "Java: one record for each of 12 partitions", "record", records=12, replicated=True),
     java("java-batches", "Java: 100 records for each of 12 partitions", "record", records=1200),
     java("java-fetches", "Java: fetches of one record, 8 sessions of 12 partitions", "fetch", records=1, consumers=8),
 )
@@ -124,7 +127,7 @@ _REPLAY = (
     Load("consume-old", "consume 1 KB, old records", "record", _BACKLOG, records="old"),
 )
 """They come last, because a restart makes their records old."""
-LOADS = {load.name: load for load in (*_LIBRDKAFKA, *_JAVA, *_REPLAY)}
+LOADS = {load.name: load for load in (*_LIBRDKAFKA, *_JAVA, MANY_PARTITIONS, *_REPLAY)}
 REPLAY_LOADS = tuple(load.name for load in _REPLAY)
 LIBRDKAFKA_LOADS = tuple(load.name for load in _LIBRDKAFKA)
 JAVA_LOADS = tuple(load.name for load in _JAVA)
