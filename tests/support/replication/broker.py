@@ -35,6 +35,14 @@ class Violation(AssertionError):
     """An invariant does not hold."""
 
 
+class _Log(FakeLog):
+    """It has no journal."""
+
+    @property
+    def durable_offset(self) -> int:
+        return self.recovery_point
+
+
 class Broker:
     """One process and its disk. Implements `FetchHost` and `BrokerStates`."""
 
@@ -42,7 +50,7 @@ class Broker:
         self.simulation = simulation
         self.id = broker_id
         config = LogConfig(min_insync_replicas=simulation.faults.min_isr, write_caching=not simulation.faults.syncs)
-        self.logs = {index: FakeLog(config) for index in PARTITIONS}
+        self.logs = {index: _Log(config) for index in PARTITIONS}
         self.checkpoints = dict.fromkeys(PARTITIONS, 0)
         self.throttles = ReplicationThrottles(broker_id, lambda *_: "")
         self.life = 0

@@ -21,6 +21,22 @@ _LARGE_CHANCE = 0.03
 _MARKER_SECONDS = 5.0
 
 
+class _Rounds:
+    """For `async for`: a pause before each round, and one more round after the ending."""
+
+    def __init__(self, ending, rng, pause):
+        self._ending, self._rng, self._pause, self._was_last = ending, rng, pause, False
+
+    def __aiter__(self):
+        return self
+
+    async def __anext__(self):
+        if self._was_last:
+            raise StopAsyncIteration
+        await trio.sleep(self._rng.uniform(0, 2 * self._pause))
+        self._was_last = self._ending.is_set()
+
+
 class Applications:
     def __init__(self, site, rng):
         self.promised = defaultdict(dict)
@@ -45,12 +61,8 @@ class Applications:
         except ClientError as error:
             raise Violation(f"an application must restart: {work.__name__}: {error!r}") from error
 
-    async def _rounds(self, pause):
-        is_last = False
-        while not is_last:
-            await trio.sleep(self._rng.uniform(0, 2 * pause))
-            is_last = self.ending.is_set()
-            yield
+    def _rounds(self, pause):
+        return _Rounds(self.ending, self._rng, pause)
 
     async def audit(self):
         site = self._site

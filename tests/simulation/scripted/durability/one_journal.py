@@ -1,16 +1,19 @@
 """Scripts for the journal of a single broker, whose disk loses all that was not synced."""
 
-from functools import wraps
+from functools import partial, wraps
 
 import trio
 
 from barnabas.client import Producer
-from barnabas.operations.repairs import list_losses
-from barnabas.storage.disk.journal import JOURNAL
+from barnabas.operations.repairs import acknowledge_losses, list_losses
+from barnabas.storage.disk.journal import JOURNAL, LARGEST_APPEND
+from barnabas.storage.log.blocking_work import Flush
+from barnabas.storage.log_dirs.future_log import LastStep
 from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.scripted.hosts.blackouts import expect
 from tests.simulation.scripted.script import play, until
-from tests.simulation.world.cluster import DIRECTORY
+from tests.simulation.world import scheduler
+from tests.simulation.world.cluster import DIRECTORY, WRITE_CACHING
 from tests.simulation.world.disk import Loss
 from tests.simulation.world.releases import PreviousRelease, Release
 
@@ -23,16 +26,37 @@ class Broker(Site):
         super().__init__(cluster)
         (self.node,) = cluster.brokers
         self.platter = self.node.platters[DIRECTORY]
+        self.acknowledged = []
+        self.slow = ()
+        """The kinds of work that take a second longer."""
+        self.waiting = 0
+        """How many such pieces are under way."""
+        cluster.in_no_thread = partial(self._in_no_thread, cluster.in_no_thread)
+
+    async def _in_no_thread(self, original, work):
+        if isinstance(getattr(work, "__self__", None), self.slow):
+            self.waiting += 1
+            await scheduler.alarm().sleep(1)
+            self.waiting -= 1
+        return await original(work)
 
     async def write(self, values):
         async with self.client() as client, Producer(client) as producer:
             for value in values:
                 await producer.send(TOPIC, value, timestamp=1)
+                self.acknowledged.append(value)
+
+    async def check_acknowledged_after_a_cut(self):
+        await self.lose_power()
+        self.slow, acknowledged = (), list(self.acknowledged)
+        await self.start()
+        expect("the acknowledged records that are lost", set(acknowledged) - set(await self.values()), set())
 
     async def lose_power(self):
         await self.node.kill()
-        for _, inode in self.platter.files():
-            inode.lose_all()
+        for platter in self.node.platters.values():
+            for _, inode in platter.files():
+                inode.lose_all()
         self.node.lose_unsynced(self.platter.random, Loss.LATEST)
 
     async def start(self, release=None):
@@ -53,7 +77,7 @@ class Broker(Site):
 
 def story(script):
     @wraps(script)
-    def run(seed, earlier=()):
+    def run(seed, earlier=(), directories=1):
         releases = (*earlier, Release())
 
         async def begin(cluster):
@@ -66,7 +90,7 @@ def story(script):
             await script(broker)
 
         settings = {"metadata.log.dir": "/metadata", "broker.session.timeout.ms": 3000}
-        play(seed, begin, controllers=1, brokers=1, settings=settings, releases=releases)
+        play(seed, begin, controllers=1, brokers=1, settings=settings, releases=releases, directories=directories)
 
     return run
 
@@ -88,6 +112,57 @@ async def a_corrupt_block(broker):
     await broker.start()
     expect("the records before a corrupt block", await broker.values(), _VALUES[:-3])
     expect("whether a corrupt journal is reported", await broker.has_losses(), True)
+
+
+@story
+async def caching_ends_with_a_power_cut(broker):
+    """The broker boots with durable topics, which had caching when the power went. The next cut takes nothing."""
+    await broker.node.stop()
+    broker.node.configure({WRITE_CACHING: "true"})
+    await broker.start()
+    await broker.write([b"cached"])
+    await broker.lose_power()
+    broker.node.configure({WRITE_CACHING: None})
+    await broker.start()
+    expect("the records that were synced", await broker.values(), _VALUES)
+    expect("whether the loss of cached records is reported", await broker.has_losses(), True)
+    await broker.admin(partial(acknowledge_losses, losses=await broker.admin(list_losses)))
+    await broker.write([b"durable"])
+    await broker.lose_power()
+    await broker.start()
+    expect("the durable records", await broker.values(), [*_VALUES, b"durable"])
+    expect("whether the next power cut is reported", await broker.has_losses(), False)
+
+
+@story
+async def a_record_follows_a_large_one(broker):
+    """Its entry is durable long before the large record is. A replay could not put it behind the hole."""
+    broker.slow = Flush
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(broker.write, [bytes(LARGEST_APPEND + 1)])
+        await until(lambda: broker.waiting, TIMEOUT, "a large record is not flushed")
+        nursery.start_soon(broker.write, [b"small"])
+        await trio.sleep(0.5)
+        await broker.check_acknowledged_after_a_cut()
+
+
+@story
+async def _a_record_arrives_during_a_move(broker):
+    log, broker.slow = broker.leader(TOPIC, 0).log, LastStep
+    (target,) = set(broker.node.settings.list("log.dirs")) - {log.disk.directory}
+    await broker.admin(lambda admin: admin.move_replicas(broker.node.id, {(TOPIC, 0): target}))
+    await until(lambda: broker.waiting, TIMEOUT, "the move does not reach its last step")
+    broker.slow = Flush
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(broker.write, [b"late"])
+        await until(lambda: log.disk.directory == target, TIMEOUT, "the log does not move")
+        await trio.sleep(0.5)
+        await broker.check_acknowledged_after_a_cut()
+
+
+def a_record_arrives_during_a_move(seed):
+    """The last step has synced the copy without it, and the old directory's journal no longer counts afterwards."""
+    _a_record_arrives_during_a_move(seed, directories=2)
 
 
 @story

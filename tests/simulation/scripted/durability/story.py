@@ -42,6 +42,8 @@ _TRUNCATION = "_cut_files"
 _TRIAL_CHANCES = {_TRUNCATION: 1.0, "sync_name": 0.5, "leave": 1.0, "segment_swap": 0.03, "write": 0.03}
 """For a change by these modules and functions."""
 _TRIAL_CHANCE = 0.01
+_SLOW_FLUSH_CHANCE = 0.1
+"""The journal may have overtaken such a flush."""
 _AIM_SECONDS = 1.5
 
 
@@ -106,6 +108,8 @@ class Story(Site):
         if node in self._triggers:
             self._triggers[node](callers)
         chance = max(_TRIAL_CHANCES.get(each, _TRIAL_CHANCE) for each in callers)
+        if "blocking_work" in callers and node.host in self.cluster.weather.slow_syncs:
+            chance = max(chance, _SLOW_FLUSH_CHANCE)
         if self._trials_rng.random() < chance and self.is_sound(node):
             self._trials.append(Trial(self, node, self.apps.promised))
 

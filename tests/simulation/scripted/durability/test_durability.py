@@ -25,6 +25,9 @@ def test_an_event_alone(event, nodes):
     [
         one_journal.a_torn_end,
         one_journal.a_corrupt_block,
+        one_journal.caching_ends_with_a_power_cut,
+        one_journal.a_record_follows_a_large_one,
+        one_journal.a_record_arrives_during_a_move,
         one_journal.a_rest_and_a_clean_stop,
         one_journal.a_rollback_after_a_crash,
     ],

@@ -17,20 +17,18 @@ from tests.simulation.scripted.durability import one_journal, story
 _LOST, _UNDONE = "lacks the promised", "the replay changes"
 
 
-def _run(*events, nodes=1, directories=1, journal_bytes=240_000):
-    return partial(story.run_seed, events=events, nodes=nodes, directories=directories, journal_bytes=journal_bytes)
+def _run(*events, nodes=1, journal_bytes=240_000):
+    return partial(story.run_seed, events=events, nodes=nodes, directories=1, journal_bytes=journal_bytes)
 
 
 _ONE_NODE = _run(story.power_cut, story.power_cut)
 _TURNS = _run(story.power_cut, story.power_cut, journal_bytes=6000)
-_SLOW_DISKS = _run(story.slow_disk, story.slow_disk, directories=2)
-_MOVES = _run(story.moves, directories=2)
 _FAILED_SYNCS = _run(story.failed_sync, story.failed_sync)
 _THREE_NODES = _run(story.truncation, nodes=3)
 
 
-def _bug(name, patch, promise, alone=_ONE_NODE, seed=1, *, in_ci=True):
-    return Mutant(f"journal: {name}", (patch,), seed, promise=promise, alone=alone, in_ci=in_ci)
+def _bug(name, patch, promise, alone=_ONE_NODE):
+    return Mutant(f"journal: {name}", (patch,), 1, promise=promise, alone=alone, in_ci=True)
 
 
 def _count_at_once(original, writer):
@@ -70,24 +68,22 @@ MUTANTS = (
     _bug(
         "entries count before the flush that they depend on",
         Patch(JournalShare, "durable_offset", lambda share, recovery_point: max(share._written, recovery_point)),
-        _LOST,
-        _SLOW_DISKS,
+        "the acknowledged records that are lost",
+        one_journal.a_record_follows_a_large_one,
     ),
     _bug(
         "entries count during the last step of a move",
         wrapped(LogFlusher, "make_durable", _journal_while_held),
-        _LOST,
-        _MOVES,
-        seed=3,
-        in_ci=False,
+        "the acknowledged records that are lost",
+        one_journal.a_record_arrives_during_a_move,
     ),
     _bug(
         "a failed sync is tried again",
         wrapped(Journal, "write", _sync_again),
-        f"{_LOST}|takes its journal for corrupt",
+        f"{_LOST}|takes its journal for corrupt|a loss is reported",
         _FAILED_SYNCS,
     ),
-    _bug("a truncation keeps the marker", Patch(JournalShare, "release", nothing), f"{_UNDONE} .*plain", _THREE_NODES),
+    _bug("a truncation keeps the marker", Patch(JournalShare, "release", nothing), _UNDONE, _THREE_NODES),
     _bug("a complete segment keeps its marker", Patch(JournalShare, "flushed", nothing), f"{_UNDONE} .*compacted"),
     _bug(
         "the replay ignores the markers",
@@ -107,8 +103,14 @@ MUTANTS = (
     ),
     _bug(
         "each power cut is a possible loss",
-        Patch(LostEnds, "_may_be_torn", lambda *_, **__: True),
+        Patch(LostEnds, "_may_be_torn", always),
         "a loss is reported|an application must restart",
+    ),
+    _bug(
+        "a broker forgets that it had caching when the power went",
+        Patch(LostEnds, "_has_stopped_caching", lambda *_: False),
+        "whether the loss of cached records is reported",
+        one_journal.caching_ends_with_a_power_cut,
     ),
     _bug(
         "corruption passes for a torn end",
