@@ -75,6 +75,8 @@ class LogDirectories:
         for directory in self.logs.directories:
             if directory.offline is not None:
                 log.error("log directory failed", directory=directory.path, reason=directory.offline)
+            elif directory.had_journal:
+                log.info("the newest records are restored from the journal", directory=directory.path)
 
     def _check_own_id(self, apart: LogDirectory) -> None:
         for other in self.logs.directories:

@@ -39,8 +39,8 @@ def log_unclean_elections(partitions: list[tuple[bytes, int]], image: MetadataIm
         if (topic := image.topics.by_id.get(topic_id)) is not None:
             indexes.setdefault(topic.name, []).append(index)
     for name, each in indexes.items():
-        risk = "records that the new leader lacks are lost, and consumers that read them may skip their replacements"
-        log.warning("unclean election", topic=name, partitions=each, risk=risk)
+        advice = "the new leader is not known to be in sync; after a crash, `barnabas topic losses` lists any loss"
+        log.warning("unclean election", topic=name, partitions=each, advice=advice)
 
 
 def log_feature_raise(outcome: FeatureRaise) -> None:

@@ -284,7 +284,7 @@ def _new_topic_id(state: ControllerState) -> bytes:
 
 def _described(state: ControllerState, configs: dict[str, str]) -> Iterator[CreateTopicsResponse.CreatableTopicConfigs]:
     brokers = state.broker_configs()
-    for config in listed_configs(configs):
+    for config in listed_configs(configs, brokers):
         effective = effective_config(config.name, configs, brokers)
         yield CreateTopicsResponse.CreatableTopicConfigs(
             name=config.name, value=effective.value, config_source=effective.source

@@ -45,8 +45,8 @@ class TopicConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One configuration key of topics.
 
     `valid` is Kafka's text for the legal values. `synonyms`: the brokers' names for this setting, each with the factor
-    to the topic's unit. `only_if_set`: Apache Kafka does not have it, so it is not listed for topics that do not set
-    it.
+    to the topic's unit. `only_if_set`: Apache Kafka does not have it, so it is listed only where a topic or a broker
+    sets it.
     """
 
     name: str
@@ -124,9 +124,11 @@ def topic_configs() -> Mapping[str, TopicConfig]:
     return {name: msgspec.convert(TOPIC_SETTINGS[name], TopicConfig) for name in sorted(TOPIC_SETTINGS)}
 
 
-def listed_configs(topic: Mapping[str, str]) -> Iterator[TopicConfig]:
+def listed_configs(topic: Mapping[str, str], brokers: BrokerConfigs) -> Iterator[TopicConfig]:
     """The keys that clients see for a topic whose own settings are `topic`."""
-    return (config for config in topic_configs().values() if not config.only_if_set or config.name in topic)
+    for config in topic_configs().values():
+        if not config.only_if_set or next(_sources(config, topic, brokers))[2] is not ConfigSource.DEFAULT_CONFIG:
+            yield config
 
 
 @cache

@@ -2,7 +2,7 @@
 
 import pytest
 
-from barnabas.client.admin import BROKER
+from barnabas.client.admin import BROKER, TOPIC
 from barnabas.client.blocking import Admin
 from barnabas.testing import cluster, embedded, kafka
 
@@ -36,6 +36,12 @@ def test_kafka_caches_unless_its_directory_is_kept(brokers, tmp_path):
 def test_the_users_setting_wins(brokers):
     with kafka(brokers=brokers, settings={"barnabas_log_write_caching": False}) as running:
         assert caching(running.bootstrap) == "false"
+
+
+def test_a_topic_shows_the_caching_that_it_inherits():
+    with kafka(topics=["t"]) as running, Admin(running.bootstrap) as admin:
+        [shown] = (each for each in admin.describe_configs(TOPIC, ["t"])["t"] if each.name == "write.caching")
+    assert (shown.value, shown.source) == ("true", "static")
 
 
 def test_the_fixture_caches(barnabas):

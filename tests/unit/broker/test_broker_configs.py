@@ -13,7 +13,7 @@ from barnabas.broker.handlers.configs.list_config_resources import ListConfigRes
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.records import ConfigRecord, TopicRecord
-from barnabas.metadata.topic_configs import listed_configs, topic_configs
+from barnabas.metadata.topic_configs import BrokerConfigs, listed_configs, topic_configs
 from barnabas.protocol import codec
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.alter_configs import AlterConfigsRequest
@@ -66,7 +66,8 @@ def synonyms(entry: DescribeConfigsResponse.DescribeConfigsResourceResult) -> li
 
 def test_every_key_of_a_topic_with_its_default() -> None:
     result = Node().result(TOPIC, "t")
-    assert [entry.name for entry in result.configs] == [config.name for config in listed_configs({})]
+    listed = listed_configs({}, BrokerConfigs({}, {}, {}))
+    assert [entry.name for entry in result.configs] == [config.name for config in listed]
     assert {entry.config_source for entry in result.configs} == {DEFAULT}
     assert not any(entry.read_only or entry.is_sensitive for entry in result.configs)
 

@@ -86,7 +86,7 @@ def test_two_values_may_conflict() -> None:
 
 
 def test_every_default_is_legal() -> None:
-    assert len(list(listed_configs({}))) == 37  # as in Apache Kafka
+    assert len(list(listed_configs({}, NOTHING))) == 37  # as in Apache Kafka
     for definition in topic_configs().values():
         definition.parse(definition.default)
 

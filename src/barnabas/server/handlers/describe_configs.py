@@ -136,7 +136,8 @@ class DescribeConfigsHandler:
         if name not in self._image().topics.ids:
             raise WireError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "")
         values = self._image().configs.of_topic(name)
-        return [self._topic_entry(config, values.get(config.name), synonyms) for config in listed_configs(values)]
+        listed = listed_configs(values, self._view.broker_configs())
+        return [self._topic_entry(config, values.get(config.name), synonyms) for config in listed]
 
     def _topic_entry(self, config: TopicConfig, own: str | None, synonyms: bool) -> _Entry:
         sources = self._view.broker_synonyms(config.synonyms[0][0]) if config.synonyms else []

@@ -79,6 +79,8 @@ class LogDirectory:
     def __init__(self, disk: Disk, journal_bytes: int = JOURNAL_BYTES) -> None:
         self.disk = disk
         self.journal = Journal(disk, journal_bytes)
+        self.had_journal = False
+        """Whether a crash had left one."""
         self.had_corrupt_journal = False
         """Whether its logs may lack records that were durable only in the journal."""
         self.path = disk.directory
@@ -136,6 +138,7 @@ class LogDirectory:
                 raise WrongDirectory(f"{self.path} has a new directory id, so it is on a different disk")
             self._lock = self.disk.lock(LOCK_FILE)
             self._read_checkpoints()
+            self.had_journal = self.disk.exists(JOURNAL)
             if not replay_journal(self.disk):
                 self.had_corrupt_journal = True
                 self._add_warning(f"{self.path}/{JOURNAL} is corrupt, so a power cut may have taken the newest records")
