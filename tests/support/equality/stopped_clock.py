@@ -19,6 +19,8 @@ def main(clock_file, properties):
         import_module("barnabas.compiled").enable()
     from barnabas.local.node import run_node  # only now, because a module may keep the function
 
+    # In a slow run, records would grow old on one node before the others, and its fetches would end with whole batches.
+    import_module("barnabas.broker.cleanup.housekeeping")._RELEASE_INTERVAL = 1e6
     return run_node(None, Path(properties), [])
 
 
