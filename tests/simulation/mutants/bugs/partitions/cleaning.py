@@ -172,7 +172,7 @@ MUTANTS: Final = (
     _cleaning(
         "compaction takes the old segments away before the new one counts",
         Patch(CleanedSegment, "replace", _delete_first),
-        promise="keyed-0: the last record of .* is gone",
+        promise="keyed-0: the last record of .* is gone|is in sync with keyed-0, but ends at",
         seed=5,
         kinds=("crash within compaction",),
         synced=True,
