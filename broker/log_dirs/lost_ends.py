@@ -135,7 +135,8 @@ class LostEnds:
                 found[state.key] = Findings(reached=earlier_ends.get(state.key, 0), has_lost_end=True)
                 unlisted.add(state.key)
             elif all_work and unpowered:
-                found[state.key] = Findings(may_be_torn=True)
+                config = self._context.replicas.log_config(name[0])  # a durable log syncs its folder before it counts
+                found[state.key] = Findings(may_be_torn=config.flush_messages != 1 if cached else not config.syncs)
         await self.record(found, () if any(each.is_new for each in directories) else unlisted)
         await self._assignments.report(flawed, SOME_FAILED_DIRECTORY)
         for name in missing:
