@@ -56,7 +56,7 @@ class Applications:
 
     async def _run(self, work):
         try:
-            async with self._site.client("client-1") as client:
+            async with self._site.cluster.client("client-1") as client:
                 await work(client)
         except ClientError as error:
             raise Violation(f"an application must restart: {work.__name__}: {error!r}") from error
