@@ -13,10 +13,12 @@ from typing import Any, Final
 
 import pytest
 
+from barnabas.protocol.messages.produce import ProduceRequest
 from barnabas.protocol.schema import load_own_tags, snake_case
 from tests.interop.comparison.answers import without_additions
 from tests.interop.comparison.case import SAID_AT_THE_END, Case
 from tests.interop.comparison.judge import Judge
+from tests.interop.comparison.requests.build import list_offsets
 from tests.interop.comparison.talk import Side, Talk
 
 DIFFERENCES: Final = Path(__file__).resolve().parents[3] / "docs" / "reference" / "differences.md"
@@ -72,9 +74,23 @@ def new_token() -> str:
     return f"case{secrets.token_hex(4)}"
 
 
+class _SyncedTalk(Talk):
+    """Consumers get records only after their sync. With acks=0, no response tells when that has ended."""
+
+    def ask(self, request, version, **options):
+        answer = super().ask(request, version, **options)
+        if isinstance(request, ProduceRequest) and request.acks == 0:
+            self.wait_until(self._is_readable)
+        return answer
+
+    def _is_readable(self):
+        requests = (list_offsets(self.name(), -1, replica_id=who)[0] for who in (-1, -2))
+        return len({self.quietly(each, 5).topics[0].partitions[0].offset for each in requests}) == 1
+
+
 def transcript(case: Case, side: Side, token: str) -> list[dict[str, Any]]:
     """What the cluster answers in this case."""
-    talk = Talk(side, token)
+    talk = _SyncedTalk(side, token)
     with talk.closing:
         case.say(talk, case.version)
     return storable(talk.transcript)

@@ -86,7 +86,8 @@ class LogFolder:
         try:
             self.topic_id = ZERO_UUID if data is None else parse_partition_metadata(data)
         except CorruptCheckpoint as error:
-            self.notes.append(f"{PARTITION_METADATA}: {error}")
+            if any(segment.size for segment in self.segments):  # or else a power cut came before its first flush
+                self.notes.append(f"{PARTITION_METADATA}: {error}")
 
     def _read_epochs(self) -> None:
         data = read_replaceable(self.disk, f"{self.directory}/{LEADER_EPOCHS}")

@@ -213,6 +213,14 @@ def test_a_clean_shutdown_leaves_no_journal():
     assert host.directory.clean
 
 
+def test_an_empty_log_that_was_never_flushed_needs_no_repair():
+    host = Host()
+    host.logs.create("u", 0, TOPIC_ID, CONFIG, 0)
+    host.after_power_cut()
+    assert host.file("u-0/partition.metadata").data == b""
+    assert host.logs.get("u", 0).recovery_messages == []
+
+
 def test_a_full_journal_leaves_the_append_to_a_flush():
     host = Host(journal_bytes=3000)
     for _ in range(3):
