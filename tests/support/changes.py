@@ -73,6 +73,7 @@ TESTS_OF: Final = {
     "sql": "cluster/sql unit/sql simulation/sql interop/sql cluster/services",
     "storage": "unit/storage cluster/failures simulation/scripted/disks simulation interop/test_files*",
     "storage/bucket": "cluster/tiering interop/tiering",
+    "storage/disk": "cluster/upgrades/test_journal.py simulation/scripted/durability",
     "storage/log_dirs": "unit/storage/log_dirs interop/test_directory_assignments.py",
     "storage/remote": "cluster/tiering simulation/scripted/tiers",
     "streams": "unit/streams cluster/streams simulation/streams interop/streams",
