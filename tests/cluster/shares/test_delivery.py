@@ -6,6 +6,7 @@ import time
 
 import pytest
 import trio
+from msgspec.structs import replace
 
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.alter_client_quotas import AlterClientQuotasRequest
@@ -26,8 +27,9 @@ def offsets(response):
 
 
 def append(queue, data):
-    """Write to the log directly."""
+    """Write to the log directly. With caching, the records count at once."""
     partition = queue.parts().replicas.find("jobs", 0)
+    partition.configure(replace(partition.log.config, write_caching=True))
     partition.append_checked(partition.leader, [RecordBatch(data)], 0, 0)
 
 

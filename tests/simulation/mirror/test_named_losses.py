@@ -72,7 +72,7 @@ def test_a_lost_log_and_a_bucket_without_its_unreported_uploads_are_named_and_mo
         with mock.patch.object(events, "log") as log:
             node.start()
             assert await write(site, b"d") == [1]
-        assert mock.call(mock.ANY, topic="t", partitions=[0], risk=mock.ANY) in log.warning.call_args_list
+        assert mock.call(mock.ANY, topic="t", partitions=[0], advice=mock.ANY) in log.warning.call_args_list
         assert "t-0 went on at offset 1" in await findings(site)
         assert await positions(site) == (1, 1)
 

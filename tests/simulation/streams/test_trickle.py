@@ -8,6 +8,7 @@ import trio
 from msgspec.structs import replace
 
 from barnabas.client import Consumer, NewTopic
+from barnabas.client.admin import BROKER, Admin
 from barnabas.streams import App
 from tests.simulation.connect import connectors
 from tests.simulation.connect.hosts import Host as ConnectHost
@@ -15,6 +16,7 @@ from tests.simulation.scripted.script import until
 from tests.simulation.sql.test_inputs import fill, on_server
 from tests.simulation.streams.script import counting, running, story
 from tests.simulation.world.anatomy import replicas_of
+from tests.simulation.world.cluster import WRITE_CACHING
 from tests.simulation.world.costs import costs_of
 from tests.support.sql.engines import TOTALS
 
@@ -136,6 +138,7 @@ async def test_a_live_join_asks_for_its_ends_once_for_each_commit_and_no_later_f
 
     for manager in map(replicas_of, shop.cluster.brokers):  # the delay must be the application's, and not the disk's
         manager.config = replace(manager.config, syncs_only_replica=False)
+    await Admin(shop.client).alter_configs(BROKER, {"": {WRITE_CACHING: "true"}})
     await started(shop, joining)
     await trio.sleep(5)
     async with Consumer(shop.client, isolation_level="read_committed") as consumer, trio.open_nursery() as nursery:
