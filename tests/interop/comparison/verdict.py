@@ -75,11 +75,11 @@ def new_token() -> str:
 
 
 class _SyncedTalk(Talk):
-    """Consumers get records only after their sync. With acks=0, no response tells when that has ended."""
+    """Consumers get records only after their sync. Only with acks=all does a response tell that it has ended."""
 
     def ask(self, request, version, **options):
         answer = super().ask(request, version, **options)
-        if isinstance(request, ProduceRequest) and request.acks == 0:
+        if isinstance(request, ProduceRequest) and request.acks in (0, 1):
             self.wait_until(self._is_readable)
         return answer
 
