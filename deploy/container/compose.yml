@@ -1,7 +1,8 @@
 # Three nodes on one machine: docker compose -f deploy/container/compose.yml up --wait
 # Clients on the machine use localhost:9092,localhost:9093,localhost:9094; other containers use node-1:19092.
-# With `--profile services` before `up`, the registry, Connect, SQL, the console and the bridge start too. They need
-# BROKERS_ON=127.0.0.1 in the file .env, which keeps other machines from the brokers. See docs/operate/services.md.
+# With `--profile services` before `up`, the registry, Connect, SQL, the console and the bridge start too.
+# The brokers have no login, so their ports are on 127.0.0.1 unless the variable BROKERS_ON names another address.
+# See docs/operate/services.md.
 
 x-node: &node
   image: barnabas
@@ -50,7 +51,7 @@ services:
       <<: *settings
       KAFKA_NODE_ID: 1
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://node-1:19092,HOST://localhost:9092
-    ports: ["${BROKERS_ON:-}:9092:9092"]
+    ports: ["${BROKERS_ON:-127.0.0.1}:9092:9092"]
     volumes: ["node-1:/var/lib/kafka/data"]
   node-2:
     <<: *node
@@ -58,7 +59,7 @@ services:
       <<: *settings
       KAFKA_NODE_ID: 2
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://node-2:19092,HOST://localhost:9093
-    ports: ["${BROKERS_ON:-}:9093:9092"]
+    ports: ["${BROKERS_ON:-127.0.0.1}:9093:9092"]
     volumes: ["node-2:/var/lib/kafka/data"]
   node-3:
     <<: *node
@@ -66,7 +67,7 @@ services:
       <<: *settings
       KAFKA_NODE_ID: 3
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://node-3:19092,HOST://localhost:9094
-    ports: ["${BROKERS_ON:-}:9094:9092"]
+    ports: ["${BROKERS_ON:-127.0.0.1}:9094:9092"]
     volumes: ["node-3:/var/lib/kafka/data"]
 
   # The passwords are in a volume, because a Compose secret keeps the owner that its file has on the host.
@@ -74,8 +75,6 @@ services:
     <<: *node
     profiles: [services]
     command: /etc/kafka/services/first-users
-    environment:
-      BROKERS_ON: ${BROKERS_ON:-}
     restart: "no"
     healthcheck: {disable: true}
     volumes: ["users:/etc/kafka/secrets"]

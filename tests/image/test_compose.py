@@ -54,6 +54,7 @@ def test_three_nodes_outlast_the_loss_of_one() -> None:
     override()
     shell("docker compose up --wait")
     assert is_read_only("proof-node-1-1", "/tmp")
+    assert shell("docker port proof-node-1-1 9092") == "127.0.0.1:9092"
     write(b"first")
     assert read("old", 1, port=9093) == [b"first"]
     shell("docker compose stop node-1")
@@ -65,7 +66,6 @@ def test_three_nodes_outlast_the_loss_of_one() -> None:
 @pytest.mark.parametrize("user", ["1000", "54321"])
 def test_the_services_work_together_and_keep_their_state(user: str) -> None:
     up, show_users, add_user, restart = docker_lines("compose")
-    Path(".env").write_text("BROKERS_ON=127.0.0.1\n")
     override(user=user)
     shell(up)
     for container in shell("docker ps --quiet").split():
@@ -92,9 +92,3 @@ def test_the_services_work_together_and_keep_their_state(user: str) -> None:
         query = {"sql": "SELECT * FROM totals;", "properties": waiting}
         assert '["tea",2]' in good(http.post(f"{URLS['sql']}/query-stream", json=query)).text
     stop_and_remove()
-
-
-def test_no_service_starts_until_the_brokers_address_is_chosen() -> None:
-    with pytest.raises(AssertionError, match=r'"users" didn.t complete successfully: exit 2'):
-        shell("docker compose --profile services up --wait")
-    assert len(shell("docker ps --quiet").split()) == 3

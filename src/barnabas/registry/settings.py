@@ -19,6 +19,9 @@ STORE: Final = "kafkastore."
 """The prefix of the settings for connecting to Kafka, as in `kafkastore.security.protocol`."""
 SKIP_CORRUPTION: Final = "barnabas.schema.skip.damage.before"
 _MIN_ID: Final = "barnabas.schema.min.id"
+_ON_LOOPBACK: Final = "127.0.0.1:8081"
+_EVERYWHERE: Final = "0.0.0.0:8081"
+"""Confluent's default. It applies only with a login, because otherwise anyone could change the schemas."""
 _OF_ELECTIONS: Final = ("leader.eligibility", "master.eligibility", "host.name", "inter.instance.", f"{STORE}group.id")
 """The other registries elect one node to write. Here every node writes, so these settings have no effect."""
 _SECURITY: Final = (f"{STORE}security.", f"{STORE}ssl.", f"{STORE}sasl.")
@@ -32,7 +35,7 @@ class RegistrySettings:
     """Times are in seconds."""
 
     bootstrap: str
-    address: str = "0.0.0.0:8081"
+    address: str = _ON_LOOPBACK
     topic: str = setting("Where the schemas are kept.", name=f"{STORE}topic", default="_schemas")
     replication_factor: int = 3
     """Reduced if the cluster has fewer brokers. -1 is the brokers' default, which is never reduced."""
@@ -68,7 +71,7 @@ class RegistrySettings:
 
 
 _DEFAULTS: Final[Mapping[str, str]] = {
-    "listeners": "http://0.0.0.0:8081",
+    "listeners": f"http://{_ON_LOOPBACK}",
     f"{STORE}bootstrap.servers": "",
     f"{STORE}topic.replication.factor": "3",
     "schema.compatibility.level": "backward",
@@ -114,7 +117,7 @@ def read_settings(given: Mapping[str, str]) -> RegistrySettings:
     replicas = f"{STORE}topic.replication.factor"
     settings = RegistrySettings(
         bootstrap,
-        listener.netloc,
+        _EVERYWHERE if "listeners" not in given and (users_file or has_kafka_login) else listener.netloc,
         replication_factor=-1 if reader.text(replicas) == "-1" else reader.number(replicas),
         level=level,
         users_file=users_file,

@@ -47,17 +47,14 @@ def test_the_compose_file(tmp_path: Path, ending: ExitStack) -> None:
     site = Site(tmp_path, ending, 19092, plain, SERVICES)
     volumes = {name: site.folder() for name in file["volumes"]}
 
-    def start(name: str, brokers_on: str = "127.0.0.1"):
+    def start(name: str):
         service = file["services"][name]
         named = (f"{each}:rw".split(":") for each in service["volumes"])
         mounts = [(volumes[volume], target, mode) for volume, target, mode, *_ in named]
         mounts += [(site.folder(), target, "rw") for target in service.get("tmpfs", [])]
-        given = service["environment"].items()
-        variables = {key: text.replace("${BROKERS_ON:-}", brokers_on).replace("$$", "$") for key, text in given}
+        variables = {key: text.replace("$$", "$") for key, text in service.get("environment", {}).items()}
         return site.start(name, shlex.split(service["command"].replace("$$", "$")), variables, mounts)
 
-    assert all(port.startswith("${BROKERS_ON:-}:") for name in plain for port in file["services"][name]["ports"])
-    assert start("users", brokers_on="").process.wait(SECONDS) == 2
     assert start("users").process.wait(SECONDS) == 0
     [password] = re.findall(r"admin: (.*)", (volumes["users"] / "users").read_text())
     assert start("users").process.wait(SECONDS) == 0  # each `up` runs it, and the password must stay

@@ -75,6 +75,12 @@ def test_the_default_file_and_the_compose_files_are_accepted(tmp_path: Path) -> 
             check_node(part, role)
 
 
+def test_compose_publishes_every_port_on_loopback_by_default() -> None:
+    services = yaml.safe_load((CONTAINER / "compose.yml").read_text())["services"]
+    ports = [re.sub(r"\$\{\w+:-(.*?)}", r"\1", port) for each in services.values() for port in each.get("ports", ())]
+    assert {port.split(":")[0] for port in ports} == {"127.0.0.1"}
+
+
 @pytest.mark.parametrize("line", docker_lines("run"), ids=lambda line: line.split()[2])
 def test_the_manuals_lines_give_a_node_that_needs_no_other(line: str, tmp_path: Path) -> None:
     variables = dict(re.findall(r"--env (\w+)=(\S+)", line))

@@ -95,5 +95,5 @@ async def test_a_body_that_is_too_large_is_refused_as_clients_know_it(registry: 
 )
 async def test_browsers_need_a_known_host(registry: Handler, headers: dict[str, str], status: int) -> None:
     for known, expected in ((), status), (("registry",), 200):
-        pages = guarded(lambda *_: registry, RegistrySettings("", allowed_hosts=known))
+        pages = guarded(lambda *_: registry, RegistrySettings("", "0.0.0.0:8081", allowed_hosts=known))
         assert (await ask(pages, "GET", "/subjects", **headers))[0] == expected

@@ -27,6 +27,21 @@ def test_a_file_of_confluents_registry_is_understood() -> None:
 
 
 @pytest.mark.parametrize(
+    ("given", "address"),
+    [
+        ({}, "127.0.0.1:8081"),
+        ({"authentication.method": "AUTO"}, "127.0.0.1:8081"),
+        ({"authentication.method": "AUTO", "kafkastore.security.protocol": "SASL_SSL"}, "0.0.0.0:8081"),
+        ({"barnabas.http.users.file": "users"}, "0.0.0.0:8081"),
+        ({"barnabas.http.users.file": "users", "listeners": "http://127.0.0.1:8081"}, "127.0.0.1:8081"),
+        ({"listeners": "http://0.0.0.0:8081"}, "0.0.0.0:8081"),
+    ],
+)
+def test_other_machines_reach_it_only_with_a_login_or_on_request(given: dict[str, str], address: str) -> None:
+    assert read_settings({**STORE, **given}).address == address
+
+
+@pytest.mark.parametrize(
     ("given", "mistake"),
     [
         ({"kafkastore.bootstrap.servers": ""}, "kafkastore.bootstrap.servers is required and is not set"),
