@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from types import SimpleNamespace
 
 import pytest
 
@@ -117,13 +118,37 @@ def test_a_volume_is_new_in_spite_of(files, monkeypatch, name):
     assert files.choose() == (VOLUME, [])
 
 
-def test_a_volume_that_earlier_releases_left_alone_does_not_stop_the_node(files, monkeypatch):
+@pytest.mark.parametrize("has_scratch_space", [False, True])
+def test_an_unusable_volume_stops_the_node(files, monkeypatch, has_scratch_space):
+    if has_scratch_space:
+        files.mount("/tmp", "/", "tmpfs")
     files.add(f"{VOLUME}/notes.txt")
-    path, [why, risk] = files.choose()
-    assert (path, "notes.txt" in why, "is lost with the container" in risk) == (OLD, True, True)
+    with pytest.raises(SettingsError, match=f"notes.txt. Set KAFKA_LOG_DIRS={VOLUME}/logs"):
+        files.choose()
     forbid(monkeypatch, VOLUME)
-    path, [why, _] = files.choose()
-    assert (path, "chown" in why) == (OLD, True)
+    with pytest.raises(SettingsError, match=f"chown -R {os.getuid()}"):
+        files.choose()
+    monkeypatch.setattr(os, "statvfs", lambda _: SimpleNamespace(f_flag=os.ST_RDONLY))
+    with pytest.raises(SettingsError, match=f"{VOLUME} is read-only. Mount"):
+        files.choose()
+
+
+def test_a_second_volume_takes_the_place_of_an_unusable_one(files):
+    files.mount(VOLUME)
+    files.add(f"{VOLUME}/notes.txt")
+    files.mount(OLD)
+    path, [why] = files.choose()
+    assert (path, "notes.txt" in why) == (OLD, True)
+    files.add(f"{OLD}/more.txt")
+    with pytest.raises(SettingsError, match=r"(?s)notes\.txt.*more\.txt"):
+        files.choose()
+
+
+def test_a_node_that_an_earlier_release_put_beside_an_unusable_volume_keeps_its_data(files):
+    files.add(f"{VOLUME}/notes.txt")
+    files.add(f"{OLD}/meta.properties")
+    path, [risk] = files.choose()
+    assert (path, "is lost with the container" in risk) == (OLD, True)
 
 
 @pytest.mark.parametrize("place", [VOLUME, BITNAMI])
@@ -145,8 +170,8 @@ def test_the_data_of_apache_kafka_is_never_opened(files):
     for place in (VOLUME, BITNAMI):
         files.add(f"{place}/orders-0/00000000000000000000.log")
         (files.root / place[1:] / "meta.properties").write_text("#\n#Mon Jan 05 10:00:00 UTC 2026\nversion=1\n")
-    path, [kafkas, _] = files.choose()
-    assert (path, kafkas.startswith(f"{VOLUME} has the data of Apache Kafka")) == (OLD, True)
+    with pytest.raises(SettingsError, match=f"{VOLUME} has the data of Apache Kafka"):
+        files.choose()
     files.mount("/bitnami")
     with pytest.raises(SettingsError, match=f"{BITNAMI} has the data of Apache Kafka"):
         files.choose()

@@ -67,17 +67,19 @@ def choose_directory(old: str, root: Path = Path("/")) -> Choice:
     """`old` is the directory that release 0.4 used. Raises SettingsError if the node's directory cannot be used."""
     mounted = [place for place in _DATA_DIRECTORIES if _is_mounted(place, root)]
     with_data = [place for place in dict.fromkeys((old, *_DATA_DIRECTORIES)) if _has_own_data(root / place[1:])]
-    path = next(iter(with_data or mounted), _VOLUME)
-    warnings = [
+    candidates = with_data[:1] or mounted or [_VOLUME]
+    obstacles: list[str] = []
+    # Files for Apache Kafka's image often have a volume that it never uses, beside the one for its data.
+    for path in candidates:
+        if (obstacle := _obstacle(path, root)) is None:
+            break
+        obstacles.append(obstacle)
+    else:
+        raise SettingsError(obstacles)
+    warnings = obstacles + [
         f"{other} also has a node's data, but {path} is used. To change that, set KAFKA_LOG_DIRS={other}"
         for other in with_data[1:]
     ]
-    if obstacle := _obstacle(path, root):
-        if with_data or path != _VOLUME:
-            raise SettingsError([obstacle])
-        # Files for Apache Kafka's image often have a volume here that it never uses. They must still start.
-        warnings.append(obstacle)
-        path = next(iter([place for place in mounted if place in (_OLD, _OLD_WITHOUT_SETTINGS)]), old)
     if path != _VOLUME and path not in mounted:
         warnings.append(f"{path} is not in a volume, so its data is lost with the container. {_VOLUME} is not used")
     elif path == _VOLUME:
@@ -127,6 +129,8 @@ def _obstacle(place: str, root: Path) -> str | None:
         return _of_kafka(place)
     names = [name for name in _names(directory) if not name.startswith(NO_DATA)]
     nearest = next(path for path in (directory, *directory.parents) if os.path.exists(path))
+    if os.statvfs(nearest).f_flag & os.ST_RDONLY:
+        return f"{place} is read-only. Mount a volume there, without `:ro`"
     for path in (nearest, *(directory / name for name in names if is_claimed(name))):
         if not os.access(path, os.R_OK | os.W_OK | os.X_OK):
             return (
