@@ -102,7 +102,7 @@ class _Comparison:
         if old.is_combination:
             is_sum = len(old.parts) == 1 or old.kind == "allOf"
             return [] if is_sum and any(self._fits(part, new) for part in old.parts) else [_CHANGED]
-        if old.kind != new.kind:
+        if old.kind != new.kind and {old.kind, new.kind} != {"const", "enum"}:
             return [] if _are_bytes(old, new) else [_CHANGED]
         compare = _KINDS.get(old.kind)
         return _limits(old, new) + ([] if compare is None else compare(self, old, new))
@@ -133,8 +133,9 @@ class _Comparison:
         olds, news = (each.raw.get("properties", {}) for each in (old, new))
         required, was_required = (set(each.raw.get("required", ())) for each in (new, old))
         reasons: list[Reason] = []
-        for name in olds.keys() & news.keys():
-            if name in required - was_required and not _has_default(news[name]):
+        for name in sorted(required - was_required):
+            # `_added` judges a property that only the new schema declares.
+            if name not in news or (name in olds and not _has_default(news[name])):
                 reasons.append(Reason("REQUIRED_ATTRIBUTE_ADDED", ("required", name)))
         for name in dict.fromkeys([*olds, *news]):
             if name not in news:
@@ -185,7 +186,7 @@ class _Comparison:
             new.child(schema),
         )
         if others.kind == "anything" and not old.raw.get("patternProperties"):
-            if property.kind == "anything":
+            if property.kind == "anything" and (not is_required or name in old.raw.get("required", ())):
                 return []
             kind = "OPTIONAL_PROPERTY"
             if is_required:
@@ -293,14 +294,11 @@ class _Comparison:
         return [*reasons, Reason(f"MULTIPLE_OF_{'CHANGED' if new_step % old_step else 'EXPANDED'}", ("multipleOf",))]
 
     def compare_enums(self, old: JsonType, new: JsonType) -> list[Reason]:
-        before, after = (set(map(_comparable, each.raw["enum"])) for each in (old, new))
+        before, after = _values(old), _values(new)
         if before <= after:
             return []
-        return [Reason("ENUM_ARRAY_NARROWED" if after <= before else "ENUM_ARRAY_CHANGED", ("enum",))]
-
-    def compare_constants(self, old: JsonType, new: JsonType) -> list[Reason]:
-        is_same = _comparable(old.raw["const"]) == _comparable(new.raw["const"])
-        return [] if is_same else [Reason("ENUM_ARRAY_CHANGED", ("const",))]
+        keyword = "const" if old.kind == new.kind == "const" else "enum"
+        return [Reason("ENUM_ARRAY_NARROWED" if after <= before else "ENUM_ARRAY_CHANGED", (keyword,))]
 
     def compare_negations(self, old: JsonType, new: JsonType) -> list[Reason]:
         fits = self._fits(new.child(new.raw["not"]), old.child(old.raw["not"]))
@@ -314,7 +312,7 @@ _KINDS: Final[Mapping[str, Callable[[_Comparison, JsonType, JsonType], list[Reas
     "string": _Comparison.compare_strings,
     "number": _Comparison.compare_numbers,
     "enum": _Comparison.compare_enums,
-    "const": _Comparison.compare_constants,
+    "const": _Comparison.compare_enums,
     "not": _Comparison.compare_negations,
 }
 
@@ -392,8 +390,10 @@ def _are_bytes(*types: JsonType) -> bool:
     return all(each.raw.get("connect.type") == "bytes" for each in types)
 
 
-def _comparable(value: Any) -> str:
-    return json_text(value, sorts=True)
+def _values(listing: JsonType) -> set[str]:
+    """What an `enum` or a `const` allows, as texts that are equal for equal values."""
+    values = listing.raw["enum"] if listing.kind == "enum" else [listing.raw["const"]]
+    return {json_text(value, sorts=True) for value in values}
 
 
 def _max_matching(fitting: Sequence[Sequence[int]], work: Work) -> int:
