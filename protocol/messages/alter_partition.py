@@ -46,6 +46,7 @@ class AlterPartitionRequest(RequestMessage, kw_only=True):
         new_isr_with_epochs: list[AlterPartitionRequest.BrokerState] = []
         leader_recovery_state: int = 0
         partition_epoch: int = 0
+        is_lossless: bool = False
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
             ("partition_index", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -54,6 +55,7 @@ class AlterPartitionRequest(RequestMessage, kw_only=True):
             ("new_isr_with_epochs", "[]BrokerState", (3, 32767), None, None, -1, (), False, True),
             ("leader_recovery_state", "int8", (1, 32767), None, None, -1, 0, False, True),
             ("partition_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
+            ("is_lossless", "bool", (0, 32767), None, (0, 32767), 10000, False, True, True),
         )
 
     class TopicData(Struct, kw_only=True):

@@ -187,6 +187,7 @@ class FetchResponse(ResponseMessage, kw_only=True):
         preferred_read_replica: int = -1
         records: memoryview | None = None
         removed_below: int = 0
+        appended_ms: int = 0
 
         if TYPE_CHECKING:  # decoded records are a memoryview, but any part can be sent
 
@@ -205,6 +206,7 @@ class FetchResponse(ResponseMessage, kw_only=True):
                 preferred_read_replica: int = ...,
                 records: Part | None = ...,
                 removed_below: int = ...,
+                appended_ms: int = ...,
             ) -> None: ...
 
         FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
@@ -220,6 +222,7 @@ class FetchResponse(ResponseMessage, kw_only=True):
             ("preferred_read_replica", "int32", (11, 32767), None, None, -1, -1, False, True),
             ("records", "records", (0, 32767), (0, 32767), None, -1, None, False, True),
             ("removed_below", "int64", (12, 32767), None, (12, 32767), 10001, 0, True, True),
+            ("appended_ms", "int64", (12, 32767), None, (12, 32767), 10002, 0, True, True),
         )
 
     class FetchableTopicResponse(Struct, kw_only=True):
