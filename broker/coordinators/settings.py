@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING
+from math import ceil
+from typing import TYPE_CHECKING, Final
 
 from barnabas.metadata.share_settings import ShareSettings
 from barnabas.replicated.groups.config import SHARE_ASSIGNOR, GroupConfig, ShareConfig
@@ -15,6 +16,9 @@ from barnabas.runtime.settings.settings import SettingsError
 if TYPE_CHECKING:
     from barnabas.runtime.settings.settings import Settings
 
+_MAX_IDLE_GROUPS: Final = 10_000
+"""For the whole cluster. Each partition of the offsets topic keeps an equal part."""
+
 
 def group_config(settings: Settings) -> GroupConfig:
     """The configuration of groups of both protocols. Raises `SettingsError` if it cannot work."""
@@ -25,11 +29,18 @@ def group_config(settings: Settings) -> GroupConfig:
         max_size=settings.int("group.max.size"),
         max_metadata_size=settings.int("offset.metadata.max.bytes"),
         retention_ms=settings.int("offsets.retention.minutes") * 60_000,
+        max_idle_groups=_max_idle_groups(settings),
         retention_check_interval=settings.seconds("offsets.retention.check.interval.ms"),
         consumer=consumer_config(settings),
         streams=streams_config(settings),
         share=share_config(settings),
     )
+
+
+def _max_idle_groups(settings: Settings) -> int | None:
+    if settings.is_set("offsets.retention.minutes") or settings.bool("barnabas.kafka.defaults"):
+        return None
+    return ceil(_MAX_IDLE_GROUPS / settings.int("offsets.topic.num.partitions"))
 
 
 def consumer_config(settings: Settings) -> ConsumerConfig:

@@ -13,6 +13,7 @@ from barnabas.replicated.groups.events import (
     OffsetsDeleted,
     OffsetsExpired,
     Rebalanced,
+    TooManyIdleGroups,
 )
 from barnabas.runtime.logging import get_logger
 
@@ -111,6 +112,13 @@ class GroupStatistics:
             case OffsetsExpired(group_id, count):
                 self.expired += count
                 log.info("offsets expired", group=group_id, count=count)
+            case TooManyIdleGroups(count, limit):
+                log.warning(
+                    "the groups that have been idle longest lose their offsets",
+                    groups=count,
+                    kept=limit,
+                    advice="delete the groups that nobody needs, or set offsets.retention.minutes",
+                )
             case OffsetsDeleted(group_id, count):
                 self.deleted += count
                 log.info("offsets deleted", group=group_id, count=count)

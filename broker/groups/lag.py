@@ -81,17 +81,19 @@ def largest(lags: _Lags, count: int) -> _Lags:
     return dict(that_fit(found, count, lambda item: sum(map(len, item[0]))))
 
 
-async def consumer_positions(groups: Coordinators[GroupCoordinator], cache: MetadataCache) -> list[list[Position]]:
+async def consumer_positions(
+    groups: Coordinators[GroupCoordinator], cache: MetadataCache, clock_ms: Callable[[], int]
+) -> list[list[Position]]:
     """Those of this broker's groups that commit offsets, in a list for each group and topic."""
     found: list[list[Position]] = []
-    portion = Portion()
+    portion, now_ms = Portion(), clock_ms()
     for shard in list(groups.shards()):
         for group in list(shard.machine.groups.values()):
             kept = shard.machine.offsets.of_group(group.id)
             committed = {} if kept is None else kept.topics
             for name in dict.fromkeys((*_subscribed(group), *committed)):
-                if (topic := cache.image.topics.by_name(name)) is not None:
-                    offsets = {index: each.value.offset for index, each in committed.get(name, {}).items()}
+                topic, offsets = cache.image.topics.by_name(name), shard.machine.watched_offsets(group, name, now_ms)
+                if topic is not None and offsets is not None:
                     found.append([Position(group.id, (name, it), offsets.get(it)) for it in range(len(topic))])
                 await portion.pause_if_over()
     return found

@@ -39,6 +39,8 @@ class GroupConfig(msgspec.Struct, frozen=True, kw_only=True):
     max_metadata_size: int = 4096
     """The limit for the metadata that is stored with an offset."""
     retention_ms: int = 7 * 24 * 3_600_000
+    max_idle_groups: int | None = None
+    """So many groups of one coordinator keep their offsets beyond `retention_ms`. With None, no offset outlasts it."""
     retention_check_interval: float = 600.0
     consumer: ConsumerConfig = msgspec.field(default_factory=ConsumerConfig)
     """The settings of the new consumer group protocol."""

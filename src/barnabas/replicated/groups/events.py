@@ -55,6 +55,16 @@ class OffsetsExpired(msgspec.Struct, frozen=True):
         return f"{self.count} offsets of group {self.group_id} expired"
 
 
+class TooManyIdleGroups(msgspec.Struct, frozen=True):
+    """The offsets of `count` groups expire, because their coordinator keeps only `limit` idle groups."""
+
+    count: int
+    limit: int
+
+    def __str__(self) -> str:
+        return f"{self.count} idle groups are beyond the limit of {self.limit}"
+
+
 class OffsetsDeleted(msgspec.Struct, frozen=True):
     """This many offsets were deleted by request."""
 
@@ -65,7 +75,9 @@ class OffsetsDeleted(msgspec.Struct, frozen=True):
         return f"{self.count} offsets of group {self.group_id} deleted"
 
 
-GroupEvent: TypeAlias = Rebalanced | MemberExpired | OffsetsCommitted | OffsetsExpired | OffsetsDeleted
+GroupEvent: TypeAlias = (
+    Rebalanced | MemberExpired | OffsetsCommitted | OffsetsExpired | TooManyIdleGroups | OffsetsDeleted
+)
 GroupListener: TypeAlias = Callable[[GroupEvent], None]
 
 

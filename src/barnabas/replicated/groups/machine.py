@@ -244,8 +244,16 @@ class GroupCoordinator:
         self, request: OffsetFetchRequest.OffsetFetchRequestGroup, waiter: Waiter, *, require_stable: bool
     ) -> Decision:
         """OffsetFetch of one group."""
-        group = self.groups.get(request.group_id)
-        return response_only(waiter, fetch_offsets(request, group, self.offsets, require_stable=require_stable))
+        group, topics = self.groups.get(request.group_id), self._image().topics
+        return response_only(waiter, fetch_offsets(request, group, self.offsets, topics, require_stable=require_stable))
+
+    def watched_offsets(self, group: Group, topic: str, now_ms: int) -> dict[int, int] | None:
+        """The group's offsets in a topic, for its lag. None if it has left the topic, and its lag worries nobody."""
+        of_group = self.offsets.of_group(group.id)
+        found = {} if of_group is None else of_group.in_topic(topic, self._image().topics.ids.get(topic))
+        if expiry.has_left(group, topic, found.values(), now_ms - self._config.retention_ms):
+            return None
+        return {index: each.value.offset for index, each in found.items()}
 
     def handle_offset_delete(self, request: OffsetDeleteRequest, waiter: Waiter, now: float, now_ms: int) -> Decision:
         """OffsetDelete. The topics and partitions exist."""
@@ -298,7 +306,7 @@ class GroupCoordinator:
         if self._expiry_at <= now:
             self._expiry_at = now + self._config.retention_check_interval
             draft = Draft(now, self._expiry_time(now_ms), self._tell)
-            if not expiry.expire(self.groups, self.offsets, self._config, draft):
+            if not expiry.expire(self.groups, self.offsets, self._image().topics, self._config, draft):
                 self._expiry_at = min(self._expiry_at, now + _MORE_EXPIRY_SECONDS)
             return draft.decision(atomic=False)
         key = self._deadlines.pop_due(now)

@@ -16,6 +16,7 @@ from tests.simulation.world.cluster import START_MS, Cluster, Node, Violation
 SETTINGS = {
     "log.retention.check.interval.ms": 1000,
     "log.cleaner.backoff.ms": 1000,
+    "offsets.retention.minutes": 10_080,
     "offsets.retention.check.interval.ms": 1000,
     "transaction.remove.expired.transaction.cleanup.interval.ms": 1000,
 }

@@ -88,7 +88,9 @@ async def measured(groups, partitions):
         key = OffsetCommitKey(group=str(number), topic="orders", partition=index)
         machine.replay([Record(key, OffsetCommitValue(offset=number))], 0, 0)
     coordinators = SimpleNamespace(shards=lambda: iter([SimpleNamespace(machine=machine)]))
-    lags = GroupLags(partial(consumer_positions, coordinators, cache), cache, leader, trio.current_time, groups)
+    lags = GroupLags(
+        partial(consumer_positions, coordinators, cache, lambda: 0), cache, leader, trio.current_time, groups
+    )
     async with trio.open_nursery() as nursery:
         nursery.start_soon(lags.run)
         lags.read()

@@ -40,8 +40,8 @@ class House:
 
     def __init__(self) -> None:
         config = GroupConfig(initial_rebalance_delay=0.0)
-        self.coordinators = FakeCoordinators(GroupHarness(config), GroupHarness(config))
         source = ImageSource(broker(1), *topic("t", 1, 1, 1), *topic("u", 1))
+        self.coordinators = FakeCoordinators(*(GroupHarness(config, source.cache.image) for _ in range(2)))
         self.ids = source.cache.image.topics.ids
         groups, cache = cast("Any", self.coordinators), source.cache
         handlers = [

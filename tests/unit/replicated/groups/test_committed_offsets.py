@@ -37,6 +37,12 @@ def with_member(h: GroupHarness, *topics: str, protocol_type: str = "consumer") 
     h.ask(sync("c-1", 1))
 
 
+def with_topic(topic_id):
+    delta = MetadataDelta(EMPTY_IMAGE)
+    delta.replay(TopicRecord(topic_id=topic_id, name="t"))
+    return delta.apply(1, 1)
+
+
 def committed(asked: Asked) -> list[ErrorCode]:
     if asked.error is not None:
         return [asked.error.code]
@@ -127,6 +133,7 @@ def test_what_is_kept_with_an_offset_has_a_limit(h: GroupHarness, size: int, err
 
 
 def test_what_is_said_of_an_offset_is_told(h: GroupHarness) -> None:
+    h.image = with_topic(ID)
     request = commit({"t": {0: 5}}, metadata="note", topic_id=ID)
     request.topics[0].partitions[0].committed_leader_epoch = 3
     h.ask(request)
@@ -171,10 +178,24 @@ def test_anybody_sees_offsets_of_a_classic_group(h: GroupHarness) -> None:
 
 
 def test_offsets_of_a_topic_that_is_gone_are_not_those_of_its_successor(h: GroupHarness) -> None:
-    h.ask(commit({"t": {0: 5}}, topic_id=ID))
-    assert fetched(h, wanted={"t": [0]}, topic_id=ID) == {("t", 0): 5}
-    assert fetched(h, wanted={"t": [0]}, topic_id=OTHER_ID) == {("t", 0): -1}
-    assert fetched(h, wanted={"t": [0]}) == {("t", 0): 5}
+    h.image = with_topic(ID)
+    h.ask(commit({"t": {0: 5, 1: 6}}, topic_id=ID))
+    assert fetched(h, wanted={"t": [0]}, topic_id=ID) == fetched(h, wanted={"t": [0]}) == {("t", 0): 5}
+    for h.image in (EMPTY_IMAGE, with_topic(OTHER_ID)):
+        assert fetched(h, wanted={"t": [0]}, topic_id=OTHER_ID) == fetched(h, wanted={"t": [0]}) == {("t", 0): -1}
+        assert h.ask(fetch(), require_stable=False).response.topics == []
+    h.ask(commit({"t": {1: 2}}, topic_id=OTHER_ID))
+    assert fetched(h) == {("t", 1): 2}
+
+
+def test_an_offset_that_was_pending_when_its_topic_vanished_does_not_count_for_the_next(h: GroupHarness) -> None:
+    request = txn_commit({"t": {0: 8}}, producer_id=1)
+    request.topics[0].topic_id = ID
+    h.ask(request)
+    h.image = with_topic(OTHER_ID)
+    h.reload()
+    h.end_transaction(1, committed=True)
+    assert fetched(h, stable=True, wanted={"t": [0]}) == {("t", 0): -1}
 
 
 # Transactions
@@ -318,9 +339,7 @@ def test_a_group_with_members_stays(h: GroupHarness) -> None:
 
 
 def test_offsets_go_with_their_topic(h: GroupHarness) -> None:
-    before = MetadataDelta(EMPTY_IMAGE)
-    before.replay(TopicRecord(topic_id=ID, name="t"))
-    image = before.apply(1, 1)
+    image = with_topic(ID)
     for group, topic_id in (("a", ID), ("b", bytes(16)), ("c", OTHER_ID)):
         h.ask(commit({"t": {0: 5, 1: 6}, "u": {0: 7}}, group=group, topic_id=topic_id))
     h.ask(txn_commit({"t": {2: 8}}, producer_id=1, group="a"))
@@ -328,8 +347,9 @@ def test_offsets_go_with_their_topic(h: GroupHarness) -> None:
     delta.replay(RemoveTopicRecord(topic_id=ID))
     h.decide(lambda machine, _: machine.on_metadata(delta, delta.apply(2, 1), h.now, h.now_ms))
     h.end_transaction(1, committed=True)
-    assert fetched(h, group="a") == fetched(h, group="b") == {("u", 0): 7}
-    assert fetched(h, group="c") == {("t", 0): 5, ("t", 1): 6, ("u", 0): 7}
+    a, b, c = (set(h.machine.offsets.keys_of_group(group)) for group in "abc")
+    assert a == b == {("u", 0)}
+    assert c == {("t", 0), ("t", 1), ("u", 0)}
 
 
 def test_a_retention_may_be_as_long_as_its_field_allows(h):

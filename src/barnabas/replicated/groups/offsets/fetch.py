@@ -19,7 +19,12 @@ NO_OFFSET: Final = -1
 
 
 def fetch_offsets(
-    request: OffsetFetchRequest.OffsetFetchRequestGroup, group: Group | None, offsets: Offsets, *, require_stable: bool
+    request: OffsetFetchRequest.OffsetFetchRequestGroup,
+    group: Group | None,
+    offsets: Offsets,
+    topics: TopicsImage,
+    *,
+    require_stable: bool,
 ) -> OffsetFetchResponse.OffsetFetchResponseGroup:
     """The offsets of one group, in the form of v8 and later. The topics have names.
 
@@ -35,7 +40,7 @@ def fetch_offsets(
     response = _Group(group_id=request.group_id)
     if request.topics is None:
         if group is not None:
-            response.topics = _all(request.group_id, offsets, require_stable=require_stable)
+            response.topics = _all(request.group_id, offsets, topics, require_stable=require_stable)
         return response
     for wanted in request.topics:
         topic = _Topic(name=wanted.name, topic_id=wanted.topic_id)
@@ -45,7 +50,7 @@ def fetch_offsets(
                 topic.partitions.append(_unstable(index))
                 continue
             committed = offsets.get(request.group_id, wanted.name, index) if group is not None else None
-            if committed is not None and _is_of_another(committed.value.topic_id, wanted.topic_id):
+            if committed is not None and not committed.is_in(topics.ids.get(wanted.name)):
                 committed = None
             topic.partitions.append(_partition(index, committed))
     return response
@@ -61,26 +66,27 @@ def epochs_before_cuts(
         partition = topics.partition(topics.ids.get(name, ZERO_UUID), index)
         if partition is not None and partition.cuts and (committed := offsets.get(request.group_id, name, index)):
             epoch = max(committed.value.cut_epoch, committed.value.leader_epoch)
-            if partition.cut_epoch > epoch:
+            if partition.cut_epoch > epoch and committed.is_in(partition.topic_id):
                 found[name, index] = partition, epoch
     return found
 
 
-def _all(group_id: str, offsets: Offsets, *, require_stable: bool) -> list[_Topic]:
+def _all(group_id: str, offsets: Offsets, topics: TopicsImage, *, require_stable: bool) -> list[_Topic]:
     group = offsets.of_group(group_id)
-    topics: list[_Topic] = []
+    found: list[_Topic] = []
     if group is None:
-        return topics
-    for name, partitions in group.topics.items():
+        return found
+    for name in group.topics:
         topic = _Topic(name=name)
-        topics.append(topic)
-        for index, committed in partitions.items():
+        for index, committed in group.in_topic(name, topics.ids.get(name)).items():
             topic.topic_id = committed.value.topic_id
             if require_stable and (name, index) in group.pending:
                 topic.partitions.append(_unstable(index))
             else:
                 topic.partitions.append(_partition(index, committed))
-    return topics
+        if topic.partitions:
+            found.append(topic)
+    return found
 
 
 def _partition(index: int, committed: Committed | None) -> _Partition:
@@ -104,8 +110,3 @@ def without_offset(index: int, error: ErrorCode) -> OffsetFetchResponse.OffsetFe
     return _Partition(
         partition_index=index, committed_offset=NO_OFFSET, committed_leader_epoch=-1, metadata="", error_code=error
     )
-
-
-def _is_of_another(committed: bytes, wanted: bytes) -> bool:
-    """Whether the offset belongs to a deleted topic of the same name."""
-    return committed != wanted and ZERO_UUID not in (committed, wanted)

@@ -9,6 +9,9 @@ A tombstone removes the committed offset and the pending ones.
 
 The store keeps a lower bound of the commit times in each group, so that expiry checks only groups that may have old
 offsets. It also keeps the groups that have offsets in each topic.
+
+Offsets are stored by topic name, and a coordinator that was down has missed the deletion of a topic. So whoever reads
+an offset asks whether it `is_in` the topic that has this name now.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ import msgspec
 
 from barnabas.compiled import compiled
 from barnabas.protocol.messages.offset_commit_value import OffsetCommitValue
+from barnabas.protocol.types import ZERO_UUID
 from barnabas.replicated.records import NO_PRODUCER, Record, TransactionEnd
 
 _NEVER: Final = 1 << 62
@@ -30,6 +34,10 @@ class Committed(msgspec.Struct, frozen=True, gc=False):
 
     value: OffsetCommitValue
     log_offset: int
+
+    def is_in(self, topic_id: bytes | None) -> bool:
+        """Whether it belongs to the topic with this id, if there is one. Old formats have no id, and fit any."""
+        return self.value.topic_id in (topic_id, ZERO_UUID)
 
 
 GroupTopicPartition: TypeAlias = tuple[str, str, int]
@@ -58,6 +66,10 @@ class GroupOffsets:
         """The committed offset of a partition."""
         partitions = self.topics.get(topic)
         return None if partitions is None else partitions.get(partition)
+
+    def in_topic(self, topic: str, topic_id: bytes | None) -> dict[int, Committed]:
+        """The committed offsets by partition, without those of a deleted topic of this name."""
+        return {index: each for index, each in self.topics.get(topic, {}).items() if each.is_in(topic_id)}
 
     @compiled
     def track_times(self, value: OffsetCommitValue) -> None:
@@ -125,13 +137,13 @@ class Offsets:
             if group.get(topic, partition) is None:
                 yield topic, partition
 
-    def keys_of_topic(self, topic: str, topic_id: bytes, no_id: bytes) -> Iterator[tuple[str, int]]:
+    def keys_of_topic(self, topic: str, topic_id: bytes) -> Iterator[tuple[str, int]]:
         """The group and partition of each committed or pending offset in a topic. Offsets of another topic with the
-        same name are left out. `no_id` is the topic id of offsets whose topic id is unknown.
+        same name are left out.
         """
         for group_id in sorted(self._groups_by_topic.get(topic, ())):
             for partition, committed in self._groups[group_id].topics.get(topic, {}).items():
-                if committed.value.topic_id in (topic_id, no_id):
+                if committed.is_in(topic_id):
                     yield group_id, partition
         pending = {key for _, key, _ in self.pending() if key[1] == topic}
         for group_id, _, partition in sorted(pending):

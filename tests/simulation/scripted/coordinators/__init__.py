@@ -1,0 +1,1 @@
+"""Scripts about the coordinators of groups and transactions."""
