@@ -52,7 +52,7 @@ from barnabas.protocol.records.builder import build_end_txn_marker
 from barnabas.protocol.records.crc32c import crc32c
 from barnabas.storage.producers.open_transactions import UnstableOffsets
 from barnabas.storage.producers.seal import SEAL_PRODUCER_ID
-from barnabas.storage.producers.verification import Verifications
+from barnabas.storage.producers.verification import Verifications, comes_after
 
 BATCHES_KEPT: Final = 5
 PRODUCERS_AT_ONCE: Final = 256
@@ -261,7 +261,7 @@ class ProducerStates:
         if verification is None:
             return
         sequence, known = batch.base_sequence, state is not None and bool(state.batches)
-        if sequence > verification.lowest_sequence or (verification.bumps_epoch and sequence and not known):
+        if comes_after(sequence, verification.lowest_sequence) or (verification.bumps_epoch and sequence and not known):
             raise WireError(
                 ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
                 f"Out of order sequence number for producer {batch.producer_id}: {sequence}, where"

@@ -8,6 +8,15 @@ removes it from here. Only a verification that is still here is valid.
 
 from __future__ import annotations
 
+from typing import Final
+
+_SEQUENCES: Final = 1 << 31
+
+
+def comes_after(sequence: int, other: int) -> bool:
+    """Whether a producer has used `sequence` later than `other`. The numbers may have wrapped between them."""
+    return 0 < (sequence - other) % _SEQUENCES < _SEQUENCES // 2
+
 
 class Verification:
     """The state of one producer's transaction that has not begun here."""
@@ -17,7 +26,7 @@ class Verification:
     def __init__(self, epoch: int, sequence: int, *, bumps_epoch: bool, now_ms: int) -> None:
         self.epoch = epoch
         self.lowest_sequence = sequence
-        """The lowest first sequence number of the waiting batches in this epoch. No other batch can come before it."""
+        """Where the earliest waiting batch of this epoch begins. No other batch can come before it."""
         self.bumps_epoch = bumps_epoch
         """Whether the producer gets a new epoch with each transaction, so that sequences start at 0."""
         self.started_ms = now_ms
@@ -28,8 +37,8 @@ class Verification:
         """Another batch waits for the response."""
         if epoch > self.epoch:
             self.epoch, self.lowest_sequence = epoch, sequence
-        elif epoch == self.epoch:
-            self.lowest_sequence = min(self.lowest_sequence, sequence)
+        elif epoch == self.epoch and comes_after(self.lowest_sequence, sequence):
+            self.lowest_sequence = sequence
 
 
 class Verifications:

@@ -136,6 +136,22 @@ def test_batches_that_come_meanwhile_are_written_in_their_order_after_one_questi
     assert not transactions.coordinators.asked
 
 
+def test_the_sequence_numbers_may_wrap_among_the_batches_that_wait(transactions: Transactions) -> None:
+    requests = [
+        transactions.produce(b"a", sequence=number % 2**31, version=9) for number in range(2**31 - 2, 2**31 + 2)
+    ]
+    transactions.coordinators.answer()
+    transactions.broker.settle()
+    assert [produced(request).base_offset for request in requests] == [0, 1, 2, 3]
+
+
+def test_a_batch_after_the_wrap_does_not_overtake_one_before_it(transactions: Transactions) -> None:
+    requests = [transactions.produce(b"a", sequence=number, version=9) for number in (0, 2**31 - 1)]
+    transactions.coordinators.answer()
+    transactions.broker.settle()
+    assert [produced(each).error_code for each in requests] == [ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.NONE]
+
+
 def test_a_partition_that_is_verified_does_not_hold_up_others_of_the_request(transactions: Transactions) -> None:
     transactions.begin(b"a", index=0)
     both = (("t", 0, transactions.batch(b"b", sequence=1)), ("t", 1, transactions.batch(b"c")))
