@@ -6,7 +6,7 @@ KIP-890. v13: topics by id.
 If one read brought several requests, each partition's batches are written together (`joint_write.py`). They are in the
 log before the connection reads again or handles another API, so a producer's batches keep their order. Only the
 response waits.
-If a batch is refused with a retriable error, the producer's following batches are refused too
+If a batch is refused, and will come again or in parts, the producer's following batches are refused too
 (`broker/partitions/refused_batches.py`).
 
 The first batches of a transaction in a partition wait until its coordinator knows the partition
@@ -315,11 +315,12 @@ class ProduceHandler:
     # Batches that wait for a check
 
     def _expect_again(self, key: SessionPartitionKey, records: memoryview | None, error: ErrorCode) -> None:
-        """If the error is retriable, the producer will send the refused batch again."""
-        if error.retriable and records is not None:
+        """The producer will repeat the batch if the error is retriable. It may split one that is too large."""
+        if (error.retriable or error == ErrorCode.MESSAGE_TOO_LARGE) and records is not None:
             with suppress(WireError):
                 batch = only_batch(records)
-                if batch.has_producer_id:
+                holds_up_others = error.retriable or batch.records_count > 1 or self._refused.precede(key, batch)
+                if batch.has_producer_id and holds_up_others:
                     self._refused.add(key, batch)
 
     def _after_check(

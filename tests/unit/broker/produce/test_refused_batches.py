@@ -147,6 +147,16 @@ def test_a_fenced_producer_hears_of_it(broker: BrokerHarness) -> None:
     assert send(broker, 4) == ErrorCode.INVALID_PRODUCER_EPOCH
 
 
+@pytest.mark.parametrize("second", [10, 300], ids=["a small batch", "a record that is too large"])
+def test_a_first_batch_that_is_too_large_can_be_split(broker: BrokerHarness, second: int) -> None:
+    broker.create_topic(max_message_bytes="200")
+    assert send(broker, 0, count=20) == ErrorCode.MESSAGE_TOO_LARGE
+    behind = batch(b"x" * second, producer_id=5, producer_epoch=0, base_sequence=20)
+    assert produced(broker.produce((*PLACE, behind))).error_code
+    assert send(broker, 21) == ErrorCode.NOT_LEADER_OR_FOLLOWER
+    assert [send(broker, 0, count=10), send(broker, 10, count=10), send(broker, 20)] == [ErrorCode.NONE] * 3
+
+
 def test_a_batch_that_is_refused_for_good_is_not_waited_for(broker: BrokerHarness) -> None:
     broker.create_topic(max_message_bytes="200")
     send(broker, 0)
