@@ -49,7 +49,7 @@ class AddOffsetsToTxnHandler:
             self._coordinators,
             body.transactional_id,
             lambda machine, _, now_ms: machine.handle_add_partitions(
-                body.transactional_id, producer, partitions, 0, waiter, now_ms
+                body.transactional_id, producer, partitions, 0, waiter, now_ms, request.connection.opened_at
             ),
             waiter,
         )

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 from barnabas.broker.handlers.transactions.transaction_requests import submit, told
@@ -65,6 +66,7 @@ class AddPartitionsToTxnHandler:
             transaction,
             version,
             lambda errors: request.reply(AddPartitionsToTxnResponse(results_by_topic_v3_and_below=_by_topic(errors))),
+            request.connection.opened_at,
         )
 
     def respond(
@@ -91,7 +93,9 @@ class AddPartitionsToTxnHandler:
         for transaction in {each.transactional_id: each for each in transactions}.values():
             self._decide(transaction, version, partial(decided, transaction.transactional_id))
 
-    def _decide(self, transaction: Transaction, version: int, then: Callable[[Errors], None]) -> None:
+    def _decide(
+        self, transaction: Transaction, version: int, then: Callable[[Errors], None], connected_at: float = -inf
+    ) -> None:
         partitions = dict.fromkeys((topic.name, index) for topic in transaction.topics for index in topic.partitions)
         errors = {partition: error for partition in partitions if (error := self._check(*partition, version))}
         if errors:
@@ -104,10 +108,15 @@ class AddPartitionsToTxnHandler:
         def fail(error: WireError) -> None:
             reply(told(error.code, version, _FIRST_VERSION_FENCED))
 
-        self._submit(transaction, partitions, version, OnceWaiter(reply, fail))
+        self._submit(transaction, partitions, version, OnceWaiter(reply, fail), connected_at)
 
     def _submit(
-        self, transaction: Transaction, partitions: Iterable[TopicPartition], version: int, waiter: OnceWaiter
+        self,
+        transaction: Transaction,
+        partitions: Iterable[TopicPartition],
+        version: int,
+        waiter: OnceWaiter,
+        connected_at: float,
     ) -> None:
         transactional_id = transaction.transactional_id
         producer = ProducerIdentity(transaction.producer_id, transaction.producer_epoch)
@@ -124,7 +133,7 @@ class AddPartitionsToTxnHandler:
             self._coordinators,
             transactional_id,
             lambda machine, _, now_ms: machine.handle_add_partitions(
-                transactional_id, producer, frozenset(partitions), protocol, waiter, now_ms
+                transactional_id, producer, frozenset(partitions), protocol, waiter, now_ms, connected_at
             ),
             waiter,
         )

@@ -1,6 +1,9 @@
 """EndTxn (v0–v5): commits or aborts a transaction. The outcome is settled with the response, and markers follow.
 
 v2: PRODUCER_FENCED. v4: TRANSACTION_ABORTABLE. v5: the producer gets the epoch of its next transaction (KIP-890).
+
+A request that may be a late one closes its connection. Its producer has usually done so already. Otherwise it connects
+again and repeats the request, which no error code would make it do.
 """
 
 from __future__ import annotations
@@ -62,6 +65,7 @@ class EndTxnHandler:
                     commit=body.committed,
                     version=version,
                     new_producer_id=new_producer_id,
+                    connected_at=request.connection.opened_at,
                     waiter=waiter,
                     now_ms=now_ms,
                 ),
@@ -73,6 +77,9 @@ class EndTxnHandler:
             self._after_markers(transactional_id, lambda: request.reply(response))
 
         def fail(error: WireError) -> None:
+            if error.code is ErrorCode.NETWORK_EXCEPTION:
+                request.connection.hang_up("it is too old to end a transaction")
+                return
             # The transaction may have begun at a new coordinator, and clients take most refusals as fatal.
             code = ErrorCode.NOT_COORDINATOR if self._may_be_cut_off() else error.code
             request.reply(EndTxnResponse(error_code=told(code, request.version, _FIRST_VERSION_FENCED)))

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 from msgspec.structs import replace
 
@@ -92,6 +93,8 @@ class TransactionHarness:
         self.error: ErrorCode | None = None
         """Why there is no coordinator here."""
         self.append_error: ErrorCode | None = None
+        self.connection: Any = None
+        """Where requests arrive. None: each has a new one."""
         self.loading = False
         self.leader_epoch = 0
         self.outbox = Outbox()
@@ -204,8 +207,13 @@ class TransactionHarness:
 
     # Requests
 
+    def connect(self) -> Any:
+        return Mock(spec=["opened_at", "hang_up"], opened_at=self.now)
+
     def _ask(self, handler: Any, message: Message, version: int) -> FakeRequest:
-        request = FakeRequest(message, version)
+        request = FakeRequest(
+            message, version, connection=self.connect() if self.connection is None else self.connection
+        )
         handler.handle(request)
         return request
 

@@ -293,6 +293,43 @@ def test_a_delayed_end_does_not_decide_a_later_transaction(coordinator: Transact
     assert coordinator.state().state is TransactionState.ONGOING
 
 
+@pytest.mark.parametrize("commit", [True, False])
+@pytest.mark.parametrize("event", ["add", "add_offsets", "failover"])
+def test_the_first_version_ends_nothing_on_a_replaced_connection(coordinator, event, commit):
+    coordinator.connection = replaced = coordinator.connect()
+    producer = coordinator.initialized()
+    coordinator.add(producer)
+    coordinator.advance(1)
+    coordinator.connection = None
+    if event == "failover":
+        coordinator.fail_over()
+    else:
+        getattr(coordinator, event)(producer)
+    coordinator.connection = replaced
+    coordinator.add(producer)
+    assert coordinator.end(producer, commit=commit).replies == []
+    replaced.hang_up.assert_called_once()
+    assert coordinator.state().state is TransactionState.ONGOING
+    coordinator.connection = None
+    assert coordinator.ended(producer, commit=commit) == ErrorCode.NONE
+
+
+def test_a_fenced_producer_hears_of_it_on_its_old_connection_and_replaces_none(coordinator):
+    first = coordinator.connect()
+    fenced = coordinator.initialized()
+    coordinator.advance(1)
+    coordinator.connection = second = coordinator.connect()
+    producer = coordinator.initialized()
+    coordinator.add(producer)
+    coordinator.connection = first
+    assert coordinator.ended(fenced, commit=True) == ErrorCode.PRODUCER_FENCED
+    coordinator.advance(1)
+    coordinator.connection = None
+    coordinator.add(fenced)
+    coordinator.connection = second
+    assert coordinator.ended(producer, commit=True) == ErrorCode.NONE
+
+
 def test_without_a_transaction_only_the_second_version_aborts(coordinator: TransactionHarness) -> None:
     producer = coordinator.initialized()
     assert coordinator.ended(producer, commit=True, version=SECOND) == ErrorCode.INVALID_TXN_STATE

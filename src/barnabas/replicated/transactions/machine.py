@@ -12,13 +12,14 @@ These rules hold:
 - A new coordinator that finds Prepare* in the log sends all markers again, in its own epoch.
 - While an id is in Prepare*, nothing else happens to it.
 - No transaction is committed after one of its partitions has reported lost records, or after this log has.
+- A request that the producer has given up does not end its next transaction (`handle_end_transaction`).
 
 The durable state is `_transactions`, which only replay changes. The rest is lost with the coordinator:
 
 - the previous epochs of ids, which Kafka does not write either. So a producer that repeats its InitProducerId after a
   failover is fenced.
 - orders for markers whose record is not committed
-- since when this coordinator has seen each open transaction
+- since when this coordinator has seen each open transaction, and on which connection
 - the time of the next check for timeouts and expired ids. Open transactions are checked at intervals, so a timeout may
   be late by one interval.
 """
@@ -44,6 +45,7 @@ from barnabas.replicated.transactions.config import TransactionConfig
 from barnabas.replicated.transactions.init_producer_id import ProducerIdentity
 from barnabas.replicated.transactions.marker_order import MarkerOrder, MarkerOutbox
 from barnabas.replicated.transactions.metadata import (
+    FIRST_VERSION_WITH_EPOCH_BUMP,
     MAX_EPOCH,
     NO_EPOCH,
     NO_PRODUCER_ID,
@@ -83,6 +85,8 @@ class TransactionCoordinator:
         self._transactions: dict[str, TransactionMetadata] = {}
         self._ongoing: dict[str, float] = {}
         """By id, when a check for timeouts first saw its open transaction; `inf` until then."""
+        self._connected_at: dict[str, float] = {}
+        """By id, when the newest connection was opened that has added to its open transaction."""
         self._commits: dict[str, dict[int, int]] = {}
         """By id and its last two producer ids, a bit for each epoch whose transaction (KIP-890) was committed."""
         self._last_epochs: dict[str, tuple[int, int, int]] = {}
@@ -143,9 +147,15 @@ class TransactionCoordinator:
         version: int,
         waiter: Waiter,
         now_ms: int,
+        connected_at: float = -inf,
     ) -> Decision:
-        """Responds with NONE. Raises WireError like `check_producer`."""
+        """Responds with NONE. Raises WireError like `check_producer`.
+
+        `connected_at` is when the request's connection was opened, if it comes from the producer itself.
+        """
         changed = add_partitions(self.get(transactional_id), *producer, partitions, version=version, now_ms=now_ms)
+        if connected_at > self._connected_at.get(transactional_id, -inf):
+            self._connected_at[transactional_id] = connected_at
         return self._decide(changed, waiter, ErrorCode.NONE)
 
     def handle_verify_partitions(
@@ -167,14 +177,22 @@ class TransactionCoordinator:
         commit: bool,
         version: int,
         new_producer_id: int | None,
+        connected_at: float,
         waiter: Waiter,
         now_ms: int,
     ) -> Decision:
-        """Responds with the producer's next `ProducerIdentity`. Raises WireError like `end_transaction`."""
+        """Responds with the producer's next `ProducerIdentity`. Raises WireError like `end_transaction`.
+
+        In the first version of the protocol, a late EndTxn looks like that of the open transaction (KAFKA-17754). But
+        its producer has given up the connection, and has begun this transaction on a newer one. So a request on an
+        older connection raises NETWORK_EXCEPTION.
+        """
         metadata = self.get(transactional_id)
         prepared = ending.end_transaction(
             metadata, *producer, commit=commit, version=version, new_producer_id=new_producer_id, now_ms=now_ms
         )
+        if version < FIRST_VERSION_WITH_EPOCH_BUMP and connected_at < self._connected_at.get(transactional_id, -inf):
+            raise WireError(ErrorCode.NETWORK_EXCEPTION)
         after = prepared or metadata
         assert after is not None
         if after.state.is_prepared:
@@ -306,6 +324,8 @@ class TransactionCoordinator:
     def loaded(self, now: float, now_ms: int) -> None:
         """See `CoordinatorMachine`. Sends the markers of transactions that the previous coordinator had prepared."""
         self._serving = True
+        # These may have begun at another broker, after their producer had given up any of the connections here.
+        self._connected_at = dict.fromkeys(self._ongoing, now)
         self._clocks.have_parted(now, now_ms)
         self._next_abort = now + self._config.abort_interval
         self._next_expiration = now + self._config.expiration_interval
@@ -339,13 +359,16 @@ class TransactionCoordinator:
             self._transactions.pop(transactional_id, None)
             self._last_epochs.pop(transactional_id, None)
             self._commits.pop(transactional_id, None)
+            self._connected_at.pop(transactional_id, None)
             return
         metadata = TransactionMetadata.from_record(transactional_id, value)
         self._record_commit(metadata)
         self._transactions[transactional_id] = metadata = self._with_last_epoch(metadata)
         if metadata.state is TransactionState.ONGOING:
             self._ongoing[transactional_id] = seen
-        elif metadata.state.is_prepared and self._serving:
+            return
+        self._connected_at.pop(transactional_id, None)
+        if metadata.state.is_prepared and self._serving:
             self._unsent.append((last_offset, MarkerOrder.of(metadata, self.partition, self._coordinator_epoch)))
 
     def _record_commit(self, metadata: TransactionMetadata) -> None:

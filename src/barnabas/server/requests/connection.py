@@ -108,6 +108,7 @@ class Connection:
         "listener",
         "login",
         "open",
+        "opened_at",
         "peer",
         "principal",
         "quotas",
@@ -146,7 +147,8 @@ class Connection:
         self._close_hooks: list[Callable[[Connection], None]] = []
         self.clock: Final = trio.lowlevel.current_clock().current_time
         """Like `trio.current_time`, but at a third of the cost."""
-        self.active_at = self.clock()
+        self.opened_at: Final = self.clock()
+        self.active_at = self.opened_at
         """When bytes were last received or sent."""
         self._idle_timer: Timer = context.timers.call_at(self.active_at + limits.max_idle, self._check_idle)
         self._begun_at = inf  # when the reader began a request that is still incomplete
@@ -449,6 +451,10 @@ class Connection:
     def close(self, reason: str) -> None:
         """Close at once because of what the client sent or did, and log the reason. May be called again."""
         self._close(reason, cause=True)
+
+    def hang_up(self, reason: str) -> None:
+        """Close so that the client connects again. Nobody is at fault, so there is no warning."""
+        self._close(reason, cause=False)
 
     def handler_failed(self, reason: str) -> None:
         """Close because of a bug of ours."""
