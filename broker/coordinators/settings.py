@@ -38,7 +38,7 @@ def group_config(settings: Settings) -> GroupConfig:
 
 
 def _max_idle_groups(settings: Settings) -> int | None:
-    if settings.is_set("offsets.retention.minutes") or settings.bool("barnabas.kafka.defaults"):
+    if settings.is_set("offsets.retention.minutes") or settings.kafka_defaults:
         return None
     return ceil(_MAX_IDLE_GROUPS / settings.int("offsets.topic.num.partitions"))
 
@@ -67,7 +67,7 @@ def share_config(settings: Settings) -> ShareConfig:
     A broker with an unknown assignor starts, as it did before it had share groups. It refuses their members.
     """
     known = ([SHARE_ASSIGNOR], ["org.apache.kafka.coordinator.group.assignor.SimpleAssignor"])
-    lookup = ShareSettings(settings.int, settings.int("node.id"))
+    lookup = ShareSettings(settings.int, settings.int("node.id"), kafka_defaults=settings.kafka_defaults)
     return ShareConfig(
         max_size=settings.int("group.share.max.size"),
         has_assignor=settings.list("group.share.assignors") in known,

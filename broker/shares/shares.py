@@ -42,7 +42,9 @@ class Shares:
         self.sessions: Final = Sessions()
         self.partitions: Final[dict[ShareKey, SharePartition]] = {}
         self.waiting: Final = TimedPurgatory(context.timers, context.replicas.clock)
-        self._settings: Final = ShareSettings(context.settings.int, context.broker_id)
+        self._settings: Final = ShareSettings(
+            context.settings.int, context.broker_id, kafka_defaults=context.settings.kafka_defaults
+        )
         self._max_sessions: Final = context.settings.int("group.share.max.share.sessions")
         self._of_connection: Final[dict[object, dict[Session, None]]] = {}
         self.dead_letters: Final = DeadLetters(context, forwarder, self.settings_of, statistics)

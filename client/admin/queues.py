@@ -83,7 +83,7 @@ async def create_queue(cluster: Cluster, topic: NewTopic, group: str, timeout_ms
 
 
 async def _broker_without(cluster: Cluster, topic: str, group: str) -> int | None:
-    """A live broker that does not know the queue yet. It would start the group at the end of the topic."""
+    """A live broker that does not know the queue yet. It would start the group without the queue's settings."""
     resource, wanted = DescribeConfigsRequest.DescribeConfigsResource, group_configs(topic)
     request = DescribeConfigsRequest(
         resources=[

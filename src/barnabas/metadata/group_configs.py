@@ -26,7 +26,7 @@ _DEAD_LETTER_TOPIC: Final = "errors.deadletterqueue.topic.name"
 
 class GroupConfig(msgspec.Struct, frozen=True):
     """One configuration key of groups. `lowest` and `highest` are the names of brokers' settings; `above` is the key of
-    groups whose value must be smaller."""
+    groups whose value must be smaller. `kafka_default` is Apache Kafka's, if that is another."""
 
     name: str
     type: str
@@ -38,6 +38,11 @@ class GroupConfig(msgspec.Struct, frozen=True):
     lowest: str | None = None
     highest: str | None = None
     above: str | None = None
+    kafka_default: str | None = None
+
+    def default_of(self, *, kafka_defaults: bool) -> str:
+        """The default on a broker with or without `barnabas.kafka.defaults`."""
+        return self.kafka_default if kafka_defaults and self.kafka_default is not None else self.default
 
     def parse(self, text: str) -> Value:
         """The value of a text. Raises `WireError` INVALID_CONFIG if the text is not legal."""

@@ -30,7 +30,7 @@ class OffsetReset(msgspec.Struct, frozen=True):
 
 
 class ShareGroupSettings(msgspec.Struct, frozen=True, kw_only=True):
-    """The settings of one share group, with Kafka's defaults. An empty `dead_letter_topic` means that it has none."""
+    """The settings of one share group, with their defaults. An empty `dead_letter_topic` means that it has none."""
 
     session_timeout_ms: int = 45_000
     heartbeat_interval_ms: int = 5_000
@@ -39,7 +39,7 @@ class ShareGroupSettings(msgspec.Struct, frozen=True, kw_only=True):
     record_lock_duration_ms: int = 30_000
     delivery_count_limit: int = 5
     partition_max_record_locks: int = 2_000
-    offset_reset: OffsetReset = OffsetReset("latest")
+    offset_reset: OffsetReset = OffsetReset("earliest")
     read_committed: bool = False
     renew_acknowledge_enable: bool = True
     dead_letter_topic: str = ""
@@ -49,7 +49,8 @@ class ShareGroupSettings(msgspec.Struct, frozen=True, kw_only=True):
 class ShareSettings:
     """Looks up the settings of share groups on one broker. `setting` returns a number from the broker's settings."""
 
-    def __init__(self, setting: Callable[[str], int], broker_id: int) -> None:
+    def __init__(self, setting: Callable[[str], int], broker_id: int, *, kafka_defaults: bool = False) -> None:
+        self._kafka_defaults: Final = kafka_defaults
         self._setting: Final = setting
         self._broker_id: Final = broker_id
         self._configs: ConfigsImage | None = None
@@ -70,7 +71,7 @@ class ShareSettings:
 
     def _resolve(self, own: Mapping[str, str], of_broker: Mapping[str, str]) -> ShareGroupSettings:
         def text(name: str) -> str:
-            return own.get(name, group_configs()[name].default).strip()
+            return own.get(name, group_configs()[name].default_of(kafka_defaults=self._kafka_defaults)).strip()
 
         def number(name: str, altered: str | None = None) -> int:
             given = own.get(f"share.{name}", altered)

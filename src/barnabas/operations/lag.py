@@ -136,7 +136,7 @@ async def lags_of_queue(admin: Admin, group: str, offsets: Mapping[TopicPartitio
 
 
 async def _counted(admin: Admin, lags: Lags, *, is_queue: bool) -> Lags:
-    """A share group has no lag in a partition that it has not begun, because by default it begins at the end."""
+    """A share group has no lag in a partition that it has not begun, because its leader has yet to choose a start."""
     begun = (each for each in lags.partitions if each.end is not None and not (is_queue and each.committed is None))
     points: dict[TopicPartition, OffsetSpec] = {each.place: "earliest" for each in begun}
     starts = await admin.list_offsets(points, patience=ELECTION_SECONDS)

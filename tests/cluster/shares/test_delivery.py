@@ -135,10 +135,11 @@ async def test_an_acknowledgement_waits_for_its_write_and_a_failed_one_can_be_re
         assert (await queue.state("summarize")).start_offset == 2
 
 
-@pytest.mark.parametrize(("reset", "start"), [("earliest", 0), ("latest", 3), ("by_duration:PT1H", 2)])
+@pytest.mark.parametrize(("reset", "start"), [(None, 0), ("earliest", 0), ("latest", 3), ("by_duration:PT1H", 2)])
 async def test_a_new_group_stores_where_it_starts_before_it_gets_records(tmp_path, reset, start):
     async with new_queue(tmp_path, start=-1) as queue:
-        await queue.configure(share_auto_offset_reset=reset)
+        if reset:
+            await queue.configure(share_auto_offset_reset=reset)
         await queue.put(2)
         append(queue, build_batch([(int(time.time() * 1000), None, b"recent")]))
         answer = await (await queue.member("a")).fetch(min_bytes=0)

@@ -58,6 +58,7 @@ _TOPICS = {
     LETTERS: {"errors.deadletterqueue.group.enable": "true", "retention.ms": "-1"},
 }
 _QUEUE = {
+    "share.auto.offset.reset": "latest",
     "share.isolation.level": "read_committed",
     "share.record.lock.duration.ms": "2000",
     "share.delivery.count.limit": "10",
@@ -199,7 +200,7 @@ class Journey:
         await self.configure(site, QUEUE, _QUEUE, GROUP)
 
     async def start_queue(self):
-        """The queue keeps the default `share.auto.offset.reset`, so a forgotten position skips its backlog."""
+        """The queue has `share.auto.offset.reset=latest`, so a forgotten position skips its backlog."""
         await self.configure_queue(self.home)
         starts = dict.fromkeys(self.apps.jobs, 0)
         await self.command(

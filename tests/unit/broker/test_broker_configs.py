@@ -20,7 +20,6 @@ from barnabas.protocol.messages.alter_configs import AlterConfigsRequest
 from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResponse
 from barnabas.protocol.messages.incremental_alter_configs import IncrementalAlterConfigsRequest
 from barnabas.protocol.messages.list_config_resources import ListConfigResourcesRequest
-from barnabas.protocol.records.loops import COMPILED
 from barnabas.runtime.settings.definitions import node_definitions
 from barnabas.runtime.settings.settings import Settings
 from barnabas.server.configs.node_configs import dynamic_broker_configs
@@ -296,7 +295,7 @@ def test_records_are_looked_at_as_the_node_is_told() -> None:
     settings = {"node.id": 7, "barnabas.record.validation": "full"}
     assert replica_config(Settings.of(settings)).full_record_validation
     assert not replica_config(Settings.of(settings | {"barnabas.record.validation": "batch"})).full_record_validation
-    assert replica_config(Settings.of({"node.id": 7})).full_record_validation == COMPILED
+    assert replica_config(Settings.of({"node.id": 7})).full_record_validation
 
 
 # -- groups -----------------------------------------------------------------------------------------------------------
@@ -313,7 +312,8 @@ def test_a_group_follows_the_brokers_settings_where_it_sets_nothing() -> None:
     followed = node.entry(GROUP, "g", "consumer.heartbeat.interval.ms")
     assert (followed.value, followed.config_source) == ("6000", STATIC)
     alone = node.entry(GROUP, "other", "share.auto.offset.reset")
-    assert (alone.value, synonyms(alone)) == ("latest", [("share.auto.offset.reset", "latest", DEFAULT)])
+    assert (alone.value, synonyms(alone)) == ("earliest", [("share.auto.offset.reset", "earliest", DEFAULT)])
+    assert Node(barnabas_kafka_defaults=True).entry(GROUP, "other", "share.auto.offset.reset").value == "latest"
 
 
 def test_what_has_a_configuration_is_listed_by_type() -> None:

@@ -26,6 +26,14 @@ def test_a_group_that_sets_nothing_follows_the_broker():
     assert lookup(group_share_delivery_count_limit=7).of_group(configs(), "g").delivery_count_limit == 7
 
 
+@pytest.mark.parametrize(("kafka_defaults", "start"), [(False, "earliest"), (True, "latest")])
+def test_where_a_new_group_starts(kafka_defaults, start):
+    settings = ShareSettings(lambda name: node_definitions()[name].default, 1, kafka_defaults=kafka_defaults)
+    image = configs((GROUP, "own", "share.auto.offset.reset", "by_duration:PT1S"))
+    assert settings.of_group(image, "g").offset_reset == OffsetReset(start)
+    assert settings.of_group(image, "own").offset_reset == OffsetReset("by_duration", 1000)
+
+
 def test_a_group_has_its_own_values_within_the_bounds_of_the_broker():
     own = {
         "share.session.timeout.ms": "50000",
@@ -34,7 +42,7 @@ def test_a_group_has_its_own_values_within_the_bounds_of_the_broker():
         "share.record.lock.duration.ms": "999999",
         "share.delivery.count.limit": " 3",
         "share.partition.max.record.locks": "100",
-        "share.auto.offset.reset": "earliest",
+        "share.auto.offset.reset": "latest",
         "share.isolation.level": "read_committed",
         "share.renew.acknowledge.enable": "FALSE",
         "errors.deadletterqueue.topic.name": "dlq.g",
@@ -48,7 +56,7 @@ def test_a_group_has_its_own_values_within_the_bounds_of_the_broker():
         record_lock_duration_ms=60_000,
         delivery_count_limit=3,
         partition_max_record_locks=100,
-        offset_reset=OffsetReset("earliest"),
+        offset_reset=OffsetReset("latest"),
         read_committed=True,
         renew_acknowledge_enable=False,
         dead_letter_topic="dlq.g",
@@ -69,7 +77,7 @@ def test_the_assignment_interval_may_be_altered_for_brokers():
     [
         ("by_duration:P1DT2H3M4.5S", OffsetReset("by_duration", 93_784_500)),
         ("by_duration:PT0S", OffsetReset("by_duration", 0)),
-        (f"by_duration:P{'9' * 400}D", OffsetReset("latest")),
+        (f"by_duration:P{'9' * 400}D", OffsetReset("earliest")),
     ],
     ids=["every unit", "zero", "too long to be legal"],
 )

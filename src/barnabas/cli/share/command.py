@@ -30,8 +30,8 @@ from barnabas.operations.share_groups import letter_losses
 
 app = noun("Create and manage share groups, which are work queues. `barnabas config alter group` has their settings.")
 _FORGOTTEN = (
-    "A group then begins anew at its share.auto.offset.reset. By default, that skips all records that wait for a "
-    "worker or for their dead letters."
+    "A group then begins anew at its share.auto.offset.reset. By default, it gets all records again, also the "
+    "finished ones. With `latest`, as in Apache Kafka, it skips those that wait."
 )
 
 

@@ -15,7 +15,8 @@ from barnabas.metadata.configs import CLUSTER_DEFAULT, ResourceKey
 from barnabas.metadata.group_configs import GroupConfig, group_configs
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import ResourceType
-from barnabas.metadata.topic_configs import ConfigSource, TopicConfig, listed_configs
+from barnabas.metadata.replication_defaults import implied_minimum
+from barnabas.metadata.topic_configs import MIN_INSYNC_REPLICAS, ConfigSource, TopicConfig, listed_configs
 from barnabas.metadata.topic_names import reason_invalid
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResponse
@@ -137,7 +138,12 @@ class DescribeConfigsHandler:
             raise WireError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "")
         values = self._image().configs.of_topic(name)
         listed = listed_configs(values, self._view.broker_configs())
-        return [self._topic_entry(config, values.get(config.name), synonyms) for config in listed]
+        entries = {config.name: self._topic_entry(config, values.get(config.name), synonyms) for config in listed}
+        if (minimum := implied_minimum(self._image(), name)) is not None:
+            key, text = MIN_INSYNC_REPLICAS, str(minimum)
+            sources: list[Synonym] = [(key, text, ConfigSource.DEFAULT_CONFIG)]
+            entries[key] = _entry(key, text, sources, synonyms, read_only=False, config_type=ConfigType.INT)
+        return list(entries.values())
 
     def _topic_entry(self, config: TopicConfig, own: str | None, synonyms: bool) -> _Entry:
         sources = self._view.broker_synonyms(config.synonyms[0][0]) if config.synonyms else []
@@ -157,7 +163,8 @@ class DescribeConfigsHandler:
 
     def _group_entry(self, config: GroupConfig, own: str | None, synonyms: bool) -> _Entry:
         if config.synonym is None:
-            sources: list[Synonym] = [(config.name, config.default, ConfigSource.DEFAULT_CONFIG)]
+            default = config.default_of(kafka_defaults=self._view.broker_configs().kafka_defaults)
+            sources: list[Synonym] = [(config.name, default, ConfigSource.DEFAULT_CONFIG)]
         else:
             sources = self._view.broker_synonyms(config.synonym)
         if own is not None:
