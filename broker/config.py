@@ -17,4 +17,5 @@ def replica_config(settings: Settings) -> ReplicaConfig:
         full_record_validation=settings.str("barnabas.record.validation") == "full",
         min_free_bytes=settings.optional_int("barnabas.log.min.free.bytes"),
         syncs_only_replica=settings.bool("barnabas.log.sync.only.replica"),
+        ages_from_append=not settings.bool("barnabas.kafka.defaults"),
     )

@@ -51,7 +51,7 @@ def expire_segments(stage: Stage, segments: int) -> None:
             requests.produce(wire, topic, [0], (requests.batch([bytes(1000)], at) for at in times))
         folder = cluster.data(node) / f"{topic}-0"
         topics.wait_until(lambda: len(topics.segments(cluster, node, topic)) == segments + 1, f"{topic}'s segments")
-        retention = ConfigEntry("retention.ms", str(2 * _SEGMENT_MS), incremental_operation=AlterConfigOpType.SET)
+        retention = ConfigEntry("retention.bytes", "1", incremental_operation=AlterConfigOpType.SET)
         change = ConfigResource("topic", topic, incremental_configs=[retention])
         admin = AdminClient(client(cluster.bootstrap))
         with stage.watched():

@@ -452,6 +452,8 @@ class PendingFetch:
         )
         if log.removed_below and self._params.from_follower and check.asked.fetch_offset < log.removed_below:
             data.removed_below = log.removed_below
+        if self._params.from_follower and check.records is not None:
+            data.appended_ms = check.records.appended_ms
         if check.diverging is not None:
             epoch, end_offset = check.diverging
             data.diverging_epoch = FetchResponse.EpochEndOffset(epoch=epoch, end_offset=end_offset)

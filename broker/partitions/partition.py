@@ -343,8 +343,9 @@ class Partition:
         end_offset = self.log.log_end_offset
         for batch in batches:
             batch.assign(batch.base_offset, role.leader_epoch)
+        is_late = self.log.is_late(min((batch.max_timestamp for batch in batches), default=now_ms), now_ms)
         try:
-            self.log.append_copied(records, batches, now_ms)
+            self.log.append_copied(records, batches, now_ms, now_ms if is_late else 0)
         finally:
             if self.log.log_end_offset > end_offset:
                 self._appended(role, now)
@@ -438,9 +439,13 @@ class Partition:
     # Replication, as a follower
 
     @compiled
-    def append_as_follower(self, records: memoryview | None, leader_high_watermark: int, now_ms: int) -> int:
+    def append_as_follower(
+        self, records: memoryview | None, leader_high_watermark: int, now_ms: int, appended_ms: int = 0
+    ) -> int:
         """Append the leader's records, if any. Returns and raises like `PartitionLog.append_as_follower`."""
-        size = self.log.append_as_follower(records, now_ms, leader_epoch=self.follower.leader_epoch) if records else 0
+        size, epoch = 0, self.follower.leader_epoch
+        if records:
+            size = self.log.append_as_follower(records, now_ms, leader_epoch=epoch, appended_ms=appended_ms)
         if self.follower.learn_high_watermark(leader_high_watermark, self.log.log_end_offset):
             self._high_watermark_moved()
         return size
@@ -480,9 +485,9 @@ class Partition:
         if self.leader is not None:
             self.leader.start_offset = offset
 
-    def append_from_remote(self, batch: RecordBatch, now_ms: int) -> None:
+    def append_from_remote(self, batch: RecordBatch, now_ms: int, appended_ms: int = 0) -> None:
         """Take the next batch back from the bucket, after `restarting_after_remote`."""
-        self.log.append_copied(batch.view, [batch], now_ms)
+        self.log.append_copied(batch.view, [batch], now_ms, appended_ms)
         self._go_on_at(self.log.log_end_offset)
 
     def _go_on_at(self, offset: int) -> None:
@@ -497,8 +502,12 @@ class Partition:
     # The log's start
 
     def retained_from(self, now_ms: int) -> int:
-        """The log's start after retention. A mirror's start follows only its source's. Raises StorageError."""
-        if self.mirror is not None:
+        """The log's start after retention. Raises StorageError.
+
+        A mirror's start follows only its source's, and a follower's its leader's. A follower's segments may end
+        elsewhere, and so be older.
+        """
+        if self.mirror is not None or (self.leader is None and self.log.ages_from_append):
             return self.log.log_start_offset
         return self.log.retained_from(self.high_watermark, now_ms)
 

@@ -337,6 +337,7 @@ class ReplicaChanges:
         if replica_log is None:
             return None
         directory = manager.logs.directory_of(replica_log)
+        replica_log.ages_from_append = manager.config.ages_from_append
         partition = Partition(
             topic,
             state.topic_id,

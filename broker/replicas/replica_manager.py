@@ -89,6 +89,8 @@ class ReplicaConfig(msgspec.Struct, frozen=True):
     """`barnabas.log.min.free.bytes`"""
     syncs_only_replica: bool = True
     """`barnabas.log.sync.only.replica`"""
+    ages_from_append: bool = True
+    """Off with `barnabas.kafka.defaults`: then each replica applies retention, by the timestamps alone."""
 
 
 class IsrChanges(Protocol):

@@ -66,6 +66,8 @@ class Fetched(msgspec.Struct, frozen=True):
     log_start_offset: int
     removed_below: int = 0
     """The leader may lack tombstones and markers below it. 0 if this replica's log has reached that offset."""
+    appended_ms: int = 0
+    """See `Segment.appended_ms`."""
 
 
 class Diverged(msgspec.Struct, frozen=True):
@@ -409,7 +411,8 @@ class ReplicaFetcher:
             if response.diverging_epoch.epoch != _UNKNOWN or response.diverging_epoch.end_offset != _UNKNOWN:
                 return Diverged(key, response.diverging_epoch.epoch, response.diverging_epoch.end_offset)
             records = response.records if isinstance(response.records, memoryview) else None
-            return Fetched(key, records, response.high_watermark, response.log_start_offset, response.removed_below)
+            start, appended_ms = response.log_start_offset, response.appended_ms
+            return Fetched(key, records, response.high_watermark, start, response.removed_below, appended_ms)
         error = ErrorCode.of(response.error_code)
         if error == ErrorCode.OFFSET_OUT_OF_RANGE:
             return OutOfRange(key, partition.leader_epoch)

@@ -419,7 +419,9 @@ class LeaderFetcher:
         try:
             if outcome.removed_below or replica_log.removed_below > replica_log.log_end_offset:
                 replica_log.set_removed_below(inherited(replica_log, outcome.removed_below))
-            size = partition.append_as_follower(records if fits else None, outcome.high_watermark, now_ms)
+            size = partition.append_as_follower(
+                records if fits else None, outcome.high_watermark, now_ms, outcome.appended_ms
+            )
             if records and fits:
                 partition.follower.copied_from = self.leader_id
                 self._manager.statistics.replication_bytes_in += size

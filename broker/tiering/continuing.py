@@ -273,14 +273,15 @@ class Continuation:
     async def _download(self, history: History, offset: int, end: int) -> None:
         remote = self._remote
 
-        def append(batch: RecordBatch) -> None:
+        def append(appended_ms: int, batch: RecordBatch) -> None:
             self._check_waiting()
-            self._partition.append_from_remote(batch, self._resources.now_ms())
+            self._partition.append_from_remote(batch, self._resources.now_ms(), appended_ms)
 
         while (offset := max(offset, history.start)) < end:
             segment = await _segment_at(remote, history, offset)
             index, offsets = await remote.read_index(segment), range(offset, min(segment.end, end))
-            await read_batches(remote.bucket, remote.name_of(segment.log_key), index, offsets, append)
+            take = partial(append, segment.appended_ms)
+            await read_batches(remote.bucket, remote.name_of(segment.log_key), index, offsets, take)
             await synced(self._resources, self._partition)
             self._check()
             offset = segment.end

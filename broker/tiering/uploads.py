@@ -13,6 +13,7 @@ from barnabas.broker.tiering.resources import Resources, Superseded, check_uncha
 from barnabas.runtime.steps import take_steps
 from barnabas.storage.disk.disk import File, StorageError
 from barnabas.storage.disk.waiting import retrying
+from barnabas.storage.log.retention import newest_timestamp
 from barnabas.storage.producers.state import ProducerStates
 from barnabas.storage.remote.documents import CorruptObject
 from barnabas.storage.remote.index import SegmentIndex, index_of
@@ -50,8 +51,7 @@ def segments_after(log: PartitionLog, offset: int) -> list[tuple[Segment, int]]:
 def outline(segment: Segment, offset: int, end: int) -> LocalSegment:
     """The segment's records from `offset` on. Raises StorageError."""
     before = segment.end_before(offset) if offset > segment.base_offset else 0
-    latest = segment.read_max_timestamp()
-    return LocalSegment(end, segment.size - before, latest if latest >= 0 else segment.created_ms)
+    return LocalSegment(end, segment.size - before, newest_timestamp(segment), segment.appended_ms)
 
 
 def due_segment(log: PartitionLog, remote_end: int, now_ms: int) -> tuple[Segment, int] | None:
@@ -112,7 +112,9 @@ async def upload(
         await remote.bucket.put(remote.name_of(index_key(name)), data)
     check_unchanged(partition, generation)  # after a truncation the object may have a mixture of two logs
     latest = index.max_timestamp if index.max_timestamp >= 0 else part.max_timestamp
-    return RemoteSegment(name, start, end, part.bytes, latest, index.log_size, len(data)), index.epochs
+    appended_ms = min(part.appended_ms, resources.now_ms())  # the clock may have been ahead
+    entry = RemoteSegment(name, start, end, part.bytes, latest, index.log_size, len(data), appended_ms=appended_ms)
+    return entry, index.epochs
 
 
 async def upload_again(resources: Resources, remote: RemoteLog, listed: RemoteSegment, keys: list[str]) -> bool:

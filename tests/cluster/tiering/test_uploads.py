@@ -85,7 +85,7 @@ async def test_retention_and_delete_records_cover_both_tiers(tmp_path):
         assert (await tiered.start_offset(), len(tiered.stored_keys())) == (6, 4)
         assert await tiered.read(6, 11) == texts(6, 11)
         await until(lambda: "retention.bytes" in description(tiered).configs)
-        await tiered.configure(retention_ms="60000")  # the records are from 1970
+        await tiered.configure(retention_ms="1")
         await until(lambda: not tiered.stored_keys())
         assert await tiered.start_offset() == 11
 

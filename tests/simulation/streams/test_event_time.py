@@ -288,7 +288,7 @@ async def test_a_changelog_of_0_4_expires_while_it_is_restored_and_gets_no_warni
 
 @pytest.mark.parametrize(
     ("guarantee", "is_kafka", "warns"),
-    [("at_least_once", False, True), ("exactly_once", True, True), ("exactly_once", False, False)],
+    [(guarantee, is_kafka, is_kafka) for guarantee in ("at_least_once", "exactly_once") for is_kafka in (True, False)],
 )
 def test_the_doctor_says_when_retention_may_delete_old_results_and_its_command_helps(guarantee, is_kafka, warns):
     def build(bootstrap):

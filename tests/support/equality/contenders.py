@@ -42,6 +42,7 @@ SETTINGS = {
     "transaction.state.log.replication.factor": 1,
     "transaction.state.log.min.isr": 1,
     # Nothing may happen just because time has passed.
+    "barnabas.kafka.defaults": "true",
     "log.cleaner.enable": "false",
     "group.initial.rebalance.delay.ms": 0,
     "group.consumer.assignment.interval.ms": 0,

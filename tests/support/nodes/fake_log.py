@@ -28,6 +28,7 @@ class FakeSlice:
 
     fd = -1
     is_corrupt = False
+    appended_ms = 0
 
     def __init__(self, data: bytes) -> None:
         self.data = data
@@ -70,7 +71,7 @@ class FakeLog:
         self.epochs.assign(leader_epoch, len(self.records))
         self.records += [(leader_epoch, value) for batch in batches for value in batch.values]
 
-    def append_as_follower(self, records: memoryview, now_ms: int, *, leader_epoch: int) -> int:
+    def append_as_follower(self, records: memoryview, now_ms: int, *, leader_epoch: int, **_) -> int:
         for offset, epoch, value in RECORD.iter_unpack(records):
             if epoch > leader_epoch:
                 break

@@ -199,6 +199,11 @@ class LogSlice(FileSlice):
         return self.size
 
     @property
+    def appended_ms(self) -> int:
+        """See `Segment.appended_ms`."""
+        return 0
+
+    @property
     def is_corrupt(self) -> bool:
         """Whether a reader was lately refused at its first batch."""
         return False

@@ -17,6 +17,7 @@ from barnabas.storage.disk.markers import (
     LOCAL_START,
     Markers,
 )
+from barnabas.storage.log.append_times import AppendTimes
 from barnabas.storage.log.leader_epochs import LeaderEpochs
 from barnabas.storage.log.producer_snapshots import SNAPSHOT_SUFFIX, ProducerSnapshots
 from barnabas.storage.log.segment_swap import finish_swaps
@@ -37,6 +38,8 @@ class LogFolder:
         self.snapshots = ProducerSnapshots(disk, directory, offsets)
         self.segments = SegmentList()
         self._read_segments(sizes, config, now_ms)
+        self.append_times = AppendTimes(disk, directory, sizes)
+        self.append_times.restore(self.segments, now_ms)
         self.topic_id = ZERO_UUID
         self._read_partition_metadata()
         self.epochs = LeaderEpochs()

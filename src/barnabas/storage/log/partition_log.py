@@ -44,6 +44,7 @@ from barnabas.storage.disk.markers import (
     SHORT_END,
 )
 from barnabas.storage.disk.waiting import Steps, Work, finish, without_waiting
+from barnabas.storage.log.append_times import LEAST_TOLERANCE_MS, tolerance_ms
 from barnabas.storage.log.blocking_work import Flush, Removal
 from barnabas.storage.log.follower_append import batches_to_append, runs
 from barnabas.storage.log.gaps import write_accepted
@@ -102,6 +103,7 @@ class PartitionLog:
 
     __slots__ = (
         "_aging_until",
+        "_append_times",
         "_first_write_ms",
         "_flush",
         "_new_files",
@@ -110,6 +112,7 @@ class PartitionLog:
         "_segments",
         "_unsynced",
         "accepted_gaps",
+        "ages_from_append",
         "checkpoints",
         "config",
         "directory",
@@ -178,6 +181,9 @@ class PartitionLog:
         self.producers = producers
         self.snapshots = folder.snapshots
         self.markers = folder.markers
+        self._append_times = folder.append_times
+        self.ages_from_append = False
+        """Whether records with old timestamps stay for the retention after their append. Its replica decides that."""
         self.is_changing = False
         """Whether a rewind is under way."""
         self.is_moving = False
@@ -486,14 +492,49 @@ class PartitionLog:
             return
         if rolls:
             self.roll(now_ms)
+        if self.is_late(latest, now_ms):
+            self._note_append(now_ms, now_ms)
         self._write(views, batches)
 
     @compiled
+    def is_late(self, timestamp: int, now_ms: int) -> bool:
+        """Whether retention needs the time at which a leader appends records with this largest timestamp."""
+        if timestamp >= now_ms - LEAST_TOLERANCE_MS or not self.ages_from_append:
+            return False
+        return timestamp < now_ms - tolerance_ms(self.config)
+
+    @compiled
+    def _note_append(self, appended_ms: int, now_ms: int) -> None:
+        """The next records count as appended at this time.
+
+        Their timestamps may stand still, so these times end a segment too. Otherwise it would never expire.
+        """
+        segment, config = self._segments[-1], self.config
+        span_ms = abs(appended_ms - segment.first_appended_ms) if segment.appended_ms else 0
+        if span_ms > tolerance_ms(config) and span_ms > config.segment_ms and config.retention_ms >= 0:
+            self.roll(now_ms)
+            segment = self._segments[-1]
+        if appended_ms > segment.appended_until_ms or not segment.size:
+            first_ms = segment.first_appended_ms if segment.size and segment.appended_ms else appended_ms
+            until_ms = appended_ms + tolerance_ms(config)
+            self._append_times.write(segment.base_offset, first_ms, until_ms)
+            segment.first_appended_ms, segment.appended_until_ms, segment.appended_ms = first_ms, until_ms, appended_ms
+            self._new_files = True  # so these records are durable only after a flush, and not by the journal
+        elif appended_ms > segment.appended_ms:
+            segment.appended_ms = appended_ms
+
+    @compiled
     def append_as_follower(
-        self, records: Buffer, now_ms: int, *, leader_epoch: int | None = None, verify: bool = True
+        self,
+        records: Buffer,
+        now_ms: int,
+        *,
+        leader_epoch: int | None = None,
+        verify: bool = True,
+        appended_ms: int = 0,
     ) -> int:
         """Append batches from a leader, with their offsets and epochs. An incomplete last one is left out. Returns
-        the bytes that were appended.
+        the bytes that were appended. `appended_ms` is that of the segment which they come from.
 
         With `leader_epoch`, batches of later epochs are also left out, because that leader cannot have written them. If
         any batch is bad, nothing is appended. Raises CorruptRecords (also for a wrong CRC, unless `verify` is off),
@@ -502,10 +543,10 @@ class PartitionLog:
         end_offset = self.log_end_offset
         empty = end_offset == self.log_start_offset
         good = batches_to_append(records, end_offset, empty=empty, leader_epoch=leader_epoch, verify=verify)
-        return self.append_copied(records, good, now_ms) if good else 0
+        return self.append_copied(records, good, now_ms, appended_ms) if good else 0
 
     @compiled
-    def append_copied(self, records: Buffer, good: list[RecordBatch], now_ms: int) -> int:
+    def append_copied(self, records: Buffer, good: list[RecordBatch], now_ms: int, appended_ms: int = 0) -> int:
         """Append checked batches with their offsets and epochs. They are the first ones in `records`. Returns their
         size.
         """
@@ -514,7 +555,7 @@ class PartitionLog:
             self._begin_before_start(first.base_offset, now_ms)
         view, position = memoryview(records), 0
         for run, size, latest in runs(good, self.config.segment_bytes):
-            self._append_run(run, view[position : position + size], latest, now_ms)
+            self._append_run(run, view[position : position + size], latest, now_ms, appended_ms)
             position += size
         return position
 
@@ -531,11 +572,13 @@ class PartitionLog:
         self._new_files = True
 
     @compiled
-    def _append_run(self, run: list[RecordBatch], data: memoryview, latest: int, now_ms: int) -> None:
+    def _append_run(self, run: list[RecordBatch], data: memoryview, latest: int, now_ms: int, appended_ms: int) -> None:
         last_offset = run[-1].base_offset + run[-1].last_offset_delta
         if self._must_roll(run[0], len(data), last_offset, latest, now_ms):
             fits = last_offset - self.log_end_offset <= MAX_RELATIVE_OFFSET
             self.roll(now_ms, None if fits else run[0].base_offset)
+        if appended_ms > 0:
+            self._note_append(appended_ms, now_ms)
         self._write((data,), run)
         self._segments[-1].gap_index.write()
 
@@ -791,6 +834,7 @@ class PartitionLog:
         self.markers.remove(LOCAL_START, after=local_start)
         removed.remove_from(0, self.markers)
         last.cut_file()
+        self._append_times.remove(max(self.log_end_offset, last.base_offset + 1))
         self.snapshots.remove_after(self.log_end_offset)
 
     def restarting(self, offset: int, now_ms: int, changed: Callable[[int], None] = lambda end: None) -> Steps[None]:
@@ -846,6 +890,7 @@ class PartitionLog:
         self.share.drop(self.disk)
         self._forget_recent_epochs()
         segments.remove_from(0, self.markers)
+        self._append_times.remove()
         self.snapshots.remove_after(-1)
 
     def restarting_after_remote(
@@ -998,6 +1043,7 @@ class PartitionLog:
         for _ in range(min(count, SEGMENTS_AT_ONCE)):
             removal.files += self._segments.pop(0).mark_deleted()
         self.snapshots.remove_before(self._segments[0].base_offset)
+        self._append_times.remove(end=self._segments[0].base_offset)
         if count > SEGMENTS_AT_ONCE:
             removal.rest = self._drop_more_segments
         return removal
@@ -1031,6 +1077,8 @@ class PartitionLog:
         self.snapshots.moved_to(directory)
         self.markers = copy.markers
         self.markers.directory = directory
+        self._append_times = copy._append_times
+        self._append_times.directory = directory
         self._recent_epoch = -1
         self.recovery_point, self.accepted_gaps = copy.recovery_point, copy.accepted_gaps
         self._unsynced = [directory + path[len(copy.directory) :] for path in copy._unsynced]
@@ -1042,6 +1090,8 @@ class PartitionLog:
         self._segments.replace(old, new)
         end_offset = self._segments.end_of(self._segments.number_of(new.base_offset), self.log_end_offset)
         self.snapshots.remove_between(new.base_offset, end_offset)
+        new.appended_ms = max(each.appended_ms for each in old)
+        self._append_times.remove(new.base_offset, end_offset, keeps_latest=True)
 
 
 def _nothing() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import takewhile
 from typing import Final
 
 from msgspec.structs import replace
@@ -19,6 +20,7 @@ def expired_segments(
     """The number of segments, from the oldest on, that have expired under `retention.bytes` and `retention.ms`. This
     may be all of them.
 
+    A segment's age counts from its newest timestamp, or from its last append if that is later (`append_times.py`).
     Segments that reach beyond the high watermark stay, and so do all segments of a topic that is only compacted.
     """
     if not config.delete:
@@ -51,7 +53,8 @@ def locally_expired_segments(
     """Like `expired_segments`, under `local.retention.bytes` and `local.retention.ms`.
 
     These also apply with an empty `cleanup.policy`, under which the bucket keeps everything. A segment is at least
-    as old as the next one, so a timestamp in the future does not hold it, and all later ones, on the disk.
+    as old as the next one, so a timestamp in the future does not hold it, and all later ones, on the disk. Nor does
+    a late append: the bucket keeps those records, and a backfill may be larger than the disk.
     """
     local = replace(
         config,
@@ -59,9 +62,14 @@ def locally_expired_segments(
         retention_ms=config.effective_local_retention_ms,
         retention_bytes=config.effective_local_retention_bytes,
     )
-    count = expired_segments(segments, local, high_watermark, end_offset, now_ms)
-    if local.delete and local.retention_ms >= 0:
-        for number, later in enumerate(segments[1 : _replicated(segments, high_watermark, end_offset) + 1], 1):
+    if not local.delete:
+        return 0
+    count = _by_size(segments, local, high_watermark, end_offset)
+    if local.retention_ms >= 0:
+        replicated = segments[: _replicated(segments, high_watermark, end_offset)]
+        oldest_ms = now_ms - local.retention_ms
+        count = max(count, len(list(takewhile(lambda each: newest_timestamp(each) < oldest_ms, replicated))))
+        for number, later in enumerate(segments[1 : len(replicated) + 1], 1):
             if now_ms - later.created_ms <= local.retention_ms:
                 break
             count = max(count, number)
@@ -96,8 +104,18 @@ def _by_age(segments: Sequence[Segment], config: LogConfig, high_watermark: int,
         return 0
     count = 0
     for segment in segments[: _replicated(segments, high_watermark, end_offset)]:
-        latest = segment.read_max_timestamp()
-        if now_ms - (latest if latest >= 0 else segment.created_ms) <= config.retention_ms:
+        appended_ms = segment.appended_ms
+        if appended_ms - now_ms > max(config.retention_ms, _HOUR_MS):
+            # A clock that was far ahead for a while must not keep this segment, and all later ones, for years.
+            appended_ms = segments[min(count + 1, len(segments) - 1)].created_ms
+        latest = max(segment.read_max_timestamp(), appended_ms) if appended_ms else newest_timestamp(segment)
+        if now_ms - latest <= config.retention_ms:
             break
         count += 1
     return count
+
+
+def newest_timestamp(segment: Segment) -> int:
+    """If no record has one, the time when the segment was made or opened."""
+    latest = segment.read_max_timestamp()
+    return latest if latest >= 0 else segment.created_ms

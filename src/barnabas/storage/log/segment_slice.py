@@ -58,6 +58,10 @@ class SegmentSlice(LogSlice):
         return min(max(ends, default=self.offset) - self.offset, self.size)
 
     @property
+    def appended_ms(self) -> int:
+        return self._segment.appended_ms
+
+    @property
     def is_corrupt(self) -> bool:
         return self.offset in self._segment.corrupt_positions
 

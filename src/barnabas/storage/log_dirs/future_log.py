@@ -129,7 +129,7 @@ class FutureLog:
 
     def append(self, records: LogSlice, now_ms: int) -> None:
         """Copy the records. Raises StorageError, and CorruptRecords if the log is corrupt."""
-        self.copy.append_as_follower(records.read(), now_ms)
+        self.copy.append_as_follower(records.read(), now_ms, appended_ms=records.appended_ms)
         self.copy.snapshots.write_waiting()
         if (begin_writing := self.copy.active.take_unwritten()) is not None:
             begin_writing()
@@ -146,7 +146,7 @@ class FutureLog:
                 data = records.try_read_new() if copied <= max_bytes else None
                 if data is None:
                     return False
-                self.copy.append_as_follower(data, now_ms)
+                self.copy.append_as_follower(data, now_ms, appended_ms=records.appended_ms)
             return True
         return False
 

@@ -184,7 +184,7 @@ def emptied(head: Head) -> Head:
 def without_expired_lineages(head: Head, oldest_timestamp: int) -> Head:
     """Give up what is set aside, once all of it is older than this, and the records before it are gone."""
     aside = [each for each in head.set_aside if each.start < each.end]
-    if not aside or any(each.max_timestamp >= oldest_timestamp or each.start > head.log.start for each in aside):
+    if not aside or any(each.aged_from >= oldest_timestamp or each.start > head.log.start for each in aside):
         return head
     return replace(
         head,

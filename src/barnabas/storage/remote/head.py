@@ -11,7 +11,7 @@ import msgspec
 
 from barnabas.storage.remote.lineage import Epochs, shared_end
 from barnabas.storage.remote.names import Key
-from barnabas.storage.remote.segments import Pages, RemoteSegment, Run, after, segments_from
+from barnabas.storage.remote.segments import Pages, RemoteSegment, Run, after, aged_from, segments_from
 
 
 class History(msgspec.Struct, frozen=True):
@@ -42,6 +42,11 @@ class History(msgspec.Struct, frozen=True):
     def max_timestamp(self) -> int:
         """No retained record is later. -1 if there is none."""
         return max((entry.max_timestamp for entry in self._retained), default=-1)
+
+    @property
+    def aged_from(self) -> int:
+        """The time from which retention counts the age of its youngest segment. -1 if there is none."""
+        return max(map(aged_from, self._retained), default=-1)
 
     @property
     def _retained(self) -> Run:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from barnabas.storage.config import LogConfig
 from barnabas.storage.remote.head import Head, History
-from barnabas.storage.remote.segments import Pages, RemoteSegment, Run, after, entries_of
+from barnabas.storage.remote.segments import Entry, Pages, RemoteSegment, Run, after, entries_of, first_unexpired
 
 
 class LocalSegment(NamedTuple):
@@ -17,6 +17,7 @@ class LocalSegment(NamedTuple):
     end: int
     bytes: int
     max_timestamp: int
+    appended_ms: int = 0
 
 
 def is_due(config: LogConfig, segment: LocalSegment, later_bytes: int, now_ms: int) -> bool:
@@ -32,7 +33,8 @@ def next_deadline_ms(head: Head, local: Sequence[LocalSegment], config: LogConfi
     """Before this time no segment becomes due or expires, unless the log, the head or the settings change."""
     if head.abandoned or head.set_aside:
         return now_ms
-    times = [each.max_timestamp for each in (*head.log.entries[:1], *local)]
+    segments: list[Entry | LocalSegment] = [*head.log.entries[:1], *local]
+    times = [each.max_timestamp for each in segments] + [each.appended_ms for each in segments if each.appended_ms]
     waits = (config.retention_ms, config.effective_local_retention_ms, config.remote_copy_lag_ms)
     return min((time + wait for time in times for wait in waits if wait >= 0 and time + wait >= now_ms), default=inf)
 
@@ -53,12 +55,12 @@ def retained_from(remote: History, local: Sequence[LocalSegment], config: LogCon
 
 
 def _by_age(remote: History, local: Sequence[LocalSegment], oldest_timestamp: int, pages: Pages) -> int:
-    kept = remote.segment_by_time(oldest_timestamp, remote.start, pages)
+    kept = first_unexpired(remote.entries, remote.start, pages, oldest_timestamp)
     if kept is not None:
         return kept.start
     start = remote.end
     for segment in local:
-        if segment.max_timestamp >= oldest_timestamp:
+        if max(segment.max_timestamp, segment.appended_ms) >= oldest_timestamp:
             break
         start = segment.end
     return start

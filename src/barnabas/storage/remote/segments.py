@@ -39,6 +39,8 @@ class RemoteSegment(msgspec.Struct, frozen=True, array_like=True, tag="segment")
     index_size: int
     is_cut: bool = False
     """Whether the object goes on after `end`, with batches that must not be served. Another entry owns the objects."""
+    appended_ms: int = 0
+    """See `Segment.appended_ms`."""
 
     @property
     def level(self) -> int:
@@ -69,6 +71,7 @@ class PageReference(msgspec.Struct, frozen=True, array_like=True, tag="page"):
     """1 for a page of segments."""
     count: int
     """Of segments."""
+    appended_ms: int = 0
 
     @property
     def key(self) -> str:
@@ -115,6 +118,7 @@ def reference_to(name: str, entries: Run) -> PageReference:
         max(entry.max_timestamp for entry in entries),
         max(entry.level for entry in entries) + 1,
         sum(entry.count for entry in entries),
+        max(entry.appended_ms for entry in entries),
     )
 
 
@@ -135,6 +139,22 @@ def segments_from(run: Run, offset: int, pages: Pages, timestamp: int | None = N
             yield entry
         else:
             yield from segments_from(entries_of(entry, pages), offset, pages, timestamp)
+
+
+def aged_from(entry: Entry) -> int:
+    """The time from which retention counts the age of its youngest segment."""
+    return max(entry.max_timestamp, entry.appended_ms)
+
+
+def first_unexpired(run: Run, offset: int, pages: Pages, oldest_ms: int) -> RemoteSegment | None:
+    """The first segment that ends after `offset`, and whose age counts from `oldest_ms` or later."""
+    for entry in after(run, offset):
+        if aged_from(entry) >= oldest_ms:
+            if isinstance(entry, RemoteSegment):
+                return entry
+            if (found := first_unexpired(entries_of(entry, pages), offset, pages, oldest_ms)) is not None:
+                return found
+    return None
 
 
 def _end(entry: Entry) -> int:

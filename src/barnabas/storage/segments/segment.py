@@ -68,11 +68,14 @@ class Segment:
         "_index_interval",
         "_is_unsound",
         "_rescan",
+        "appended_ms",
+        "appended_until_ms",
         "base_offset",
         "bounds",
         "checked",
         "corrupt_positions",
         "created_ms",
+        "first_appended_ms",
         "first_timestamp",
         "gap_index",
         "max_timestamp",
@@ -123,6 +126,12 @@ class Segment:
         """The positions at which readers have lately found corruption."""
         self.created_ms = created_ms
         """The time when it was created, for records without timestamps."""
+        self.appended_ms = 0
+        """When a leader last appended records of it whose timestamps were already old, or 0 (`log/append_times.py`)."""
+        self.first_appended_ms = 0
+        """The first value of `appended_ms`."""
+        self.appended_until_ms = 0
+        """The folder has this time, which `appended_ms` has not passed."""
         self.first_timestamp: int | None = None
         """The largest timestamp of the first batch. None until it is needed or written."""
         self.max_timestamp: int | None = None
@@ -256,7 +265,7 @@ class Segment:
     # Writing
 
     def append_bounds(self, config: LogConfig) -> AppendBounds:
-        """How far it may grow with this configuration. This is the only place with the reasons for a roll."""
+        """How far it may grow with this configuration. Only a late append has another reason for a roll."""
         size, timestamp, clock_ms = config.segment_bytes, MAX_LONG, MAX_LONG
         if self.size:
             first, age = self.read_first_timestamp(), config.max_segment_ms - self.jitter_ms(config)

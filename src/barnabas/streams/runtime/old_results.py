@@ -9,7 +9,7 @@ from typing import Final
 import trio
 
 from barnabas.client.admin import Admin
-from barnabas.client.config_kinds import TOPIC
+from barnabas.client.config_kinds import BROKER, TOPIC
 from barnabas.client.errors import ClientError, raise_first
 from barnabas.client.retries import next_round
 from barnabas.protocol.errors import ErrorCode
@@ -56,7 +56,7 @@ async def _retentions(admin: Admin, topics: Collection[str], wait_until: float =
 
 
 class OldResults:
-    """Start `run`. A Barnabas broker counts retention from a transaction's commit, so such results are safe."""
+    """Start `run`. Results are safe on a Barnabas broker that counts retention from their append or their commit."""
 
     def __init__(self, admin: Admin, internal: Collection[str], *, is_transactional: bool) -> None:
         self._admin: Final = admin
@@ -82,7 +82,7 @@ class OldResults:
             if not (asked := list(self._ages)):
                 continue
             try:
-                if self._is_transactional and _OWN_FEATURE in await self._admin.describe_features():
+                if await self._are_safe():
                     return
                 retentions = await _retentions(self._admin, asked)
             except ClientError as error:
@@ -93,6 +93,20 @@ class OldResults:
             was_told, self.warning = bool(self.warning), ". ".join(map(self._text, lost))
             if self.warning and not was_told:
                 log.warning("%s", self.warning)
+
+    async def _are_safe(self) -> bool:
+        """Without the right to see a broker's settings, only those of a transaction are known to be."""
+        if _OWN_FEATURE not in await self._admin.describe_features():
+            return False
+        if self._is_transactional:
+            return True
+        some = [str(each.node.id) for each in (await self._admin.describe_cluster()).brokers[:1]]
+        return any(
+            (each.name, each.value) == ("barnabas.kafka.defaults", "false")
+            for configs in (await self._admin.describe_configs(BROKER, some)).values()
+            if isinstance(configs, list)
+            for each in configs
+        )
 
     def _text(self, topic: str) -> str:
         enough = (self._ages[topic] // _DAY_MS + 8) * _DAY_MS
