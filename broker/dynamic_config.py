@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from barnabas.metadata.configs import CORDONED
 from barnabas.metadata.image import MetadataImage
+from barnabas.metadata.replication_defaults import BY_REPLICAS, follows_replicas
 from barnabas.metadata.setting_values import list_items
 from barnabas.metadata.topic_configs import BrokerConfigs, effective_config, topic_configs
 from barnabas.runtime.settings.settings import Settings
@@ -49,9 +50,11 @@ class ConfigView(NodeConfigs):
 
     def log_config(self, topic: str) -> LogConfig:
         """The configuration of a topic's logs on this broker."""
-        values = self._image().configs.of_topic(topic)
-        defaults = self._log_defaults()
-        return parse_log_config(values, defaults) if values else defaults
+        image = self._image()
+        values, defaults = image.configs.of_topic(topic), self._log_defaults()
+        config = parse_log_config(values, defaults) if values else defaults
+        is_unset = follows_replicas(image.features, image.configs, values)
+        return replace(config, min_insync_replicas=BY_REPLICAS) if is_unset else config
 
     def _log_defaults(self) -> LogConfig:
         """The configuration of a topic without settings of its own. Computed again when a broker's configuration

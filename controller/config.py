@@ -57,7 +57,9 @@ class ControllerConfig:
     node_id: int
     cluster_id: str
     num_partitions: int = 1
-    default_replication_factor: int = 1
+    default_replication_factor: int | None = None
+    """None: as many as the cluster has brokers, up to three."""
+    kafka_defaults: bool = False
     delete_topic_enable: bool = True
     folders_ignore_case: bool = False
     session_timeout: float = 9.0

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import Final
 
+from barnabas.controller.features import has_own_min_isr
 from barnabas.controller.partitions.election import changes_after_min_isr
 from barnabas.controller.partitions.topics import check_count
 from barnabas.controller.state.context import RequestContext
@@ -325,8 +326,8 @@ def _check_defaults_of_tiers(state: ControllerState, brokers: BrokerConfigs) -> 
 
 
 def _check_min_isr(state: ControllerState, resource: ResourceKey, changes: Changes) -> None:
-    """While eligible leader replicas are in use, all brokers share one min.insync.replicas, and it must always
-    be set.
+    """While eligible leader replicas are in use, all brokers share one min.insync.replicas. It cannot be removed if the
+    controller's own value would come back at its next start.
     """
     if MIN_INSYNC_REPLICAS not in changes or not state.image.features.elr_enabled:
         return
@@ -334,7 +335,9 @@ def _check_min_isr(state: ControllerState, resource: ResourceKey, changes: Chang
         raise WireError(
             ErrorCode.INVALID_CONFIG, "Broker-level min.insync.replicas cannot be altered while ELR is enabled."
         )
-    if changes[MIN_INSYNC_REPLICAS] is None:
+    if changes[MIN_INSYNC_REPLICAS] is None and has_own_min_isr(state):
         raise WireError(
-            ErrorCode.INVALID_CONFIG, "Cluster-level min.insync.replicas cannot be removed while ELR is enabled."
+            ErrorCode.INVALID_CONFIG,
+            "Cluster-level min.insync.replicas cannot be removed while ELR is enabled and the controller's file has "
+            "min.insync.replicas or barnabas.kafka.defaults.",
         )

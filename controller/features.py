@@ -7,17 +7,21 @@ from enum import IntEnum
 
 import msgspec
 
+from barnabas.controller.partitions.election import changes_after_min_isr
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
+from barnabas.metadata.configs import ConfigsDelta
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.features import (
     BARNABAS_VERSION,
+    ELIGIBLE_LEADER_REPLICAS_VERSION,
     KRAFT_VERSION,
     METADATA_VERSION,
     NEW_CLUSTER_LEVELS,
     PREVIOUS_LEVELS,
     SUPPORTED,
 )
+from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import (
     ConfigRecord,
     FeatureLevelRecord,
@@ -53,8 +57,8 @@ def bootstrap_records(state: ControllerState, formatted: Sequence[MetadataRecord
     """The records that the first leader of a new cluster writes: those from formatting, and default levels for all
     other features.
 
-    Empty if they exist already. Eligible leader replicas need the same min.insync.replicas everywhere, so it is set as
-    the default of all brokers.
+    Empty if they exist already. Eligible leader replicas need the same min.insync.replicas everywhere, so a value of
+    this controller becomes the default of all brokers.
     """
     delta = MetadataDelta(state.image)
     if state.image.features.level(METADATA_VERSION) == 0:
@@ -64,9 +68,25 @@ def bootstrap_records(state: ControllerState, formatted: Sequence[MetadataRecord
             delta.replay(record)
             yield record
     image = delta.apply(state.image.offset, state.image.epoch)
-    if image.features.elr_enabled and MIN_INSYNC_REPLICAS not in image.configs.of_all_brokers():
+    if image.features.elr_enabled and has_own_min_isr(state):
+        yield from _shared_min_isr(state, image)
+
+
+def has_own_min_isr(state: ControllerState) -> bool:
+    """Whether this controller's file decides min.insync.replicas. Otherwise it follows each topic's replicas."""
+    return state.config.kafka_defaults or MIN_INSYNC_REPLICAS in state.config.static_configs
+
+
+def _shared_min_isr(state: ControllerState, image: MetadataImage) -> Iterator[MetadataRecord]:
+    if MIN_INSYNC_REPLICAS not in image.configs.of_all_brokers():
         min_isr = effective_config(MIN_INSYNC_REPLICAS, {}, state.broker_configs()).value
-        yield ConfigRecord(resource_type=ResourceType.BROKER, resource_name="", name=MIN_INSYNC_REPLICAS, value=min_isr)
+        shared = ConfigRecord(
+            resource_type=ResourceType.BROKER, resource_name="", name=MIN_INSYNC_REPLICAS, value=min_isr
+        )
+        configs = ConfigsDelta(image.configs)
+        configs.replay(shared)
+        yield from changes_after_min_isr(state, configs.apply(), None)
+        yield shared
 
 
 def overdue_levels(state: ControllerState) -> dict[str, int]:
@@ -137,6 +157,8 @@ def _update(state: ControllerState, name: str, level: int, kind: int) -> Iterato
         raise refused("Can't downgrade to a newer version.")
     if level < current:
         raise refused("Refusing to perform the requested downgrade because it might delete metadata information.")
+    if level > current and name == ELIGIBLE_LEADER_REPLICAS_VERSION:
+        yield from _shared_min_isr(state, state.image)  # so that the topics keep their minimum
     if level > current:
         yield FeatureLevelRecord(name=name, feature_level=level)
 

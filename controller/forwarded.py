@@ -51,7 +51,7 @@ def _decoded(state: ControllerState, known: NoOpRecord) -> ResponseMessage:
     if isinstance(response, CreateTopicsResponse):
         for topic in response.topics:
             if topic.error_code == ErrorCode.NONE:
-                topic.configs = [*described_configs(state, topic.name)]
+                topic.configs = [*described_configs(state, topic.name, topic.replication_factor)]
     return response
 
 

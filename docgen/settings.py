@@ -6,8 +6,6 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final
 
-from msgspec.structs import replace
-
 from barnabas.metadata.group_configs import GroupConfig, group_configs
 from barnabas.metadata.topic_configs import TopicConfig, topic_configs
 from barnabas.runtime.settings.definitions import Definition, node_definitions, value_text
@@ -62,8 +60,6 @@ own timeouts."""
 
 def node_page() -> str:
     definitions = dict(sorted(node_definitions().items()))
-    validation = definitions["barnabas.record.validation"]  # its default depends on the installation, the page must not
-    definitions[validation.name] = replace(validation, default="full")
     effective = [each for name, each in definitions.items() if without_effect.of_node(name) is None]
     own = [[*_node_row(each), each.meaning] for each in effective if each.meaning]
     return markdown.page(

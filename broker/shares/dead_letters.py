@@ -167,7 +167,7 @@ class DeadLetters:
         topic = CreateTopicsRequest.CreatableTopic(
             name=name,
             num_partitions=self._context.settings.int("num.partitions"),
-            replication_factor=self._context.settings.int("default.replication.factor"),
+            replication_factor=self._context.settings.chosen_int("default.replication.factor") or -1,
             configs=[CreateTopicsRequest.CreatableTopicConfig(name=key, value=value) for key, value in configs.items()],
         )
         response = await self._forwarder.forward(

@@ -17,6 +17,7 @@ from barnabas.broker.channels.forwarding import Forwarder, Origin
 from barnabas.broker.metadata.cache import MetadataCache
 from barnabas.broker.topics.internal_topics import internal_topics
 from barnabas.metadata.image import MetadataImage
+from barnabas.metadata.replication_defaults import ENOUGH_REPLICAS, default_factor
 from barnabas.metadata.topic_names import reason_invalid
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
@@ -50,9 +51,11 @@ class AutoTopicCreation:
         self._spawn = spawn
         self._cache = cache
         self._num_partitions = settings.int("num.partitions")
-        self._replication_factor = settings.int("default.replication.factor")
+        self._replication_factor = settings.chosen_int("default.replication.factor") or -1
         self._timeout_ms = settings.int("request.timeout.ms")
-        self._internal = internal_topics(settings)
+        self._internal = internal_topics(settings, ENOUGH_REPLICAS)
+        self._internal_of_few = internal_topics(settings, -1)
+        """While there are few brokers, the controller chooses the replicas, and adds more when brokers join."""
         self._own_origin = Origin.own(settings.int("node.id"))
         self._under_way: dict[str, _Creation] = {}
 
@@ -110,7 +113,8 @@ class AutoTopicCreation:
                 self._audit.created_on_demand(str(origin.principal), origin.host, origin.client_id, message, response)
 
     def _creatable(self, name: str) -> CreateTopicsRequest.CreatableTopic:
-        internal = self._internal.get(name)
+        has_few = default_factor(self._cache.image.cluster) < ENOUGH_REPLICAS
+        internal = (self._internal_of_few if has_few else self._internal).get(name)
         if internal is not None:
             return internal
         return CreateTopicsRequest.CreatableTopic(

@@ -34,6 +34,7 @@ from barnabas.metadata.records import (
     MetadataRecord,
     PartitionChangeRecord,
 )
+from barnabas.metadata.replication_defaults import min_in_sync
 from barnabas.metadata.topics import PartitionImage
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.assign_replicas_to_dirs import (
@@ -159,7 +160,9 @@ def changes_without_full_replicas(
     for partition in state.image.topics.hosted_by(broker.id) if broker.full_directories else ():
         if broker.id in partition.isr and broker.id in (full := full_replicas(state.image.cluster, partition)):
             rules = rules_for(state, partition)
-            if can_spare(full, partition.isr, rules.min_isr):
+            if can_spare(
+                full, partition.isr, min_in_sync(rules.min_isr, partition.replicas, partition.adding_replicas)
+            ):
                 change = change_partition(partition, rules, isr=(each for each in partition.isr if each not in full))
                 if change is not None:
                     yield change

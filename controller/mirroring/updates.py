@@ -66,7 +66,11 @@ def handle_update_mirror_link(
         try:
             if wanted.name in INTERNAL_TOPICS or times[squash(wanted.name)] > 1:
                 raise WireError(ErrorCode.INVALID_TOPIC_EXCEPTION, "The name is internal, or collides with another.")
-            new = _created(state, link, wanted) if topic is None else [*_changed(state, link, topic, wanted, context)]
+            new = (
+                _created(state, link, wanted, context.now)
+                if topic is None
+                else [*_changed(state, link, topic, wanted, context)]
+            )
             context.policy.check(state, new)
             records += new
         except WireError as error:
@@ -75,7 +79,7 @@ def handle_update_mirror_link(
     return Result(records, response)
 
 
-def _created(state: ControllerState, link: MirrorLinkRecord, wanted: _Wanted) -> list[MetadataRecord]:
+def _created(state: ControllerState, link: MirrorLinkRecord, wanted: _Wanted, now: float) -> list[MetadataRecord]:
     """The records are one batch, so the topic is never writable."""
     new = CreateTopicsRequest
     creatable = new.CreatableTopic(
@@ -84,7 +88,7 @@ def _created(state: ControllerState, link: MirrorLinkRecord, wanted: _Wanted) ->
         replication_factor=link.replication_factor,
         configs=[new.CreatableTopicConfig(name=each.name, value=each.value) for each in wanted.configs],
     )
-    created, records = create_topic(state, creatable)
+    created, records = create_topic(state, creatable, now)
     mirrored = MirrorTopicRecord(
         topic_id=created.topic_id,
         link=link.name,

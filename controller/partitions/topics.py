@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from barnabas.controller.state.context import RequestContext
 from barnabas.controller.state.state import ControllerState
@@ -17,10 +17,16 @@ from barnabas.metadata.records import (
     ResourceType,
     TopicRecord,
 )
+from barnabas.metadata.replication_defaults import default_factor, default_minimum, follows_replicas
 from barnabas.metadata.restored_topics import first_leader_epoch
 from barnabas.metadata.tiered_topics import check_tiering
-from barnabas.metadata.topic_configs import effective_config, listed_configs, validate_topic_configs
-from barnabas.metadata.topic_names import CLUSTER_METADATA_TOPIC, reason_invalid
+from barnabas.metadata.topic_configs import (
+    MIN_INSYNC_REPLICAS,
+    effective_config,
+    listed_configs,
+    validate_topic_configs,
+)
+from barnabas.metadata.topic_names import CLUSTER_METADATA_TOPIC, INTERNAL_TOPICS, reason_invalid
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from barnabas.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicsResponse
@@ -46,7 +52,7 @@ def handle_create_topics(
         if times[wanted.name] > 1:
             continue
         try:
-            created, topic_records = create_topic(state, wanted)
+            created, topic_records = create_topic(state, wanted, context.now)
             context.policy.check(state, topic_records)
             context.mutations.add(created.num_partitions)
         except WireError as error:
@@ -68,7 +74,7 @@ def check_count(records: Sequence[MetadataRecord]) -> None:
         raise WireError(ErrorCode.POLICY_VIOLATION, "Unable to perform excessively large batch operation.")
 
 
-def create_topic(state: ControllerState, wanted: _Wanted) -> tuple[_Created, list[MetadataRecord]]:
+def create_topic(state: ControllerState, wanted: _Wanted, now: float) -> tuple[_Created, list[MetadataRecord]]:
     """The response and the records for one new topic. Raises `WireError`."""
     _check_name(state, wanted.name)
     configs = _configs(state, wanted)
@@ -77,6 +83,8 @@ def create_topic(state: ControllerState, wanted: _Wanted) -> tuple[_Created, lis
     else:
         partitions = _placed(state, wanted)
     topic_id = _new_topic_id(state)
+    if not wanted.assignments and _chosen_factor(state, wanted) is None:
+        state.young_topics.add(topic_id, len(partitions[0]), now)
     records: list[MetadataRecord] = [TopicRecord(name=wanted.name, topic_id=topic_id)]
     for name, value in configs.items():
         records.append(
@@ -91,7 +99,7 @@ def create_topic(state: ControllerState, wanted: _Wanted) -> tuple[_Created, lis
         error_message=None,
         num_partitions=len(partitions),
         replication_factor=len(partitions[0]),
-        configs=list(_described(state, configs)),
+        configs=list(_described(state, configs, len(partitions[0]))),
     )
     return created, records
 
@@ -209,8 +217,7 @@ def _placed(state: ControllerState, wanted: _Wanted) -> list[tuple[int, ...]]:
         raise WireError(ErrorCode.INVALID_PARTITIONS, "Number of partitions was set to an invalid non-positive value.")
     if count == -1:
         count = state.config.num_partitions
-    if factor == -1:
-        factor = state.config.default_replication_factor
+    factor = _chosen_factor(state, wanted) or default_factor(state.image.cluster)
     if count > MAX_RECORDS:
         raise WireError(ErrorCode.POLICY_VIOLATION, "Unable to perform excessively large batch operation.")
     try:
@@ -219,15 +226,24 @@ def _placed(state: ControllerState, wanted: _Wanted) -> list[tuple[int, ...]]:
         raise WireError(error.code, f"Unable to replicate the partition {factor} time(s): {error.message}") from error
 
 
+def _chosen_factor(state: ControllerState, wanted: _Wanted) -> int | None:
+    """None if nobody has chosen one. Internal topics have settings of their own, which the brokers know."""
+    if wanted.replication_factor != -1:
+        return wanted.replication_factor
+    is_apart = wanted.name in INTERNAL_TOPICS and not state.config.kafka_defaults
+    return None if is_apart else state.config.default_replication_factor
+
+
 def place(state: ControllerState, count: int, replication_factor: int) -> list[tuple[int, ...]]:
     """Choose replicas for this many new partitions. Each gets at least one active broker.
 
-    A broker that is stopping gets none. Once it is fenced, it counts like any other that is down.
+    A broker that is stopping gets none, unless the others are too few. Then it counts like any other that is down.
     """
+    brokers = [broker for _, broker in sorted(state.image.cluster.brokers.items()) if not broker.is_cordoned]
+    staying = [broker for broker in brokers if broker.fenced or not broker.in_controlled_shutdown]
     usable = [
-        UsableBroker(broker.id, broker.rack, broker.fenced, state.loads.is_full(broker), broker.host)
-        for _, broker in sorted(state.image.cluster.brokers.items())
-        if (broker.fenced or not broker.in_controlled_shutdown) and not broker.is_cordoned
+        UsableBroker(broker.id, broker.rack, not broker.active, state.loads.is_full(broker), broker.host)
+        for broker in (staying if len(staying) >= replication_factor else brokers)
     ]
     try:
         return place_replicas(usable, count, replication_factor, state.random)
@@ -282,18 +298,23 @@ def _new_topic_id(state: ControllerState) -> bytes:
     return topic_id
 
 
-def _described(state: ControllerState, configs: dict[str, str]) -> Iterator[CreateTopicsResponse.CreatableTopicConfigs]:
+def _described(
+    state: ControllerState, configs: Mapping[str, str], factor: int
+) -> Iterator[CreateTopicsResponse.CreatableTopicConfigs]:
     brokers = state.broker_configs()
     for config in listed_configs(configs, brokers):
         effective = effective_config(config.name, configs, brokers)
-        yield CreateTopicsResponse.CreatableTopicConfigs(
-            name=config.name, value=effective.value, config_source=effective.source
-        )
+        value = effective.value
+        if config.name == MIN_INSYNC_REPLICAS and follows_replicas(state.image.features, state.image.configs, configs):
+            value = str(default_minimum(factor))
+        yield CreateTopicsResponse.CreatableTopicConfigs(name=config.name, value=value, config_source=effective.source)
 
 
-def described_configs(state: ControllerState, name: str) -> Iterator[CreateTopicsResponse.CreatableTopicConfigs]:
+def described_configs(
+    state: ControllerState, name: str, factor: int
+) -> Iterator[CreateTopicsResponse.CreatableTopicConfigs]:
     """The configuration of the new topic, as the response returns it."""
-    return _described(state, dict(state.image.configs.of_topic(name)))
+    return _described(state, state.image.configs.of_topic(name), factor)
 
 
 def handle_delete_topics(

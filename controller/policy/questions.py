@@ -27,8 +27,9 @@ from barnabas.metadata.records import (
     ResourceType,
     TopicRecord,
 )
+from barnabas.metadata.replication_defaults import default_minimum, follows_replicas
 from barnabas.metadata.setting_values import Value
-from barnabas.metadata.topic_configs import BrokerConfigs, effective_value, topic_configs
+from barnabas.metadata.topic_configs import MIN_INSYNC_REPLICAS, BrokerConfigs, effective_value, topic_configs
 from barnabas.metadata.topic_names import INTERNAL_TOPICS
 from barnabas.metadata.topics import PartitionImage, Topic
 from barnabas.protocol.types import TopicIdPartition
@@ -81,8 +82,9 @@ def questions(state: ControllerState, records: Sequence[MetadataRecord]) -> Iter
     configs = delta.apply()
     for topic_id, name in new.items():
         if name not in INTERNAL_TOPICS:
-            settings = resolved(configs.of_topic(name), _brokers(state, configs))
-            yield Question("create_topic", TopicState(name, len(added[topic_id]), added[topic_id][0], settings))
+            factor = added[topic_id][0]
+            settings = _of_topic(state, configs, name, factor)
+            yield Question("create_topic", TopicState(name, len(added[topic_id]), factor, settings))
     for before, after in (*_altered(state, delta, configs, added), *_resized(state, moved)):
         if before != after and before.name not in INTERNAL_TOPICS:
             yield Question("alter_topic", after, before)
@@ -98,10 +100,13 @@ def _altered(
     owners = [name for kind, name in delta.changed if kind == ResourceType.BROKER]
     for owner in dict.fromkeys(["", *owners]):
         old, new = _brokers(state, state.image.configs, owner), _brokers(state, configs, owner)
-        for topic in touched.values() if resolved(_EMPTY, old) == resolved(_EMPTY, new) else topics:
+        is_same = resolved(_EMPTY, old) == resolved(_EMPTY, new)
+        is_same &= (MIN_INSYNC_REPLICAS in old.default) == (MIN_INSYNC_REPLICAS in new.default)
+        for topic in touched.values() if is_same else topics:
             before = _present(state, topic, owner)
             partitions = len(topic) + len(added.get(topic.id, ()))
-            yield before, replace(before, partitions=partitions, configs=resolved(configs.of_topic(topic.name), new))
+            settings = _of_topic(state, configs, topic.name, before.replication_factor, owner)
+            yield before, replace(before, partitions=partitions, configs=settings)
 
 
 def _resized(
@@ -116,14 +121,22 @@ def _resized(
     )
     for topic_id, old, new in dict.fromkeys(steps):
         if old != new:
-            present = _present(state, topics[topic_id], factor=old)
-            yield present, replace(present, replication_factor=new)
+            yield _present(state, topics[topic_id], factor=old), _present(state, topics[topic_id], factor=new)
 
 
 def _present(state: ControllerState, topic: Topic, owner: str = "", factor: int = 0) -> TopicState:
-    configs = state.image.configs
-    settings = resolved(configs.of_topic(topic.name), _brokers(state, configs, owner))
-    return TopicState(topic.name, len(topic), factor or min(map(planned_factor, topic)), settings)
+    factor = factor or min(map(planned_factor, topic))
+    return TopicState(topic.name, len(topic), factor, _of_topic(state, state.image.configs, topic.name, factor, owner))
+
+
+def _of_topic(
+    state: ControllerState, configs: ConfigsImage, name: str, factor: int, owner: str = ""
+) -> dict[str, Value]:
+    own = configs.of_topic(name)
+    settings = resolved(own, _brokers(state, configs, owner))
+    if follows_replicas(state.image.features, configs, own):
+        settings[MIN_INSYNC_REPLICAS] = default_minimum(factor)
+    return settings
 
 
 def _brokers(state: ControllerState, configs: ConfigsImage, owner: str = "") -> BrokerConfigs:

@@ -13,11 +13,13 @@ from barnabas.controller.config import ControllerConfig
 from barnabas.controller.state.broker_loads import BrokerLoads
 from barnabas.controller.state.broker_sessions import Heartbeats
 from barnabas.controller.state.suspicions import Suspicions
+from barnabas.controller.state.young_topics import YoungTopics
 from barnabas.metadata.cluster import BrokerRegistration
 from barnabas.metadata.configs import ConfigsImage
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.placement.new_partitions import Randomness
 from barnabas.metadata.records import DIRECTORY_LOST
+from barnabas.metadata.replication_defaults import BY_REPLICAS, follows_replicas
 from barnabas.metadata.topic_configs import (
     MIN_INSYNC_REPLICAS,
     UNCLEAN_LEADER_ELECTION_ENABLE,
@@ -31,7 +33,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 class TopicSettings(msgspec.Struct, frozen=True):
     """The settings of a topic that matter for elections.
 
-    `min_isr` may be more than a partition's number of replicas. Then all of them are enough.
+    `min_isr` is the configured value. `min_in_sync` says what it means for a partition.
     """
 
     min_isr: int
@@ -54,6 +56,7 @@ class ControllerState:
         "next_offset",
         "random",
         "suspicions",
+        "young_topics",
     )
 
     def __init__(self, config: ControllerConfig, random: Randomness, new_uuid: Callable[[], bytes]) -> None:
@@ -66,6 +69,7 @@ class ControllerState:
         self.heartbeats = Heartbeats(config.session_timeout, config.reconnect_grace)
         self.suspicions = Suspicions(config.node_id)
         self.loads = BrokerLoads(None if config.balancer is None else config.balancer.interval)
+        self.young_topics = YoungTopics()
         self.first_epoch = 0
         """The quorum's epoch in which the metadata log begins."""
         self.next_offset = 0
@@ -126,8 +130,9 @@ class ControllerState:
         """Like `settings`, but with this configuration."""
         own = configs.of_topic(topic.name)
         brokers = self.broker_configs(configs)
+        is_unset = follows_replicas(self.image.features, configs, own)
         return TopicSettings(
-            min_isr=int_of(effective_value(MIN_INSYNC_REPLICAS, own, brokers)),
+            min_isr=BY_REPLICAS if is_unset else int_of(effective_value(MIN_INSYNC_REPLICAS, own, brokers)),
             unclean_elections=effective_value(UNCLEAN_LEADER_ELECTION_ENABLE, own, brokers) is True,
         )
 

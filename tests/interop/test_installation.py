@@ -108,7 +108,7 @@ def test_it_runs_a_cluster_with_the_compiled_module(kind, repository, tmp_path):
 @pytest.mark.costly
 def test_it_runs_a_cluster_without_links_or_a_compiler(repository, tmp_path):
     validation, version = check("zip", repository, tmp_path, "/no/compiler")
-    assert validation == "batch"
+    assert validation == "full"
     assert "(without the compiled module: it was installed without a C compiler" in version
 
 

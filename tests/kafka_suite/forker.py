@@ -78,7 +78,7 @@ def _end_with(caller):
 
 
 def _adapt(config):
-    """Leave out the settings that Kafka keeps for its own tests, and name them in the node's log."""
+    """Take Kafka's defaults. Leave out the settings that Kafka keeps for its own tests, and name them in the node's log."""
     lines = config.read_text().splitlines()
     try:
         Settings.load(config, overrides=(), environment={})
@@ -89,6 +89,8 @@ def _adapt(config):
     if not any(line.startswith("log.dir") for line in lines):  # else the node would use the default folder too
         home = next(line for line in lines if line.startswith("metadata.log.dir=")).partition("=")[2]
         lines.append(f"log.dirs={home}")
+    if (defaults := "barnabas.kafka.defaults=true") not in lines:
+        lines.append(defaults)
     config.write_text("".join(f"{line}\n" for line in lines))
 
 

@@ -22,6 +22,7 @@ from barnabas.metadata.setting_values import InvalidValue, Limits, Value, limits
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.topic_settings import TOPIC_SETTINGS
 
+KAFKA_DEFAULTS = "barnabas.kafka.defaults"
 MIN_INSYNC_REPLICAS = "min.insync.replicas"
 UNCLEAN_LEADER_ELECTION_ENABLE = "unclean.leader.election.enable"
 
@@ -46,7 +47,7 @@ class TopicConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     `valid` is Kafka's text for the legal values. `synonyms`: the brokers' names for this setting, each with the factor
     to the topic's unit. `only_if_set`: Apache Kafka does not have it, so it is listed only where a topic or a broker
-    sets it.
+    sets it. `kafka_default` replaces `default` with `barnabas.kafka.defaults`.
     """
 
     name: str
@@ -56,6 +57,7 @@ class TopicConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     throttled_replicas: bool = False
     synonyms: tuple[tuple[str, int], ...] = ()
     only_if_set: bool = False
+    kafka_default: str | None = None
 
     def parse(self, text: str) -> Value:
         """The value of a text. Raises `WireError` INVALID_CONFIG if the text is not legal."""
@@ -108,6 +110,11 @@ class BrokerConfigs(msgspec.Struct, frozen=True):
     own: Mapping[str, str]
     default: Mapping[str, str]
     static: Mapping[str, str]
+
+    @property
+    def kafka_defaults(self) -> bool:
+        """Whether the node takes Apache Kafka's defaults instead of the safer ones."""
+        return parse_value("BOOLEAN", self.static.get(KAFKA_DEFAULTS, "false"), Limits()) is True
 
     def layers(self) -> Iterable[tuple[Mapping[str, str], ConfigSource]]:
         """The places in the order in which they are searched."""
@@ -168,7 +175,9 @@ def _sources(
         for synonym, factor in definition.synonyms:
             if synonym in values:
                 yield synonym, definition.broker_text(values[synonym], factor), source
-    yield definition.name, definition.default, ConfigSource.DEFAULT_CONFIG
+    other = definition.kafka_default
+    default = other if other is not None and brokers.kafka_defaults else definition.default
+    yield definition.name, default, ConfigSource.DEFAULT_CONFIG
 
 
 def effective_value(name: str, topic: Mapping[str, str], brokers: BrokerConfigs) -> Value:

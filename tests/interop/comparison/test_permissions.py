@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from barnabas.metadata.topic_configs import KAFKA_DEFAULTS
 from barnabas.protocol import codec, framing
 from barnabas.protocol.acls import CLUSTER_NAME, AclOperation, AclResource
 from barnabas.protocol.api_keys import API_VERSIONS, ApiKey
@@ -123,7 +124,7 @@ def guarded() -> Iterator[list[Guarded]]:
     with contextlib.ExitStack() as stack:
         overrides = tuple(f"{name}={value}" for name, value in GUARDED.items())
         kafka = stack.enter_context(apache_kafka.apache_kafka(brokers=1, controllers=1, overrides=overrides))
-        barnabas = stack.enter_context(cluster(brokers=1, controllers=1, settings=GUARDED))
+        barnabas = stack.enter_context(cluster(brokers=1, controllers=1, settings=GUARDED | {KAFKA_DEFAULTS: "true"}))
         found = []
         for name, bootstrap in (("Apache Kafka", kafka.bootstrap), ("Barnabas", barnabas.bootstrap)):
             side = Side(name, bootstrap.split(","))

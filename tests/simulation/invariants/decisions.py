@@ -36,7 +36,8 @@ def _flusher(_, log, *__):
 def _rules(role, partition, *_):
     config = partition.log.config
     yield "the rules for batches", partition.rules, ProduceRules.of(config, full=partition.rules.full)
-    least = min(config.min_insync_replicas, len(role.replicas))
+    by_default = 2 if len(role.replicas) - len(role.adding_replicas) >= 3 else 1
+    least = min(config.min_insync_replicas or by_default, len(role.replicas))
     yield "the count of in-sync replicas", role.is_under_min_isr, len(role.isr.committed) < least
 
 

@@ -13,6 +13,7 @@ from barnabas.controller.state.mutation_quota import MutationQuota, Mutations
 from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import EMPTY_IMAGE, MetadataImage
 from barnabas.metadata.records import NO_LEADER, LeaderRecoveryState, MetadataRecord, decode_record, encode_record
+from barnabas.metadata.replication_defaults import min_in_sync
 from barnabas.metadata.topics import PartitionImage, Topic
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.message import RequestMessage
@@ -286,7 +287,9 @@ class ControllerHarness:
         assert replayed.apply(0, 0) == image
         for topic in image.topics:
             for partition in topic:
-                min_isr = min(self.controller.state.settings(topic).min_isr, len(partition.replicas))
+                min_isr = min_in_sync(
+                    self.controller.state.settings(topic).min_isr, partition.replicas, partition.adding_replicas
+                )
                 check_partition(image, partition, min_isr)
 
 

@@ -394,12 +394,12 @@ def test_the_cluster_id_of_the_harness_is_checked() -> None:
     assert ControllerHarness().register(1, cluster_id=CLUSTER_ID) > 0
 
 
-def test_a_broker_that_has_stopped_cleanly_counts_for_the_replication_factor(cluster):
+def test_a_broker_that_stops_or_has_stopped_counts_for_the_replication_factor(cluster):
     assert cluster.heartbeat(1, want_shut_down=True).should_shut_down
     cluster.create("led", [3, 2])
     cluster.heartbeat(3, want_shut_down=True)
-    with pytest.raises(WireError):
-        place(cluster.controller.state, 1, 3)  # broker 3 is still stopping
+    assert all(3 not in each for each in place(cluster.controller.state, 9, 2))  # broker 3 is still stopping
+    assert all(each[0] == 2 and sorted(each) == [1, 2, 3] for each in place(cluster.controller.state, 9, 3))
     cluster.heartbeat(2)
     assert cluster.heartbeat(3, want_shut_down=True).should_shut_down
     assert cluster.image.cluster.brokers[3].in_controlled_shutdown

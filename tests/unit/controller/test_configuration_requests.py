@@ -184,16 +184,14 @@ def test_a_list_may_end_with_a_comma(cluster):
 # -- min.insync.replicas and eligible leader replicas -----------------------------------------------------------------
 
 
-def test_min_isr_is_one_for_all_brokers_and_always_there(cluster: ControllerHarness) -> None:
+def test_min_isr_is_one_for_all_brokers(cluster: ControllerHarness) -> None:
     name = "min.insync.replicas"
-    assert dict(cluster.image.configs.of_all_brokers()) == {name: "1"}
+    assert dict(cluster.image.configs.of_all_brokers()) == {}
     assert alter(cluster, (name, SET, "2"), kind=BROKER, name="1")[1] == (
         "Broker-level min.insync.replicas cannot be altered while ELR is enabled."
     )
-    assert alter(cluster, (name, DELETE, None), kind=BROKER, name="")[1] == (
-        "Cluster-level min.insync.replicas cannot be removed while ELR is enabled."
-    )
     assert alter(cluster, (name, SET, "2"), kind=BROKER, name="") == (0, None)
+    assert alter(cluster, (name, DELETE, None), kind=BROKER, name="") == (0, None)
 
 
 @pytest.mark.parametrize(("kind", "name"), [(TOPIC, "t"), (BROKER, "")])

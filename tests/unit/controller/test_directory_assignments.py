@@ -419,7 +419,7 @@ def test_old_metadata_with_wrong_directories_are_put_right(cluster: ControllerHa
 
 def test_an_old_cluster_survives_its_first_restart(cluster: ControllerHarness) -> None:
     """The controllers are new, the brokers with replaced disks have not started anew yet, and the third one stops."""
-    cluster.create("t", [1, 2, 3])
+    cluster.create("t", [1, 2, 3], min_insync_replicas="1")
     old = cluster.partition().directories
     cluster.kill(2, 3)
     for broker_id in (2, 3):

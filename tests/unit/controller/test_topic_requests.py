@@ -74,7 +74,9 @@ def test_the_response_describes_the_whole_configuration(cluster: ControllerHarne
     assert [config.name for config in result.configs] == sorted(configs)
     assert configs["retention.ms"] == ("5", ConfigSource.DYNAMIC_TOPIC_CONFIG)
     assert configs["retention.bytes"] == ("-1", ConfigSource.DEFAULT_CONFIG)
-    assert configs["min.insync.replicas"] == ("1", ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG)
+    assert configs["min.insync.replicas"] == ("1", ConfigSource.DEFAULT_CONFIG)
+    of_three = cluster.create("u", [1, 2, 3]).topics[0].configs
+    assert [config.value for config in of_three if config.name == "min.insync.replicas"] == ["2"]
 
 
 def test_minus_one_takes_the_controllers_configuration(cluster: ControllerHarness) -> None:

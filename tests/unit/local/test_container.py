@@ -90,7 +90,7 @@ def test_the_manuals_lines_give_a_node_that_needs_no_other(line: str, tmp_path: 
     assert whole.ignored == []
     for role, part in parts_of(whole).items():
         check_node(part, role)
-    assert whole.int("offsets.topic.replication.factor") == whole.int("transaction.state.log.replication.factor") == 1
+    assert not whole.is_set("offsets.topic.replication.factor")
 
 
 def test_the_image_has_each_program_by_both_names() -> None:

@@ -40,7 +40,7 @@ def speaking(protocol):
 
 def test_one_node_of_bitnami_needs_no_other():
     whole = checked(BITNAMI | {"KAFKA_KRAFT_CLUSTER_ID": "Hk3dhZ0TRvW2mbqUfvXAcg", "KAFKA_CFG_NUM_PARTITIONS": ""})
-    assert whole.int("offsets.topic.replication.factor") == whole.int("transaction.state.log.min.isr") == 1
+    assert not whole.is_set("offsets.topic.replication.factor")
     assert whole.str("barnabas.cluster.id") == "Hk3dhZ0TRvW2mbqUfvXAcg"
 
 
@@ -98,7 +98,7 @@ def test_the_lines_for_a_zookeeper_file_give_a_node(prefix, given):
     lines = dict(re.findall(rf"^  ({prefix}\w+)=(.*)", str(caught.value), re.M))
     whole = checked(variables | lines)
     assert whole.int("node.id") == int(given.get("BROKER_ID", 1))
-    assert whole.int("offsets.topic.replication.factor") == 1
+    assert not whole.is_set("offsets.topic.replication.factor")
 
 
 def test_a_properties_file_gets_its_lines_as_properties(tmp_path):

@@ -13,6 +13,7 @@ from barnabas.kube.cluster.members import CONTROLLER, Demand, assign
 from barnabas.kube.cluster.record import Layout
 from barnabas.kube.cluster.spec import NODE_POOL, Kafka, own_pool
 from barnabas.kube.runtime.kinds import Refused
+from barnabas.metadata.replication_defaults import ENOUGH_REPLICAS
 
 _IDS: Final = re.compile(r"\s*([0-9]{1,9})(?:\s*-\s*([0-9]{1,9}))?\s*")
 _LONGEST_RANGE: Final = 2000
@@ -44,6 +45,8 @@ def accept(layout: Layout, kafka: Kafka, pools: Sequence[Object]) -> Layout:
     first = next((each.id for each in members if CONTROLLER in each.wanted), None)
     founder = before.founder if before.members else first
     record = replace(before, owner=kafka.uid, spec=kafka.spec, pools=specs, members=members, founder=founder)
+    if not before.members:
+        record = replace(record, began_small=record.replication_factor < ENOUGH_REPLICAS)
     record = replace(record, live_settings=record.live_settings.union(settings.live(record)))
     layout = dataclasses.replace(layout, record=record)
     if mistakes := list(checks.mistakes(layout, before.pools)):

@@ -186,5 +186,6 @@ def warnings(record: Record) -> Iterator[str]:
             yield f"pool {name}: an ephemeral volume is a claim that is deleted with its node"
     if (controllers := sum(CONTROLLER in each.wanted for each in record.members)) % 2 == 0:
         yield f"{controllers} controllers survive no more failures than {controllers - 1}"
-    if record.replication_factor < min(3, len(record.brokers)) and "default.replication.factor" not in nodes.config:
+    has_grown = not record.began_small and record.replication_factor < min(3, len(record.brokers))
+    if has_grown and "default.replication.factor" not in nodes.config:
         yield f"default.replication.factor is still {record.replication_factor}, as when the cluster began"

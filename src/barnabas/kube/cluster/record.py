@@ -29,6 +29,8 @@ class Record(Struct, frozen=True, rename="camel"):
     founder: int | None = None
     first_brokers: int | None = None
     """The number of brokers when the cluster was first ready."""
+    began_small: bool = False
+    """Whether it began with fewer than three brokers. Then the nodes choose the number of replicas."""
     live_settings: frozenset[str] = frozenset()
     """The settings that the operator may have changed in the running cluster."""
     throttled: bool = False
@@ -41,7 +43,7 @@ class Record(Struct, frozen=True, rename="camel"):
 
     @property
     def replication_factor(self) -> int:
-        """The default replication factor. It does not grow, because the topics that exist would not follow."""
+        """The default replication factor. Unless the cluster `began_small`, it stays what it was at first."""
         return min(3, len(self.brokers), self.first_brokers or 3)
 
 

@@ -39,6 +39,8 @@ def _chosen(record: Record) -> dict[str, str]:
         for name, value in record.spec.kafka.config.items()
         if name in node_definitions() or not is_unneeded(name)
     }
+    if record.began_small:
+        return given
     found = {f"{each}.replication.factor": str(record.replication_factor) for each in _FACTORS} | given
     for name, topics in (
         (MIN_ISR, ("default", "offsets.topic")),
@@ -94,7 +96,8 @@ def at_start(layout: Layout, member: Member) -> dict[str, str]:
     """A running node learns of new controllers from the metadata log."""
     controllers = [each for each in layout.record.members if CONTROLLER in each.roles]
     servers = ",".join(f"{layout.host(each)}:{names.CONTROLLER_PORT}" for each in controllers)
-    first = {MIN_ISR: _chosen(layout.record)[MIN_ISR]} if CONTROLLER in member.roles else {}
+    chosen = _chosen(layout.record)
+    first = {MIN_ISR: chosen[MIN_ISR]} if CONTROLLER in member.roles and not layout.record.began_small else {}
     return {"controller.quorum.bootstrap.servers": servers, **first}
 
 

@@ -13,11 +13,6 @@ SETTINGS_FILES: Final = (
     Path("/bitnami/kafka/config/server.properties"),
     Path("/opt/bitnami/kafka/config/server.properties"),
 )
-ONE_REPLICA: Final = {
-    "offsets.topic.replication.factor": "1",
-    "transaction.state.log.replication.factor": "1",
-    "transaction.state.log.min.isr": "1",
-}
 _CERTIFICATES: Final = "/bitnami/kafka/config/certs"
 _USERS: Final = (
     "KAFKA_CLIENT_USERS",
@@ -31,10 +26,9 @@ _USERS: Final = (
 
 def bitnami_defaults(settings: Settings, environment: Mapping[str, str]) -> dict[str, str]:
     """Raises SettingsError if a listener relies on users or stores that only Bitnami's scripts set up."""
-    values = dict(ONE_REPLICA)
-    if {*settings.list("process.roles")} == {"broker", "controller"}:
+    values: dict[str, str] = {}
+    if {*settings.list("process.roles")} == {"broker", "controller"} and not settings.is_set("listeners"):
         values["listeners"] = "PLAINTEXT://:9092,CONTROLLER://:9093"
-    values = {name: text for name, text in values.items() if not settings.is_set(name)}
     protocols = {each.name: each.protocol for each in listeners(settings.changed(values))}
     if "SSL" in protocols.values() and not settings.is_set("ssl.client.auth"):
         values["ssl.client.auth"] = "required"

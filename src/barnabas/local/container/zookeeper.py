@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from itertools import count
 from typing import Final
 
-from barnabas.local.container.bitnami import ONE_REPLICA
 from barnabas.runtime.settings.bitnami_variables import BITNAMI_PREFIX
 from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.runtime.settings.variables import KAFKA_PREFIX
@@ -25,7 +24,6 @@ def without_zookeeper(settings: Settings, environment: Mapping[str, str]) -> dic
     values = _own_controller(settings)
     if zookeeper.text.startswith("localhost:") and settings.is_set("node.id"):
         return values
-    values |= {name: text for name, text in ONE_REPLICA.items() if not settings.is_set(name)}
     if (host := environment.get("KAFKA_ADVERTISED_HOST_NAME")) and not settings.is_set("advertised.listeners"):
         values["advertised.listeners"] = f"PLAINTEXT://{host}:{environment.get('KAFKA_ADVERTISED_PORT', '9092')}"
     prefix = next((each for each in (BITNAMI_PREFIX, KAFKA_PREFIX) if zookeeper.place.startswith(each)), None)

@@ -188,10 +188,9 @@ def _unchecked_records(seen: Examination) -> Iterator[Finding]:
             Severity.NOTE,
             "unchecked-records",
             named_brokers(brokers),
-            f"{name} is batch, the default of a broker without the compiled module",
+            f"{name} is batch",
             "a faulty producer can store records that no consumer can read",
-            "run `barnabas --version` there. If the module is missing, install a C compiler and Python's headers, and "
-            "then Barnabas again. Otherwise remove the setting, or the broker's variable BARNABAS_PURE_PYTHON",
+            "remove the setting from their properties files",
         )
 
 

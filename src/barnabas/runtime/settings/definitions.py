@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any, Final, TypeAlias
 
 import msgspec
-from msgspec.structs import replace
 
 from barnabas.java.numbers import double_text
 from barnabas.metadata import setting_values
@@ -22,11 +21,9 @@ from barnabas.metadata.setting_values import Limits, limits_of, parse_value, wit
 from barnabas.metadata.topic_configs import check_broker_value
 from barnabas.metadata.topic_names import reason_invalid
 from barnabas.net.addresses import parse_host_port
-from barnabas.protocol.records.loops import COMPILED
 
 Value: TypeAlias = setting_values.Value | None
 
-_VALIDATION: Final = "barnabas.record.validation"
 _SENT: Final = "text in requests"
 _MAX_SENT: Final = (1 << 15) - 1
 
@@ -36,6 +33,7 @@ class Definition(msgspec.Struct, frozen=True):
 
     `valid` is Kafka's text for the legal values, or None or "" if all are. `default` is None if there is none.
     `meaning` explains a setting that Kafka lacks, in Markdown for docs/reference/node-settings.md.
+    `kafka_default` replaces `default` with `barnabas.kafka.defaults`, unless it is None.
     """
 
     name: str
@@ -43,6 +41,7 @@ class Definition(msgspec.Struct, frozen=True):
     default: Value
     valid: str | None
     meaning: str = ""
+    kafka_default: Value = None
 
     @property
     def secret(self) -> bool:
@@ -68,10 +67,7 @@ class Definition(msgspec.Struct, frozen=True):
 @cache
 def node_definitions() -> Mapping[str, Definition]:
     """Every setting of a node, Kafka's and our own, by name."""
-    found = {**_load("configs.json", _read("limits.json")), **_load("barnabas.json", {})}
-    if COMPILED:  # checking every record in Python would cost more than all the rest of a produce
-        found[_VALIDATION] = replace(found[_VALIDATION], default="full")
-    return found
+    return {**_load("configs.json", _read("limits.json")), **_load("barnabas.json", {})}
 
 
 def is_unneeded(name: str) -> bool:
@@ -111,6 +107,7 @@ def _load(name: str, limits: Mapping[str, str | None]) -> dict[str, Definition]:
             _default(entry),
             limits.get(entry["name"], entry["valid"]),
             entry.get("meaning", ""),
+            entry.get("kafka_default"),
         )
         for entry in _read(name)
     }

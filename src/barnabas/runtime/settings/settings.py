@@ -16,6 +16,7 @@ from typing import Final, TypeAlias, TypeVar
 import msgspec
 from msgspec.structs import replace
 
+from barnabas.metadata.topic_configs import KAFKA_DEFAULTS
 from barnabas.protocol.errors import LocalProtocolError
 from barnabas.runtime.settings.bitnami_variables import BITNAMI_PREFIX
 from barnabas.runtime.settings.config_providers import ConfigProviders
@@ -98,7 +99,7 @@ class Settings:
         definitions = node_definitions()
         self._given: dict[str, Given] = {}
         self._values: dict[str, Value] = {}
-        self._read: set[str] = {CONFIG_PROVIDERS}
+        self._read: set[str] = {CONFIG_PROVIDERS, KAFKA_DEFAULTS}
         self.ignored: Final[list[str]] = []
         """Variables that are not settings, with a line for each, as in SettingsError. Other programs may have set them:
         Kubernetes sets BARNABAS_PORT and more for a service called barnabas.
@@ -227,6 +228,15 @@ class Settings:
         value = self.value(name)
         return None if value is None else _checked(name, value, int)
 
+    def chosen_int(self, name: _Str) -> _Int | None:
+        """For a setting whose default depends on the cluster. None unless it is set, or Kafka's default applies."""
+        return self.int(name) if self.is_set(name) or self.kafka_defaults else None
+
+    @property
+    def kafka_defaults(self) -> _Bool:
+        """Whether Apache Kafka's defaults apply instead of the safer ones."""
+        return self.bool(KAFKA_DEFAULTS)
+
     def list(self, name: _Str) -> _StrList:
         """A list. Empty if it has no value and no default."""
         value = self.value(name)
@@ -266,7 +276,12 @@ class Settings:
         definition = node_definitions().get(name)
         if definition is None:
             raise LocalProtocolError(f"no setting is called {name}")
-        return definition.default
+        return self.default(definition)
+
+    def default(self, definition: Definition) -> Value:
+        """The value of this setting if it is not set."""
+        is_other = definition.kafka_default is not None and self._values.get(KAFKA_DEFAULTS)
+        return definition.kafka_default if is_other else definition.default
 
     def is_set(self, name: _Str) -> _Bool:
         return name in self._given

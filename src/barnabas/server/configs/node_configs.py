@@ -14,7 +14,14 @@ from typing import Final
 from barnabas.metadata.configs import CORDONED, ConfigsDelta, ConfigsImage
 from barnabas.metadata.image import MetadataImage
 from barnabas.metadata.records import ResourceType
-from barnabas.metadata.topic_configs import BrokerConfigs, ConfigSource, effective_config, topic_configs
+from barnabas.metadata.replication_defaults import default_factor, default_minimum, follows_replicas
+from barnabas.metadata.topic_configs import (
+    MIN_INSYNC_REPLICAS,
+    BrokerConfigs,
+    ConfigSource,
+    effective_config,
+    topic_configs,
+)
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.settings.definitions import Definition, node_definitions, value_text
 from barnabas.runtime.settings.settings import Settings
@@ -33,6 +40,12 @@ _SYNONYMS: Final = (
     ("log.retention.ms", "log.retention.minutes", "log.retention.hours"),
 )
 """Several names of the same broker setting. The first one takes precedence."""
+
+_FACTORS: Final = frozenset(
+    f"{each}.replication.factor"
+    for each in ("default", "offsets.topic", "transaction.state.log", "share.coordinator.state.topic")
+)
+"""Settings whose default follows the number of brokers."""
 
 _NO_WAY_BACK: Final = frozenset({"log.flush.scheduler.interval.ms"})
 """Settings that are a synonym of another setting, but have no synonym themselves."""
@@ -89,7 +102,7 @@ class NodeConfigs:
         definition = node_definitions().get(name)
         if definition is None:
             return None
-        return _default_text(definition)
+        return self._default_text(definition)
 
     def reference(self, name: str) -> str | None:
         """The text in the node's file, if a config provider gave the value there."""
@@ -120,7 +133,15 @@ class NodeConfigs:
         for synonym in names:
             definition = definitions.get(synonym)
             if definition is not None and definition.default is not None:
-                yield synonym, _default_text(definition), ConfigSource.DEFAULT_CONFIG
+                yield synonym, self._default_text(definition), ConfigSource.DEFAULT_CONFIG
+
+    def _default_text(self, definition: Definition) -> str | None:
+        if definition.name in _FACTORS and not self._settings.kafka_defaults:
+            return str(default_factor(self._image().cluster))
+        if definition.name == MIN_INSYNC_REPLICAS and follows_replicas(self._image().features, self.configs, ()):
+            return str(default_minimum(default_factor(self._image().cluster)))
+        text = value_text(self._settings.default(definition))
+        return text.removeprefix("class ") if text is not None and definition.type == "CLASS" else text
 
     def broker_names(self) -> Iterator[str]:
         """All known settings of a node, and all others that are set. As in Apache Kafka, the authorizer's
@@ -144,11 +165,6 @@ class NodeConfigs:
 def parse_broker_id(name: str) -> int | None:
     """The broker id that a request names. None if it is not a number by Java's rules."""
     return int(name) if _BROKER_ID.fullmatch(name) else None
-
-
-def _default_text(definition: Definition) -> str | None:
-    text = value_text(definition.default)
-    return text.removeprefix("class ") if text is not None and definition.type == "CLASS" else text
 
 
 def definition_of(name: str) -> Definition | None:

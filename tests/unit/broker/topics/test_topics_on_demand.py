@@ -84,8 +84,8 @@ def named(*names: str) -> list[MetadataRequest.MetadataRequestTopic]:
 class House:
     """A broker's part of it."""
 
-    def __init__(self, nursery: trio.Nursery, **errors: ErrorCode) -> None:
-        self.source = ImageSource(broker(1))
+    def __init__(self, nursery: trio.Nursery, brokers: int = 1, **errors: ErrorCode) -> None:
+        self.source = ImageSource(*map(broker, range(1, brokers + 1)))
         self.controller = Controller(self.source, nursery, **errors)
         self.creation = AutoTopicCreation(cast("Any", self.controller), nursery.start_soon, SETTINGS, self.source.cache)
         self.metadata = MetadataHandler(self.source.cache, "cluster", random.Random(1), self.creation)
@@ -156,7 +156,7 @@ async def test_what_creates_nothing(fields: dict[str, Any], autojump_clock: Mock
 
 async def test_internal_topics_get_the_configuration_of_their_coordinators(autojump_clock: MockClock) -> None:
     async with trio.open_nursery() as nursery:
-        house = House(nursery)
+        house = House(nursery, 3)
         await house.creation.create(["__consumer_offsets", "__transaction_state"])
     offsets, transactions = house.controller.asked[0].topics
     assert house.controller.created == [("__consumer_offsets", 50, 3), ("__transaction_state", 50, 3)]
@@ -177,7 +177,7 @@ async def test_internal_topics_get_the_configuration_of_their_coordinators(autoj
 
 async def test_the_share_coordinators_topic_is_created_with_its_settings(autojump_clock):
     async with trio.open_nursery() as nursery:
-        house = House(nursery)
+        house = House(nursery, 3)
         await house.creation.create(["__share_group_state"])
     assert house.controller.created == [("__share_group_state", 50, 3)]
     assert {config.name: config.value for config in house.controller.asked[0].topics[0].configs} == {
@@ -196,14 +196,14 @@ OF_OFFSETS, OWN = "offsets.topic.replication.factor", "share.coordinator.state.t
 @pytest.mark.parametrize(
     ("given", "replicas", "in_sync"),
     [
-        ({OF_OFFSETS: 1}, 1, "1"),
-        ({OF_OFFSETS: 2, "transaction.state.log.min.isr": 1}, 2, "1"),
+        ({OF_OFFSETS: 1}, 1, None),
+        ({OF_OFFSETS: 2, "transaction.state.log.min.isr": 1}, 2, None),
         ({OF_OFFSETS: 2, "transaction.state.log.min.isr": 1, "share.coordinator.state.topic.min.isr": 2}, 2, "2"),
         ({OF_OFFSETS: 5, "transaction.state.log.min.isr": 1}, 3, "2"),
         ({OF_OFFSETS: 1, OWN: 3}, 3, "2"),
     ],
 )
 def test_the_share_coordinators_topic_fits_a_small_cluster_that_was_set_up_without_it(given, replicas, in_sync):
-    made = internal_topics(Settings.of(given))["__share_group_state"]
+    made = internal_topics(Settings.of(given), 3)["__share_group_state"]
     configs = {config.name: config.value for config in made.configs}
-    assert (made.replication_factor, configs["min.insync.replicas"]) == (replicas, in_sync)
+    assert (made.replication_factor, configs.get("min.insync.replicas")) == (replicas, in_sync)

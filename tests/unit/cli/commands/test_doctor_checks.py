@@ -260,11 +260,11 @@ def test_defaults_for_topics_to_come() -> None:
     assert list(settings.check(seen(HEALTHY, cluster=brokers(1), broker_configs=configs))) == []
 
 
-def test_brokers_without_the_compiled_module_are_named() -> None:
+def test_brokers_that_do_not_check_records_are_named() -> None:
     configs = {"1": {"barnabas.record.validation": "full"}, "2": {"barnabas.record.validation": "batch"}, "3": {}}
     [found] = settings.check(seen(HEALTHY, broker_configs=configs))
     assert (found.severity, found.check, found.entity) == (Severity.NOTE, "unchecked-records", "broker 2")
-    assert "without the compiled module" in found.problem
+    assert found.problem == "barnabas.record.validation is batch"
 
 
 def voters(*behind_ms: int, leader: int = 1) -> QuorumDescription:
