@@ -3,8 +3,8 @@
 Decisions use the newest image, which includes uncommitted records. The image of each batch is kept until the batch is
 committed, so the controller can go back without a replay when it loses leadership. The handlers are in one file for
 each subject, and `server/requests/apis.py` says where. This file adds the timed decisions: expired sessions, leaders
-out of balance, partitions that wait for an unclean election, expired delegation tokens, overdue feature levels, and the
-balancer's moves.
+out of balance, partitions that wait for an unclean election, expired delegation tokens, overdue feature levels, more
+replicas for young topics, and the balancer's moves.
 
 The driver appends and commits through `replicated.runtime.Runtime`, calls `handle_deadline` when `next_deadline` has
 come, and reports closed connections.
@@ -25,6 +25,7 @@ from barnabas.controller.config import ControllerConfig
 from barnabas.controller.features import bootstrap_records, overdue_levels, raise_overdue_levels
 from barnabas.controller.partitions.balancer import Balancer
 from barnabas.controller.partitions.election import MAX_ELECTIONS, preferred_elections, unclean_elections
+from barnabas.controller.partitions.growth import added_replicas
 from barnabas.controller.security.delegation_tokens import MAX_AT_ONCE as MAX_TOKENS
 from barnabas.controller.security.delegation_tokens import expired_tokens
 from barnabas.controller.state.context import RequestContext
@@ -100,6 +101,7 @@ class Controller:
         self._unclean_at = math.inf
         self._tokens_at = math.inf
         self._features_at = math.inf
+        self._growth_at = math.inf
 
     @property
     def image(self) -> MetadataImage:
@@ -148,7 +150,7 @@ class Controller:
         self._active = False
         self.state.heartbeats.clear()
         self.state.suspicions.clear()
-        self._balance_at = self._unclean_at = self._tokens_at = self._features_at = math.inf
+        self._balance_at = self._unclean_at = self._tokens_at = self._features_at = self._growth_at = math.inf
         self.state.loads.clear()
         self.balancer.deactivate()
 
@@ -167,6 +169,7 @@ class Controller:
             self._unclean_at,
             self._tokens_at,
             self._features_at,
+            self._growth_at,
             self.balancer.next_deadline(),
         )
 
@@ -184,6 +187,9 @@ class Controller:
             return Result([*fence(self.state, stale)], None, atomic=False)
         if (silent := self.state.suspicions.next_silent(now)) is not None:
             return self._fence_early(silent, now)
+        if self._growth_at <= now:
+            self._growth_at = math.inf
+            return Result([*added_replicas(self.state, now)], None, atomic=False)
         if self._balance_at <= now:
             waiting = self.state.suspicions.on_probation(now)
             records = [*preferred_elections(self.state, but=waiting)]
@@ -259,6 +265,8 @@ class Controller:
             match record:
                 case RegisterBrokerRecord():
                     heartbeats.register(record.broker_id, record.fenced, self._now)
+                    if self.state.young_topics:
+                        self._growth_at = self._now
                     if record.fenced:
                         suspicions.forget(record.broker_id)
                     self.state.loads.forget(record.broker_id)
@@ -272,7 +280,7 @@ class Controller:
                     if record.cancelled:
                         self.balancer.move_cancelled((record.topic_id, record.partition_id), self._now)
                     self.counts.elections += record.leader >= 0
-                    if record.leader_recovery_state == LeaderRecoveryState.RECOVERING:
+                    if record.leader_recovery_state == LeaderRecoveryState.RECOVERING and not record.lossless_epochs:
                         self.counts.unclean_elections += 1
                         self.unclean.append((record.topic_id, record.partition_id))
                 case ConfigRecord() if record.name == UNCLEAN_LEADER_ELECTION_ENABLE:

@@ -39,7 +39,7 @@ def log_unclean_elections(partitions: list[tuple[bytes, int]], image: MetadataIm
         if (topic := image.topics.by_id.get(topic_id)) is not None:
             indexes.setdefault(topic.name, []).append(index)
     for name, each in indexes.items():
-        advice = "the new leader is not known to be in sync; after a crash, `barnabas topic losses` lists any loss"
+        advice = "the new leader may lack committed records; after a crash, `barnabas topic losses` lists any loss"
         log.warning("unclean election", topic=name, partitions=each, advice=advice)
 
 

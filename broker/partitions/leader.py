@@ -25,6 +25,7 @@ from typing import Final, Protocol
 from barnabas.broker.partitions.isr import FollowerProgress, Isr, IsrChange
 from barnabas.compiled import compiled
 from barnabas.metadata.full_replicas import can_spare
+from barnabas.metadata.replication_defaults import min_in_sync
 from barnabas.protocol.errors import ErrorCode
 
 ANY_BROKER_EPOCH: Final = -1
@@ -53,6 +54,8 @@ class PartitionState(Protocol):
     def lost_replicas(self) -> frozenset[int]: ...
     @property
     def elr(self) -> tuple[int, ...]: ...
+    @property
+    def crashed(self) -> tuple[int, ...]: ...
 
 
 class BrokerStates(Protocol):
@@ -172,7 +175,7 @@ class LeaderRole:
         self.replicas = state.replicas
         self.adding_replicas = state.adding_replicas
         self.lost_replicas = state.lost_replicas
-        self.elr = state.elr
+        self.elr = state.elr + state.crashed  # these may also lead without catching up
         self.followers = {
             broker_id: self.followers.get(broker_id) or FollowerProgress(broker_id)
             for broker_id in state.replicas
@@ -304,9 +307,9 @@ class LeaderRole:
     # The ISR
 
     def require_in_sync(self, min_insync_replicas: int) -> None:
-        """Set `min.insync.replicas`. `effective_min_isr` is that, capped by the number of replicas."""
+        """Set `min.insync.replicas`. `effective_min_isr` is what that means for the present replicas."""
         self._min_insync_replicas = min_insync_replicas
-        self.effective_min_isr = min(min_insync_replicas, len(self.followers) + 1)
+        self.effective_min_isr = min_in_sync(min_insync_replicas, self.replicas, self.adding_replicas)
         self._set_isr(self.isr)
 
     @property

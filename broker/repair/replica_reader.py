@@ -29,7 +29,7 @@ ReadReplica: TypeAlias = Callable[[int], Awaitable[ReadReplicaResponse | None]]
 
 
 class ReplicaReader:
-    """Without an offset, a request only asks where the log ends."""
+    """Without an offset, a request only asks for what a comparison of logs needs."""
 
     def __init__(self, context: BrokerContext, ends: LostEnds) -> None:
         self._context: Final = context
@@ -66,6 +66,9 @@ class ReplicaReader:
             last_epoch=log.epochs.epoch_for_offset(log.log_end_offset - 1),
             removed_below=log.removed_below,
         )
+        if request.offset == NO_END:
+            response.syncs = log.config.syncs
+            response.epochs = [response.Epoch(leader_epoch=it, start_offset=at) for it, at in log.epochs.entries()]
         if (lost := self._ends.of((request.topic_id, request.partition))) is not None:
             response.reached, response.is_exact, response.waits_for = (
                 lost.reached,

@@ -67,7 +67,33 @@ def others_in_repair(state: PartitionImage, me: int) -> list[int]:
     return sorted({*state.lost_replicas, *state.emptied} - {me})
 
 
-def best_log(responses: Mapping[int, ReadReplicaResponse]) -> int:
+def best_log(state: PartitionImage, responses: Mapping[int, ReadReplicaResponse]) -> int:
+    """The newest log that does not contradict the replicas which were eligible last.
+
+    A higher epoch alone proves nothing, because a later leader may have committed the records of a lower one.
+    """
+    trusted = _trusted(state, responses)
+    if not trusted or any(each.last_epoch >= 0 and not each.epochs for each in responses.values()):
+        return _newest(responses)  # a broker of 0.6 names no epochs, and all must agree on the winner
+    guide = trusted[_newest(trusted)]
+    return _newest({it: each for it, each in responses.items() if not _have_diverged(each, guide)})
+
+
+def _trusted(state: PartitionImage, responses: Mapping[int, ReadReplicaResponse]) -> dict[int, ReadReplicaResponse]:
+    """The replicas to which each committed record was written. They may have lost their ends since."""
+    return {it: each for it, each in responses.items() if state.counts_on(it) and it not in state.emptied}
+
+
+def _have_diverged(one: ReadReplicaResponse, other: ReadReplicaResponse) -> bool:
+    """Two logs with the same epoch at an offset are the same up to there."""
+    last = min(one.log_end_offset, other.log_end_offset) - 1
+    epochs = {
+        max((it.leader_epoch for it in each.epochs if it.start_offset <= last), default=-1) for each in (one, other)
+    }
+    return len(epochs - {-1}) > 1
+
+
+def _newest(responses: Mapping[int, ReadReplicaResponse]) -> int:
     """The first of the brokers whose logs have the newest records. An empty log knows no epoch, but has a start."""
     start = max(each.log_start_offset for each in responses.values())
     ends = {
@@ -82,7 +108,7 @@ def deleted_below(state: PartitionImage, responses: Mapping[int, ReadReplicaResp
     A log from before a cut does not count, if the best one has written other records at those offsets since. An
     empty log cannot show its epoch, but the last leader's is never that old.
     """
-    best = responses[best_log(responses)]
+    best = responses[best_log(state, responses)]
     last_cut = max((epoch for epoch, _ in state.cuts if epoch <= best.last_epoch), default=-1)
     current = (each for it, each in responses.items() if each.last_epoch >= last_cut or it in state.last_known_elr)
     return max(each.log_start_offset for each in current)
@@ -91,6 +117,28 @@ def deleted_below(state: PartitionImage, responses: Mapping[int, ReadReplicaResp
 def covers(state: PartitionImage, brokers: Collection[int], min_isr: int) -> bool:
     """Whether each committed record was written to one of these replicas."""
     return len(brokers) > max(len(state.replicas) - min_isr, 0) or any(it in brokers for it in state.last_known_elr)
+
+
+def is_lossless(state: PartitionImage, responses: Mapping[int, ReadReplicaResponse]) -> bool:
+    """Whether the best log is known to have every committed record, because a trusted replica has lost nothing.
+
+    A log with write caching cannot know that alone: its disk may have been detached, with no restart of its host.
+    """
+    all_respond = not _absent(state, responses)
+    is_any_whole = any(
+        (each.syncs or all_respond) and (each.reached < 0 or (each.is_exact and each.reached <= each.log_end_offset))
+        for each in _trusted(state, responses).values()
+    )
+    reached = max((each.reached for each in responses.values()), default=-1)
+    return is_any_whole and reached <= responses[best_log(state, responses)].log_end_offset
+
+
+def _absent(state: PartitionImage, responses: Mapping[int, ReadReplicaResponse]) -> list[str]:
+    silent = (each for each in state.replicas if each not in responses)
+    absent = [
+        f"broker {each}'s offline replica" if each in state.lost_replicas else f"broker {each}" for each in silent
+    ]
+    return [*absent, *(each.waits_for for each in responses.values() if each.waits_for not in ("", CONSENT))]
 
 
 def obstacle(
@@ -102,10 +150,10 @@ def obstacle(
     may_lose: bool,
 ) -> str:
     """What the partition waits for before its best log leads, or an empty string."""
-    absent = [f"broker {each}" for each in state.replicas if each not in responses]
-    absent += (each.waits_for for each in responses.values() if each.waits_for not in ("", CONSENT))
+    if is_lossless(state, responses):
+        return ""
     is_covered = covers(state, responses.keys() - state.emptied, min_isr)
-    if absent:
+    if absent := _absent(state, responses):
         return "" if has_waited and is_covered and may_lose else " and ".join(absent)
     if not is_covered and all(each.reached < 0 for each in responses.values()):
         return "your consent to a loss, because no replica knows what it has lost"
@@ -115,11 +163,13 @@ def obstacle(
 def lost_end(state: PartitionImage, responses: Mapping[int, ReadReplicaResponse], min_isr: int) -> LostEnd:
     """What even the best log lacks. It lacks nothing unknown if the logs that have lost nothing cover the partition."""
     end, lost = (
-        responses[best_log(responses)].log_end_offset,
+        responses[best_log(state, responses)].log_end_offset,
         {it: each for it, each in responses.items() if each.reached >= 0},
     )
-    is_exact = covers(state, responses.keys() - lost.keys() - set(state.emptied), min_isr) or (
-        len(responses) == len(state.replicas) and bool(lost) and all(each.is_exact for each in lost.values())
+    is_exact = (
+        is_lossless(state, responses)
+        or covers(state, responses.keys() - lost.keys() - set(state.emptied), min_isr)
+        or (len(responses) == len(state.replicas) and bool(lost) and all(each.is_exact for each in lost.values()))
     )
     was_durable = not covers(state, responses.keys() - state.emptied, min_isr)
     return LostEnd(*state.key, end, max([end, *(each.reached for each in lost.values())]), is_exact, was_durable)

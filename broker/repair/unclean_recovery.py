@@ -2,8 +2,8 @@
 
 Each replica asks all others where their logs end, and the best one asks the controller for an unclean election. It
 first takes over their log start offset, so that deleted records stay deleted, and what they know of the lost end, so
-that it skips those offsets and reports them. `rules.py` says when the replicas stop waiting for one that does not
-respond. If that one has more, it quarantines them (`latecomers.py`).
+that it skips those offsets and reports them. `rules.py` says whether the replicas wait for one that does not
+respond, and how long. If that one has more records, and they may be committed, it quarantines them (`latecomers.py`).
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ import trio
 from barnabas.broker.channels.controller_channel import ControllerUnavailable
 from barnabas.broker.repair import rules
 from barnabas.metadata.records import LeaderRecoveryState
+from barnabas.metadata.replication_defaults import min_in_sync
 from barnabas.protocol.messages.alter_partition import AlterPartitionRequest
 from barnabas.runtime.logging import get_logger
 
@@ -93,7 +94,7 @@ class UncleanRecovery:
                 self.waiting[name].state = state
             partitions = list(self.waiting.items())
             for first in range(0, len(partitions), _AT_ONCE):
-                won: list[PartitionImage] = []
+                won: list[tuple[PartitionImage, bool]] = []
                 async with trio.open_nursery() as nursery:
                     for (topic, _), partition in partitions[first : first + _AT_ONCE]:
                         nursery.start_soon(self._compare, topic, partition, won)
@@ -106,14 +107,18 @@ class UncleanRecovery:
     async def _wait_for_news(self, seen: MetadataImage) -> None:
         await self._context.cache.wait_until(lambda it: it.topics is not seen.topics or it.cluster is not seen.cluster)
 
-    async def _compare(self, topic: str, partition: _Leaderless, won: list[PartitionImage]) -> None:
+    async def _compare(self, topic: str, partition: _Leaderless, won: list[tuple[PartitionImage, bool]]) -> None:
+        """If this broker wins, `won` gets the partition, and whether its election is lossless."""
         context, state, image = self._context, partition.state, self._context.image()
         has_waited = trio.current_time() >= partition.since + self._timeout
         away = [f"broker {each}" for each in state.replicas if not image.cluster.is_active(each)]
-        if image.topics.partition(*state.key) is not state or (away and not has_waited and not partition.is_forced):
+        config = context.replicas.log_config(topic)
+        may_be_lossless = config.syncs and any(map(image.cluster.is_active, filter(state.counts_on, state.replicas)))
+        must_wait = away and not (has_waited or partition.is_forced or may_be_lossless)
+        if image.topics.partition(*state.key) is not state or must_wait:
             partition.waits_for = " and ".join(away)
             return
-        min_isr = context.replicas.log_config(topic).min_insync_replicas
+        min_isr = min_in_sync(config.min_insync_replicas, state.replicas, state.adding_replicas)
         responses: dict[int, ReadReplicaResponse] = {}
         for each in state.replicas:
             if each not in state.lost_replicas and (response := await self._reader.ask(each, state.key)) is not None:
@@ -121,13 +126,15 @@ class UncleanRecovery:
         obstacle = rules.obstacle(state, responses, min_isr, has_waited=has_waited, may_lose=self._ends.may_lose)
         partition.waits_for = "" if partition.is_forced else obstacle
         is_current = context.image().topics.partition(*state.key) is state
-        if is_current and responses and not partition.waits_for and rules.best_log(responses) == context.broker_id:
+        is_best = bool(responses) and rules.best_log(state, responses) == context.broker_id
+        if is_current and is_best and not partition.waits_for:
             if not self._starts_at(state, rules.deleted_below(state, responses)):
                 return
-            if absent := [each for each in state.replicas if each not in responses]:
+            is_lossless = rules.is_lossless(state, responses)
+            if not is_lossless and (absent := [each for each in state.replicas if each not in responses]):
                 logger.warning("a replica leads without others", topic=topic, partition=state.index, absent=absent)
             self._ends.add(rules.lost_end(state, responses, min_isr))
-            won.append(state)
+            won.append((state, is_lossless))
 
     def _starts_at(self, state: PartitionImage, start: int) -> bool:
         """If not, the log's start moves there, and a later round finds that durable."""
@@ -139,17 +146,18 @@ class UncleanRecovery:
         replicas.log_starts.move_to(replica, start)
         return False
 
-    async def _claim(self, won: list[PartitionImage]) -> None:
+    async def _claim(self, won: list[tuple[PartitionImage, bool]]) -> None:
         """The result comes with the metadata log. A partition that still has no leader gets another round."""
         new, context = AlterPartitionRequest, self._context
         request = new(broker_id=context.broker_id, broker_epoch=context.broker_epoch())
-        for state in won:
+        for state, is_lossless in won:
             claim = new.PartitionData(
                 partition_index=state.index,
                 leader_epoch=state.leader_epoch,
                 new_isr_with_epochs=[new.BrokerState(broker_id=request.broker_id, broker_epoch=request.broker_epoch)],
                 leader_recovery_state=LeaderRecoveryState.RECOVERING,
                 partition_epoch=state.partition_epoch,
+                is_lossless=is_lossless,
             )
             request.topics.append(new.TopicData(topic_id=state.topic_id, partitions=[claim]))
         with suppress(ControllerUnavailable):

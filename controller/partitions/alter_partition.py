@@ -5,7 +5,7 @@ claims the partition with the same request. It names itself as the only replica 
 knows yet (`broker/metadata_restore/leader_claims.py` chooses the broker).
 
 If no running replica is known to be complete, the one with the best log asks for an unclean election in the same way,
-in the current epochs (`broker/repair/unclean_recovery.py`).
+in the current epochs. It says whether it has found every committed record (`broker/repair/unclean_recovery.py`).
 """
 
 from __future__ import annotations
@@ -97,7 +97,8 @@ def _altered(
         if broker_id not in partition.replicas or not state.may_lead(partition, broker_id):
             raise WireError(ErrorCode.INELIGIBLE_REPLICA)
         rules = rules_for(state, partition, election=Election.UNCLEAN)
-        return partition, change_partition(partition, replace(rules, may_lead=lambda each: each == broker_id))
+        rules = replace(rules, may_lead=lambda each: each == broker_id)
+        return partition, change_partition(partition, rules, is_lossless=asked.is_lossless)
     _check_epochs(partition, broker_id, asked)
     isr = _check_isr(partition, new_isr)
     _check_recovery(partition, isr, asked.leader_recovery_state)
@@ -149,6 +150,7 @@ def _claimed(partition: PartitionImage, broker_id: int, leader_epoch: int) -> Pa
         isr=(broker_id,),
         elr=(),
         last_known_elr=(),
+        crashed=(),
         blank=False,
         emptied=tuple(each for each in partition.emptied if each != broker_id),
         leader_recovery_state=LeaderRecoveryState.RECOVERED,

@@ -14,6 +14,7 @@ from barnabas.controller.state.state import ControllerState
 from barnabas.metadata.configs import ConfigsImage
 from barnabas.metadata.full_replicas import full_replicas
 from barnabas.metadata.records import NO_LEADER, MetadataRecord, PartitionChangeRecord
+from barnabas.metadata.replication_defaults import min_in_sync
 from barnabas.metadata.topics import PartitionImage
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.elect_leaders import ElectLeadersRequest, ElectLeadersResponse
@@ -101,10 +102,12 @@ def changes_after_min_isr(
     else:
         partitions = topics.by_name(topic_name) or ()
     for partition in partitions:
-        if partition.elr:
+        if partition.elr or partition.crashed:
             min_isr = state.settings_with(topics.by_id[partition.topic_id], configs).min_isr
-            if len(partition.isr) >= min(min_isr, len(partition.replicas)):
-                yield PartitionChangeRecord(partition_id=partition.index, topic_id=partition.topic_id, elr=())
+            if len(partition.isr) >= min_in_sync(min_isr, partition.replicas, partition.adding_replicas):
+                yield PartitionChangeRecord(
+                    partition_id=partition.index, topic_id=partition.topic_id, elr=(), crashed=()
+                )
 
 
 def preferred_elections(

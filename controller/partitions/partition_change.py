@@ -7,7 +7,8 @@ Every change keeps these invariants:
 - Eligible leader replicas (ELR) have left the ISR but have every committed record. This is certain only while the high
   watermark cannot move, that is while the ISR is smaller than min.insync.replicas. When the ISR is large enough, the
   ELR becomes empty. No replica is in both.
-- A replica that came back from an unclean shutdown may have lost its latest records, and is in neither.
+- A replica that came back from an unclean shutdown may have lost its latest records, and is in neither. It counts as
+  crashed for as long as it would have been in the ELR. Only its broker can tell whether it is still complete.
 - A replica that has lost its log is in neither, and is not the last known leader. It counts as emptied until it is in
   sync again.
 - A reassignment ends with the change that completes it. Removed replicas are in none of these lists, and the leader
@@ -23,7 +24,7 @@ The leader is the first of these that may lead:
 4. any replica, if unclean elections are allowed. An emptied one leads only if there is no other.
 
 With 3 and 4 records may be lost. The new leader is then the whole ISR, and the partition is recovering until the leader
-reports that it is not.
+reports that it is not. The election is lossless if no other replica can have a committed record that the leader lacks.
 
 The records themselves say when epochs grow, see `records.PartitionChangeRecord`.
 """
@@ -45,6 +46,7 @@ from barnabas.metadata.records import (
     LeaderRecoveryState,
     PartitionChangeRecord,
 )
+from barnabas.metadata.replication_defaults import min_in_sync
 from barnabas.metadata.topics import PartitionImage
 
 _T = TypeVar("_T")
@@ -89,12 +91,13 @@ def change_partition(
     recovery_state: int | None = None,
     unclean_shutdown: int | None = None,
     emptied: int | None = None,
+    is_lossless: bool = False,
 ) -> PartitionChangeRecord | None:
     """The record that elects a leader if possible, and updates ISR and ELR. None if nothing changes.
 
     `placed` is the partition with its new replicas or directories. `isr` and `recovery_state` are new values, or None
     to keep the old ones. `unclean_shutdown` is a broker that lost its latest records, and `emptied` one that lost its
-    whole log.
+    whole log. `is_lossless` means that a comparison of the logs has found the only possible leader complete.
     """
     new_isr = partition.isr if isr is None else tuple(isr)
     corrupt = unclean_shutdown if emptied is None else emptied
@@ -102,7 +105,7 @@ def change_partition(
         new_isr = _without(new_isr, corrupt)
     placed = completed(placed or partition, new_isr)
     new_isr = _only(new_isr, placed.replicas)
-    rules = replace(rules, min_isr=min(rules.min_isr, len(placed.replicas)))
+    rules = replace(rules, min_isr=min_in_sync(rules.min_isr, placed.replicas, placed.adding_replicas))
     in_sync = _InSync(new_isr, _elr(placed, new_isr, rules, corrupt))
     leader, clean = _elect(placed, in_sync, rules)
     if leader != NO_LEADER and leader not in in_sync.isr:
@@ -117,6 +120,10 @@ def change_partition(
     if not partition.blank and (not clean or corrupt in in_sync.isr):
         next_led = partition.leader_epoch + (2 if leader == NO_LEADER != partition.leader else 1)
         placed = replace(placed, cuts=with_cut(partition.cuts, next_led))
+    if not clean and (is_lossless or partition.replicas == partition.last_known_elr == (leader,)):
+        earlier = (epoch for epoch, _ in partition.past_cuts if epoch in partition.lossless_epochs)
+        placed = replace(placed, lossless_epochs=(*earlier, partition.leader_epoch + 1))
+    placed = replace(placed, crashed=_crashed(placed, in_sync, rules, emptied) if clean else ())
     change = _record(partition, placed, leader, in_sync, last_known_elr, recovery_state)
     return _with_emptied(placed, change, in_sync.isr, emptied)
 
@@ -150,6 +157,14 @@ def _elr(
     if not rules.elr_enabled or len(isr) >= rules.min_isr:
         return ()
     held_everything = set(partition.isr).union(partition.elr).difference(isr) - {unclean_shutdown}
+    return tuple(broker_id for broker_id in partition.replicas if broker_id in held_everything)
+
+
+def _crashed(partition: PartitionImage, in_sync: _InSync, rules: Rules, emptied: int | None) -> tuple[int, ...]:
+    """A blank partition notes no emptied replicas, so it cannot tell them from crashed ones."""
+    if not rules.elr_enabled or len(in_sync.isr) >= rules.min_isr or partition.blank:
+        return ()
+    held_everything = {*partition.isr, *partition.elr, *partition.crashed} - {*in_sync.isr, *in_sync.elr, emptied}
     return tuple(broker_id for broker_id in partition.replicas if broker_id in held_everything)
 
 
@@ -219,7 +234,9 @@ def _record(
         removed=_news(before.removed, removed),
         balancer_rate=_news(before.balancer_rate, placed.balancer_rate),
         emptied_epoch=_news(before.emptied_epoch, placed.emptied_epoch),
+        crashed=_news(before.crashed if before.isr == in_sync.isr else (), placed.crashed),
         cuts=_news(before.cuts, placed.cuts),
+        lossless_epochs=_news(before.lossless_epochs, placed.lossless_epochs),
         cancelled=_news(before.cancelled, placed.cancelled),
     )
     return None if change == none else change

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar
 
 from barnabas.protocol.api_keys import ApiKey
-from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage
+from barnabas.protocol.message import FieldFacts, RequestMessage, ResponseMessage, Struct
 from barnabas.protocol.types import ZERO_UUID
 
 
@@ -44,6 +44,8 @@ class ReadReplicaResponse(ResponseMessage, kw_only=True):
     is_exact: bool = False
     waits_for: str = ""
     removed_below: int = 0
+    syncs: bool = False
+    epochs: list[ReadReplicaResponse.Epoch] = []
 
     FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
         ("throttle_time_ms", "int32", (0, 32767), None, None, -1, 0, False, True),
@@ -58,8 +60,21 @@ class ReadReplicaResponse(ResponseMessage, kw_only=True):
         ("is_exact", "bool", (0, 32767), None, None, -1, False, False, True),
         ("waits_for", "string", (0, 32767), None, None, -1, "", False, True),
         ("removed_below", "int64", (0, 32767), None, (0, 32767), 0, 0, False, True),
+        ("syncs", "bool", (0, 32767), None, (0, 32767), 1, False, False, True),
+        ("epochs", "[]Epoch", (0, 32767), None, (0, 32767), 2, (), False, True),
     )
     NAME: ClassVar[str] = "ReadReplicaResponse"
     VERSIONS: ClassVar[tuple[int, int]] = (0, 0)
     FLEXIBLE_FROM: ClassVar[int | None] = 0
     API_KEY: ClassVar[ApiKey] = ApiKey.READ_REPLICA
+
+    class Epoch(Struct, kw_only=True):
+        """A struct of ReadReplicaResponse."""
+
+        leader_epoch: int = 0
+        start_offset: int = 0
+
+        FIELDS: ClassVar[tuple[FieldFacts, ...]] = (
+            ("leader_epoch", "int32", (0, 32767), None, None, -1, 0, False, True),
+            ("start_offset", "int64", (0, 32767), None, None, -1, 0, False, True),
+        )

@@ -143,8 +143,8 @@ class TopicRecord(msgspec.Struct, frozen=True, kw_only=True):
 class PartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The whole state of a partition.
 
-    `directories` holds one directory id for each of `replicas`, in the same order. Kafka does not have the last nine
-    fields. `emptied` are the replicas that restarted from scratch on another disk and have not been in sync since.
+    `directories` holds one directory id for each of `replicas`, in the same order. Kafka has no field from `emptied`
+    on. `emptied` are the replicas that restarted from scratch on another disk and have not been in sync since.
     `removed` are the brokers that lost their replica in a reassignment, so that they delete its log even if they were
     down at the time. `balancer_rate` is nonzero during a reassignment that the balancer began: each broker may copy
     this many bytes per second for it. `cancelled` means that an operator cancelled the last reassignment.
@@ -179,6 +179,10 @@ class PartitionRecord(msgspec.Struct, frozen=True, kw_only=True):
     """See `uploads.py`."""
     emptied_epoch: int = -1
     """The first leader epoch after its only replica last lost its disk. A log that ends earlier is from an old disk."""
+    crashed: tuple[int, ...] = ()
+    """The replicas that would be in `elr`, had they not crashed. Each committed record was written to them."""
+    lossless_epochs: tuple[int, ...] = ()
+    """The leader epochs of those `cuts` whose elections have passed over no committed record."""
 
 
 class ConfigRecord(msgspec.Struct, frozen=True, kw_only=True):
@@ -221,6 +225,9 @@ class PartitionChangeRecord(msgspec.Struct, frozen=True, kw_only=True):
     bucket: str | None = None
     uploaded: tuple[int, int, int] | None = None
     emptied_epoch: int | None = None
+    crashed: tuple[int, ...] | None = None
+    """A change of `isr` empties it, unless it is given. So it cannot go stale under a controller that ignores it."""
+    lossless_epochs: tuple[int, ...] | None = None
 
 
 class RemoveTopicRecord(msgspec.Struct, frozen=True, kw_only=True):

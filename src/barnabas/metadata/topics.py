@@ -55,6 +55,8 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     cuts: tuple[Cut, ...] = ()
     emptied: tuple[int, ...] = ()
     emptied_epoch: int = -1
+    crashed: tuple[int, ...] = ()
+    lossless_epochs: tuple[int, ...] = ()
     removed: tuple[int, ...] = ()
     balancer_rate: int = 0
     """Bytes per second that each broker may copy for a reassignment that the balancer began; otherwise 0."""
@@ -95,6 +97,8 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             cuts=record.cuts,
             emptied=record.emptied,
             emptied_epoch=record.emptied_epoch,
+            crashed=record.crashed,
+            lossless_epochs=record.lossless_epochs,
             removed=record.removed,
             balancer_rate=record.balancer_rate,
             cancelled=record.cancelled,
@@ -123,6 +127,8 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             cuts=self.cuts,
             emptied=self.emptied,
             emptied_epoch=self.emptied_epoch,
+            crashed=self.crashed,
+            lossless_epochs=self.lossless_epochs,
             removed=self.removed,
             balancer_rate=self.balancer_rate,
             cancelled=self.cancelled,
@@ -155,6 +161,8 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
             cuts=_changed(change.cuts, self.cuts),
             emptied=_changed(change.emptied, self.emptied),
             emptied_epoch=_changed(change.emptied_epoch, self.emptied_epoch),
+            crashed=_changed(change.crashed, self.crashed if change.isr is None else ()),
+            lossless_epochs=_changed(change.lossless_epochs, self.lossless_epochs),
             removed=_changed(change.removed, self.removed),
             balancer_rate=_changed(change.balancer_rate, self.balancer_rate),
             cancelled=_changed(change.cancelled, self.cancelled),
@@ -218,7 +226,7 @@ class PartitionImage(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
     def counts_on(self, broker_id: int) -> bool:
         """Whether this broker's replica may be elected because it is assumed to have the committed records."""
-        return broker_id in self.isr or broker_id in self.elr or broker_id in self.last_known_elr
+        return broker_id in self.isr or broker_id in (*self.elr, *self.crashed, *self.last_known_elr)
 
 
 class Topic(msgspec.Struct, frozen=True):
@@ -299,7 +307,7 @@ class TopicsImage:
         return self.partitions_of(self.unpreferred)
 
     def with_elr(self) -> Iterator[PartitionImage]:
-        """The partitions that have eligible leader replicas, oldest first."""
+        """The partitions that have eligible leader replicas, or `crashed` ones, oldest first."""
         return self.partitions_of(self.eligible)
 
     def reassigning(self) -> Iterator[PartitionImage]:

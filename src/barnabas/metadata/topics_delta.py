@@ -255,7 +255,8 @@ class _PartitionSets:
         )
 
     def _record_change(self, partition: PartitionImage) -> None:
-        for members, belongs in ((self._eligible, partition.elr), (self._moving, partition.is_reassigning)):
+        eligible = partition.elr or partition.crashed
+        for members, belongs in ((self._eligible, eligible), (self._moving, partition.is_reassigning)):
             if belongs:
                 members.add(partition.number)
             else:

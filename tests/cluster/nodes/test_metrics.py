@@ -263,7 +263,6 @@ def test_an_unclean_election_is_counted(running: Cluster) -> None:
     second = next(b for b in running.brokers if b != first and value(b, "barnabas_partitions") > held[b.id])
     controller = active(running)
     elections = value(controller, "barnabas_unclean_leader_elections_total")
-    elections += (Path(second.directory) / "alone-0").is_dir()  # an only replica leads again uncleanly after a crash
     second.kill()
     wait_for_isr(running.bootstrap, topic, 1)
     first.kill()

@@ -171,8 +171,11 @@ class MetadataInvariants:
         is_unclean = after.leader_recovery_state == LeaderRecoveryState.RECOVERING
         all_respond = all(map(image.cluster.is_active, before.replicas))
         all_respond |= (before.key, before.leader_epoch) in self._all_were_back
+        needs_no_others = after.leader_epoch in after.lossless_epochs  # `partitions.py` sees what its ISR holds
+        if len(self._cluster.releases) > 1:  # a controller of the release before does not note that
+            needs_no_others |= any(map(image.cluster.is_active, before.last_known_elr))
         compares_always = image.features.level(BARNABAS_VERSION) >= 2  # below that, the release before may decide
-        return is_unclean and all_respond and (compares_always or not before.last_known_elr)
+        return is_unclean and (all_respond or needs_no_others) and (compares_always or not before.last_known_elr)
 
     def state_of(self, key: Key) -> Any:
         """A partition's committed state as far as anybody knows; None if it does not exist."""
@@ -237,7 +240,7 @@ class MetadataInvariants:
                     return f"{topic.name}-{index} still moves: {state}"
         images = [committed_image_of(node) for node in self._cluster.controllers]
         images += [image_of(node) for node in self._cluster.brokers]
-        if any(image != newest for image in images):
+        if not all(self._are_same(image, newest) for image in images):
             return f"nodes know different clusters: {', '.join(map(str, images))}"
         return None
 

@@ -163,10 +163,15 @@ class PartitionInvariants:
             self._check_in_sync((after.topic_id, after.index))
 
     def check_best_leads(self, state: Any) -> None:
-        """The replicas have just compared their logs, and none of them has heard of the result."""
+        """The replicas have just compared their logs, and none of them has heard of the result.
+
+        A log is as good as the committed records that it has. Any rank by the logs alone could repeat a broker's error.
+        """
+        if (epochs := self._epochs.get(state.key)) is None:
+            return
         ends = {
-            replica.broker_id: (log.epochs.epoch_for_offset(log.log_end_offset - 1), log.log_end_offset)
-            for replica in self._replicas((state.topic_id, state.index))
+            replica.broker_id: min(_agreed_end(log, epochs), self._committed.get(state.key, 0))
+            for replica in self._replicas(state.key)
             if not replica.error
             and replica.leader_id < 0
             and (log := replica.log).log_end_offset > log.log_start_offset
@@ -353,6 +358,13 @@ class PartitionInvariants:
             if replica.log.log_start_offset < led:
                 start = replica.log.log_start_offset
                 raise Violation(f"{node}: {_name(replica)} begins at {start}, and its leader's log at {led}")
+
+
+def _agreed_end(log: Any, epochs: Any) -> int:
+    """Up to where the log has the records of the log with these leader epochs."""
+    starts = sorted(start for each in (log.epochs, epochs) for _, start in each.entries() if start < log.log_end_offset)
+    differing = (at for at in starts if len({log.epochs.epoch_for_offset(at), epochs.epoch_for_offset(at)} - {-1}) > 1)
+    return next(differing, log.log_end_offset)
 
 
 def _check_same(copies: list[tuple[Node, Any]]) -> None:

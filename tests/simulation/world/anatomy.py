@@ -43,6 +43,11 @@ def deciding_image_of(node: Node) -> Any:
     return node.release.image(_status_of(node)._driver.controller.image)
 
 
+def counts_of(node: Node) -> Any:
+    """A controller's `Counts`, since its start."""
+    return _status_of(node)._driver.controller.counts
+
+
 def replicas_of(node: Node) -> Any:
     """A broker's `ReplicaManager`."""
     return parts_of(node).replicas

@@ -29,6 +29,7 @@ class PartitionState:
     adding_replicas: tuple[int, ...] = ()
     lost_replicas: frozenset[int] = frozenset()
     elr: tuple[int, ...] = ()
+    crashed: tuple[int, ...] = ()
     topic_id: bytes = TOPIC
 
 

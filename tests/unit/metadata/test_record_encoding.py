@@ -214,6 +214,8 @@ def test_field_numbers_never_change() -> None:
             "bucket",
             "uploaded",
             "emptied_epoch",
+            "crashed",
+            "lossless_epochs",
         ],
         "PartitionChangeRecord": [
             "partition_id",
@@ -236,6 +238,8 @@ def test_field_numbers_never_change() -> None:
             "bucket",
             "uploaded",
             "emptied_epoch",
+            "crashed",
+            "lossless_epochs",
         ],
         "Endpoint": ["name", "host", "port", "security_protocol"],
     }

@@ -18,7 +18,7 @@ from tests.simulation.scripted.durability.applications import COMPACTED, PARTITI
 from tests.simulation.scripted.durability.trials import Trial
 from tests.simulation.scripted.script import play, until
 from tests.simulation.world import scheduler
-from tests.simulation.world.anatomy import replicas_of
+from tests.simulation.world.anatomy import counts_of, replicas_of
 from tests.simulation.world.cluster import Violation
 from tests.simulation.world.disk import Loss
 from tests.simulation.world.page_cache import as_thread
@@ -144,6 +144,8 @@ class Story(Site):
             node.may_fail = False
         if losses := [each for own in (await self.admin(list_losses)).values() for each in own]:
             raise Violation(f"a loss is reported: {losses}")
+        if any(counts_of(node).unclean_elections for node in self.nodes):
+            raise Violation("an election counts as unclean")
 
     def some_hosts(self, node):
         """With this one. Mostly all."""

@@ -18,6 +18,7 @@ from barnabas.operations.repairs import acknowledge_losses, list_losses, retry_r
 from barnabas.protocol.records.batch import iter_batches
 from tests.simulation.mirror.sites import TIMEOUT, Site
 from tests.simulation.scripted.script import play, until
+from tests.simulation.world.anatomy import counts_of
 from tests.simulation.world.cluster import CACHING, DIRECTORY, Violation
 from tests.simulation.world.disk import Loss
 from tests.simulation.world.doctor import alarms
@@ -105,6 +106,9 @@ class Hosts(Site):
                 producer._transactions._is_second = is_second
             async with producer:
                 yield producer
+
+    def unclean_elections(self):
+        return counts_of(self.cluster.controllers[0]).unclean_elections
 
     def last_leader(self):
         (known,) = self.topic(TOPIC).partitions[0].last_known_elr

@@ -26,6 +26,7 @@ class State:
     adding_replicas: tuple[int, ...] = ()
     lost_replicas: frozenset[int] = frozenset()
     elr: tuple[int, ...] = ()
+    crashed: tuple[int, ...] = ()
 
 
 class Brokers:

@@ -64,7 +64,7 @@ MUTANTS = (
     ),
     Mutant(
         "the shortest log leads when the last leader has lost its own",
-        (Patch(rules, "best_log", lambda answers: min(answers, key=lambda each: answers[each].log_end_offset)),),
+        (Patch(rules, "best_log", lambda _, answers: min(answers, key=lambda each: answers[each].log_end_offset)),),
         promise="a good copy was left",
         seed=1,
         alone=together.last_leader_loses_its_folder,
