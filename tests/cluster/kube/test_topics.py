@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from barnabas.client.admin import TOPIC, NewTopic
+from barnabas.client.admin import BROKER, TOPIC, NewTopic
 from barnabas.client.errors import TimedOut
 from barnabas.kube.api.objects import EVENT
 from barnabas.kube.entities import batches
@@ -120,6 +120,39 @@ async def test_only_a_resource_that_asks_for_it_deletes_its_topic(world):
     for item in topic("stays"), topic("goes", deletionPolicy="Delete"), unmanaged:
         await world.delete(await world.put(item, ":"))
     assert list(map((await sizes(world)).get, ["stays", "goes", "unmanaged"])) == [1, None, 1]
+
+
+FOREVER = {"retention.ms": "-1"}
+
+
+async def test_a_takeover_that_would_delete_records_waits_until_the_resource_keeps_them(world):
+    await world.admin.create_topics([NewTopic("ledger", 1, 1, FOREVER)])
+    refusal = "NotSupported: taking over the topic would delete records, because retention.ms goes from -1 to "
+    item = await world.put(topic("ledger", partitions=2), f"{refusal}604800000")
+    await world.look(item)
+    await world.change(item, "KafkaError", config=FOREVER | {"no.such": 1}, partitions=1)
+    await world.change(item, f"{refusal}1000", config={"retention.ms": 1000, "no.such": None}, partitions=2)
+    assert (await settings(world, "ledger"), (await sizes(world))["ledger"]) == (FOREVER, 1)
+    await world.change(item, config=FOREVER)
+    await world.change(item, config={"retention.ms": 1000})
+    assert (await settings(world, "ledger"), (await sizes(world))["ledger"]) == ({"retention.ms": "1000"}, 2)
+
+
+async def test_a_refused_resource_does_not_delete_the_topic(world):
+    await world.admin.create_topics([NewTopic("spared", 1, 1, FOREVER)])
+    await world.delete(await world.put(topic("spared", deletionPolicy="Delete"), "would delete records"))
+    assert "spared" in await sizes(world)
+
+
+async def test_a_takeover_compares_an_omitted_setting_with_the_brokers_default(world):
+    month = {"retention.ms": str(30 * 86_400_000)}
+    await world.admin.create_topics([NewTopic("month", 1, 1, month)])
+    item = await world.put(topic("month"), "would delete records")
+    await world.admin.alter_configs(BROKER, {"": {"log.retention.ms": "-1"}})
+    await world.look(item)
+    await world.shows(item)
+    assert await settings(world, "month") == {}
+    await world.admin.alter_configs(BROKER, {"": {"log.retention.ms": None}})
 
 
 async def test_a_deleted_topic_comes_back_with_a_warning(world):

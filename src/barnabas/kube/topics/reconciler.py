@@ -14,8 +14,9 @@ from barnabas.kube.entities.settings import texts_of
 from barnabas.kube.runtime.kinds import Outcome, Resource
 from barnabas.kube.runtime.reconciler import Context, Reconciler, Watch
 from barnabas.kube.topics.spec import TOPIC, TopicSpec, TopicStatus
+from barnabas.kube.topics.takeover import KeptTopic, plan_kept_topics
 from barnabas.operations.declared.topic_plans import WantedTopic, reason_undeclarable
-from barnabas.operations.declared.topics import apply_topics, plan_topics
+from barnabas.operations.declared.topics import apply_topics
 from barnabas.protocol.errors import ErrorCode
 
 Topic: TypeAlias = Resource[TopicSpec, TopicStatus]
@@ -46,7 +47,7 @@ class Topics(Reconciler[TopicSpec, TopicStatus]):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._claims = Claims(context, TOPIC, _claim, Rights.check_topic)
-        self._batches = Batches(context, TOPIC, plan_topics, apply_topics)
+        self._batches = Batches(context, TOPIC, plan_kept_topics, apply_topics)
 
     async def reconcile(self, resource: Topic) -> Outcome[TopicStatus]:
         if not _is_managed(resource):
@@ -54,10 +55,12 @@ class Topics(Reconciler[TopicSpec, TopicStatus]):
         spec, name = resource.spec, _name(resource.raw)
         rights = clusters.rights_for(self.context, resource)
         resource = await self._claims.take(resource, rights, name, topic_name=name)
-        if resource.status.topic_id is None:
+        if is_takeover := resource.status.topic_id is None:
             self._batches.forget(rights.cluster, name)
-        wanted = WantedTopic(name, spec.partitions, spec.replicas, texts_of(spec.config))
+        wanted = KeptTopic(name, spec.partitions, spec.replicas, texts_of(spec.config), is_takeover)
         [(plan, result)] = responses = await self._batches.keep(rights.cluster, resource.key, [wanted])
+        if is_takeover and result.refusals:
+            return await outcome_of(self.context, resource, resource.status, responses)
         topic_id = plan.real.topic_id if plan.real else result.topic_id or resource.status.topic_id
         if resource.status.topic_id not in (None, topic_id):
             text = f"the topic {name} was deleted in Kafka, and the new one lacks its records"
@@ -74,8 +77,9 @@ class Topics(Reconciler[TopicSpec, TopicStatus]):
             return
         async with clusters.admin_of(self.context, rights.cluster) as admin:
             found = (await admin.describe_topics([name]))[name]
-            if not isinstance(found, BrokerError) and resource.status.topic_id not in (None, found.topic_id):
-                await self.context.event(resource, "Kept", f"{name} is another topic by now, and stays", warning=True)
+            if not isinstance(found, BrokerError) and resource.status.topic_id != found.topic_id:
+                why = "is another topic by now" if resource.status.topic_id else "was never taken over"
+                await self.context.event(resource, "Kept", f"{name} {why}, and stays", warning=True)
                 return
             error = (await admin.delete_topics([name]))[name]
         if error is not None and error.code != ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
