@@ -1,9 +1,10 @@
-"""Access control lists in the cluster's image, found by id and by the patterns that cover a resource."""
+"""Access control lists in the cluster's image, found by id, by the patterns that cover a resource, and by principal."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from typing import TypeAlias
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import chain
+from typing import Any, Final, TypeAlias, TypeVar
 
 import msgspec
 
@@ -17,11 +18,21 @@ from barnabas.metadata.records import (
 from barnabas.protocol.acls import ANYTHING, Acl, AclOperation, AclPattern, AclPermission, AclResource
 
 Pattern: TypeAlias = tuple[AclResource, AclPattern, str]
+Grant: TypeAlias = tuple[str, AclPermission, AclOperation, AclResource]
+"""What an ACL says about a principal, apart from its pattern and host."""
+
+K = TypeVar("K")
+L = TypeVar("L")
+_Index: TypeAlias = Map[K, Mapping[L, frozenset[Acl]]]
+"""Two keys keep each set small, however many users share a resource, and however many resources a user has."""
+
+_NONE: Final[Mapping[Any, frozenset[Acl]]] = {}
 
 
 class AclsImage(msgspec.Struct, frozen=True):
     by_id: Map[bytes, Acl] = msgspec.field(default=Map())
-    _by_pattern: Map[Pattern, frozenset[Acl]] = msgspec.field(default=Map())
+    _by_pattern: _Index[Pattern, str] = msgspec.field(default=Map())
+    _by_grant: _Index[Grant, Pattern] = msgspec.field(default=Map())
 
     @classmethod
     def of(cls, acls: Iterable[Acl]) -> AclsImage:
@@ -32,7 +43,7 @@ class AclsImage(msgspec.Struct, frozen=True):
         return image
 
     def __contains__(self, acl: Acl) -> bool:
-        return acl in self._by_pattern.get(_pattern(acl), ())
+        return acl in self._by_pattern.get(_pattern(acl), _NONE).get(acl.principal, ())
 
     def __iter__(self) -> Iterator[Acl]:
         return self.by_id.values().__iter__()
@@ -42,24 +53,36 @@ class AclsImage(msgspec.Struct, frozen=True):
 
     def covering(self, resource: AclResource, name: str) -> Iterator[Acl]:
         """The ACLs whose patterns this resource matches."""
+        for by_principal in self.covering_by_principal(resource, name):
+            yield from chain.from_iterable(by_principal.values())
+
+    def covering_by_principal(self, resource: AclResource, name: str) -> Iterator[Mapping[str, frozenset[Acl]]]:
+        """The same, for one pattern after the other."""
+        find = self._by_pattern.get
         for literal in {name, ANYTHING}:
-            yield from self._by_pattern.get((resource, AclPattern.LITERAL, literal), ())
+            if found := find((resource, AclPattern.LITERAL, literal)):
+                yield found
         for length in range(1, len(name) + 1):
-            yield from self._by_pattern.get((resource, AclPattern.PREFIXED, name[:length]), ())
+            if found := find((resource, AclPattern.PREFIXED, name[:length])):
+                yield found
+
+    def with_grant(self, grant: Grant) -> Iterator[Acl]:
+        """The ACLs that say exactly this, for any pattern and host."""
+        return chain.from_iterable(self._by_grant.get(grant, _NONE).values())
 
     def changed_by(self, record: AccessControlEntryRecord | RemoveAccessControlEntryRecord) -> AclsImage:
         """The image after one more record."""
         if isinstance(record, AccessControlEntryRecord):
             acl = acl_of(record)
-            others = self._by_pattern.get(_pattern(acl), frozenset())
-            return AclsImage(self.by_id.set(record.id, acl), self._by_pattern.set(_pattern(acl), others | {acl}))
-        if record.id not in self.by_id:
+            by_id, change = self.by_id.set(record.id, acl), _with
+        elif record.id in self.by_id:
+            acl = self.by_id[record.id]
+            by_id, change = self.by_id.delete(record.id), _without
+        else:
             raise MetadataRecordError(f"no ACL has the id {record.id.hex()}")
-        acl = self.by_id[record.id]
-        others = self._by_pattern[_pattern(acl)] - {acl}
-        by_pattern = self._by_pattern
-        by_pattern = by_pattern.set(_pattern(acl), others) if others else by_pattern.delete(_pattern(acl))
-        return AclsImage(self.by_id.delete(record.id), by_pattern)
+        pattern, grant = _pattern(acl), (acl.principal, acl.permission, acl.operation, acl.resource)
+        by_pattern = change(self._by_pattern, pattern, acl.principal, acl)
+        return AclsImage(by_id, by_pattern, change(self._by_grant, grant, pattern, acl))
 
     def records(self) -> Iterator[MetadataRecord]:
         """One record per ACL."""
@@ -98,3 +121,15 @@ def acl_of(record: AccessControlEntryRecord) -> Acl:
 
 def _pattern(acl: Acl) -> Pattern:
     return acl.resource, acl.pattern, acl.name
+
+
+def _with(index: _Index[K, L], first: K, second: L, acl: Acl) -> _Index[K, L]:
+    inner = index.get(first, _NONE)
+    return index.set(first, {**inner, second: inner.get(second, frozenset()) | {acl}})
+
+
+def _without(index: _Index[K, L], first: K, second: L, acl: Acl) -> _Index[K, L]:
+    inner = dict(index[first])
+    if others := inner.pop(second) - {acl}:
+        inner[second] = others
+    return index.set(first, inner) if inner else index.delete(first)

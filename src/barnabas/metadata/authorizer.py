@@ -10,7 +10,7 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from typing import Final
 
@@ -65,12 +65,13 @@ class Authorizer(msgspec.Struct, frozen=True):
             return _SUPER_USER
         allowing: Acl | None = None
         covered = False
-        for acl in acls.covering(resource, name):
+        for by_principal in acls.covering_by_principal(resource, name):
             covered = True
-            if acl.principal in (principal, EVERYBODY) and is_from(acl.host, host) and _concerns(acl, operation):
-                if acl.permission == AclPermission.DENY:
-                    return Decision(False, "an ACL denies it", acl)
-                allowing = acl
+            for acl in (*by_principal.get(principal, ()), *by_principal.get(EVERYBODY, ())):
+                if is_from(acl.host, host) and _concerns(acl, operation):
+                    if acl.permission == AclPermission.DENY:
+                        return Decision(False, "an ACL denies it", acl)
+                    allowing = acl
         if allowing is not None:
             return Decision(True, "an ACL allows it", allowing)
         return _NOT_ALLOWED if covered else _NO_ACL[self.allow_without_acl]
@@ -82,16 +83,15 @@ class Authorizer(msgspec.Struct, frozen=True):
         unnamed = self.decide(acls, principal, host, operation, resource, "")
         if unnamed.allowed or unnamed.acl is not None:
             return unnamed.allowed
-        concerned = [
-            acl
-            for acl in acls
-            if acl.resource == resource
-            and acl.principal in (principal, EVERYBODY)
-            and acl.operation in (operation, AclOperation.ALL)
-            and is_from(acl.host, host)
-        ]
-        denied = [acl for acl in concerned if acl.permission == AclPermission.DENY]
-        return any(not _is_under(acl, denied) for acl in concerned if acl.permission == AclPermission.ALLOW)
+
+        def concerned(permission: AclPermission) -> Iterator[Acl]:
+            for user in principal, EVERYBODY:
+                for named in operation, AclOperation.ALL:
+                    found = acls.with_grant((user, permission, named, resource))
+                    yield from (acl for acl in found if is_from(acl.host, host))
+
+        denied = list(concerned(AclPermission.DENY))
+        return any(not _is_under(acl, denied) for acl in concerned(AclPermission.ALLOW))
 
 
 def is_from(pattern: str, host: str) -> bool:

@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import sys
+from collections.abc import Callable
+from itertools import count
+from typing import Any
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -92,6 +97,46 @@ def test_whether_any_topic_can_be_written(acls: list[Acl], otherwise: bool) -> N
 )
 def test_writing_to_any_topic(acls: tuple[Acl, ...], expected: bool) -> None:
     assert Authorizer().allows_any(image_of(*acls), "User:x", "h", WRITE, TOPIC) == expected
+
+
+def lines_run(work: Callable[[], object]) -> int:
+    lines, before = count(), sys.gettrace()
+
+    def trace(*_: object) -> Any:
+        next(lines)
+        return trace
+
+    sys.settrace(trace)
+    try:
+        work()
+    finally:
+        sys.settrace(before)
+    return next(lines)
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        lambda number: Acl(TOPIC, f"topic{number}", f"User:team{number // 10}", READ),
+        lambda number: Acl(TOPIC, "orders", f"User:team{number}", READ),
+        lambda number: Acl(TOPIC, "*", f"User:team{number}", READ),
+        lambda number: Acl(TOPIC, f"topic{number}", "User:x", READ),
+    ],
+    ids=["other users and topics", "the same topic", "every topic", "the same user"],
+)
+def test_more_acls_make_no_more_work(other: Callable[[int], Acl]) -> None:
+    def work(others: int) -> int:
+        image = image_of(Acl(TOPIC, "orders", "User:x", READ), *map(other, range(others)))
+        asked = (image, "User:x", "h")
+        return lines_run(
+            lambda: (
+                Authorizer().allows_any(*asked, READ, TOPIC),
+                Authorizer().allows_any(*asked, WRITE, TOPIC),
+                Authorizer().decide(*asked, READ, TOPIC, "orders"),
+            )
+        )
+
+    assert 0 < work(2000) < 2 * work(1)
 
 
 @pytest.mark.parametrize(
