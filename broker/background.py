@@ -6,6 +6,8 @@ deferred calls, and each piece of work in a thread has a task of its own.
 
 from __future__ import annotations
 
+import errno
+import os
 from collections import deque
 from collections.abc import Callable
 from typing import Protocol, TypeAlias, TypeVar
@@ -40,7 +42,7 @@ class Background(Protocol):
     def in_thread(
         self, work: Callable[[], object], then: Callable[[], None], failed: Callable[[StorageError], None]
     ) -> None:
-        """Run `work` in a thread, then call `then`, or `failed` if it raised a StorageError."""
+        """Run `work` in a thread, then call `then`, or `failed` if it raised a StorageError or found no memory."""
         ...
 
     def own_thread(self, name: str) -> InThread:
@@ -149,5 +151,7 @@ class EventLoopBackground:
             await threads(work)
         except StorageError as error:
             failed(error)
+        except MemoryError:
+            failed(StorageError("a disk thread", "", OSError(errno.ENOMEM, os.strerror(errno.ENOMEM))))
         else:
             then()

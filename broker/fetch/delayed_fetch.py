@@ -6,9 +6,10 @@ know
 something: an error, a diverging epoch, or a better replica to read from. Otherwise it waits. When one of its partitions
 changes, the fetch checks that partition again.
 
-When the fetch is answered, the session records what the client now knows. Records in memory are used directly. Larger
-amounts are sent from the page cache with `sendfile`, and others are read in a thread. If a check needs an index that is
-not cached, a thread loads that first, and the fetch checks again.
+When the fetch is answered, the session records what the client now knows. A few records are copied into the response.
+All others are sent from the page cache with `sendfile`, so a response takes little memory however slow its reader is. A
+thread first loads the records that are not cached. If a check needs an index that is not cached, a thread loads that
+first, and the fetch checks again.
 
 Records in the bucket are served from the cache in the same way. While they are being downloaded, the partition counts
 as having nothing to send, so the fetch's other partitions never wait for them.
@@ -54,6 +55,8 @@ if TYPE_CHECKING:
 PartitionData = FetchResponse.PartitionData
 
 _SENDFILE_BYTES: Final = 64 * 1024
+_COPIED_BYTES: Final = 1 << 20
+"""A consumer's response has no more records in memory, even if each of its partitions has only a few."""
 _FIRST_VERSION_WITH_STORAGE_ERROR: Final = 6
 _NOTHING: Final = memoryview(b"")
 _NOT_DIVERGING: Final = FetchResponse.EpochEndOffset()
@@ -155,6 +158,10 @@ class PendingFetch:
             if not self._is_waiting:
                 self._is_waiting = True
                 self._host.wait(self, self._params.max_wait)
+
+    @property
+    def is_followers(self) -> bool:
+        return self._params.from_follower
 
     def _loaded(self) -> None:
         self._loads = []
@@ -403,7 +410,8 @@ class PendingFetch:
             self._finish(FetchResponse(error_code=error.code, session_id=session.id))
             return
         response = FetchResponse()
-        reads: list[tuple[PartitionData, LogSlice]] = []
+        reads: list[tuple[PartitionData, LogSlice, bool]] = []
+        room = self._params.max_bytes if self._params.from_follower else _COPIED_BYTES
         part: FetchResponse.FetchableTopicResponse | None = None
         last_topic: TopicKey | None = None
         for check in checks:
@@ -412,8 +420,10 @@ class PendingFetch:
             if records is not None and partition is not None:
                 if size := records.size:
                     self._count(partition, size)
-                if not self._take(data, records):
-                    reads.append((data, records))
+                if is_copied := records.fd < 0 or (size < _SENDFILE_BYTES and size <= room):
+                    room -= size
+                if not self._take(data, records, is_copied):
+                    reads.append((data, records, is_copied))
             if session.tell(
                 asked,
                 data,
@@ -474,10 +484,10 @@ class PendingFetch:
             throttle.transferred(size, self._host.clock())
 
     @compiled
-    def _take(self, data: PartitionData, records: LogSlice) -> bool:
+    def _take(self, data: PartitionData, records: LogSlice, is_copied: bool) -> bool:
         """Add the records to the response if this does not have to wait for the disk. An error here is reported too."""
         try:
-            if records.size >= _SENDFILE_BYTES and records.fd >= 0:
+            if not is_copied:
                 # Sending must not wait for the disk either.
                 if not records.is_cached():
                     return False
@@ -485,6 +495,8 @@ class PendingFetch:
                 return True
             data.records = records.try_read()
             return data.records is not None
+        except MemoryError:
+            return False  # a thread tries again, and reports the shortage
         except StorageError as error:
             self._host.storage_failed(error)
             data.error_code = ErrorCode.KAFKA_STORAGE_ERROR

@@ -78,6 +78,10 @@ class FetchHost(Protocol[Fetch_contra]):
         """Do the work of these `WouldBlock`s in a thread. Then call `then` on the event loop, also after a failure."""
         ...
 
-    def read_then(self, reads: list[tuple[FetchResponse.PartitionData, LogSlice]], then: Callable[[], None]) -> None:
-        """Read these slices in a thread into the partitions' records, then call `then` on the event loop."""
+    def read_then(
+        self, reads: list[tuple[FetchResponse.PartitionData, LogSlice, bool]], then: Callable[[], None]
+    ) -> None:
+        """In a thread, make each slice its partition's records: a copy if it comes with True, and else the loaded slice
+        itself. Then call `then` on the event loop.
+        """
         ...

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from barnabas.server.timers import TimerSource
 
 _SWEEP_ABOVE: Final = 1024
+_EXPIRED_AT_ONCE: Final = 32
+"""The others stay due, so the event loop's timers can pause between two calls."""
 
 
 class Waiting(Protocol):
@@ -100,10 +102,12 @@ class Purgatory:
         return head.deadline
 
     def expire(self, limit: float, now: float) -> list[Waiting]:
-        """Remove the requests with this limit that have expired, in the order in which they came."""
+        """Remove the first few requests with this limit that have expired, in the order in which they came."""
         queue, expired = self._queues.get(limit), []
         while queue is not None and (head := queue.head()) is not None and head.deadline <= now:
             expired.append(queue.waiting.popleft())
+            if len(expired) == _EXPIRED_AT_ONCE:
+                break
         return expired
 
 

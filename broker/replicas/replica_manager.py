@@ -13,6 +13,7 @@ It runs on the event loop and never waits. Work that may wait goes to `Backgroun
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -61,7 +62,7 @@ if TYPE_CHECKING:
     from barnabas.protocol.types import TopicIdPartition
     from barnabas.storage.config import LogConfig
     from barnabas.storage.disk.log_directory import LogDirectory
-    from barnabas.storage.disk.waiting import Work
+    from barnabas.storage.disk.waiting import Steps, Work
     from barnabas.storage.log.partition_log import PartitionLog
     from barnabas.storage.log_dirs.log_manager import LogManager
 
@@ -69,6 +70,7 @@ log = get_logger(__name__)
 
 _MAX_CHECKPOINT_WAIT: Final = 2.0
 
+_RECHECKED_AT_ONCE: Final = 16
 _ISR_RETRY_SECONDS: Final = 0.05
 _EXPANSION_RETRY_SECONDS: Final = 0.5
 _LOAD_RETRY_SECONDS: Final = 0.5
@@ -198,6 +200,8 @@ class ReplicaManager:
         self._produces = TimedPurgatory(timers, clock)
         self._fetches = TimedPurgatory(timers, clock)
         self._to_recheck: list[PendingFetch] = []
+        self._crowd: Final[deque[PendingFetch]] = deque()
+        """Woken fetches that are checked in portions. That work is under way as long as there are any."""
         self._held_back: set[SessionPartition] = set()
         self._shortage_said_at = -inf
 
@@ -432,8 +436,27 @@ class ReplicaManager:
     @compiled
     def _recheck_woken(self) -> None:
         fetches, self._to_recheck = self._to_recheck, []
+        if len(fetches) > _RECHECKED_AT_ONCE:
+            self._recheck_many(fetches)
+            return
         for fetch in fetches:
             fetch.recheck()
+
+    def _recheck_many(self, fetches: list[PendingFetch]) -> None:
+        """Followers do not queue behind the consumers, because producers wait for them."""
+        is_idle = not self._crowd
+        self._crowd.extend(fetch for fetch in fetches if not fetch.is_followers)
+        for fetch in fetches:
+            if fetch.is_followers:
+                fetch.recheck()
+        if is_idle and self._crowd:
+            self.background.start(self._recheck_crowd())
+
+    def _recheck_crowd(self) -> Steps[None]:
+        while self._crowd:
+            yield None
+            self._crowd[0].recheck()
+            self._crowd.popleft()
 
     def recheck_later(self, asked: SessionPartition, delay: float) -> None:
         """See `FetchHost`."""
@@ -462,19 +485,23 @@ class ReplicaManager:
             return None
         return select_by_rack(partition.leader, self.metadata.image.cluster, rack, offset)
 
-    def read_then(self, reads: list[tuple[PartitionData, LogSlice]], then: Callable[[], None]) -> None:
+    def read_then(self, reads: list[tuple[PartitionData, LogSlice, bool]], then: Callable[[], None]) -> None:
         """See `FetchHost`."""
 
         def read() -> None:
-            for data, records in reads:
+            for data, records, is_copied in reads:
                 try:
-                    data.records = records.read()
+                    if is_copied:
+                        data.records = records.read()
+                    else:
+                        records.load()
+                        data.records = records if records.size else memoryview(b"")  # type: ignore[assignment]
                 except WireError as error:
                     data.error_code, data.records = error.code, memoryview(b"")
 
         def failed(error: StorageError) -> None:
             self.storage_failed(error)
-            for data, _ in reads:
+            for data, _, _ in reads:
                 if not data.records:
                     data.error_code = ErrorCode.KAFKA_STORAGE_ERROR
                     data.records = memoryview(b"")

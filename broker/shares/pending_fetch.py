@@ -218,7 +218,11 @@ class PendingShareFetch:
 
         def read() -> None:
             for data, slices in cold:
-                data.records = _joined([each.read() for each in slices])
+                if _is_sent_from_file(slices):
+                    slices[0].load()
+                    data.records = slices[0] if slices[0].size else memoryview(b"")  # type: ignore[assignment]
+                else:
+                    data.records = _joined([each.read() for each in slices])
 
         self._shares.replicas.background.in_thread(
             read, lambda: self._reply(self.responses), lambda error: self._read_failed(cold, error)
@@ -232,10 +236,14 @@ class PendingShareFetch:
         self._reply(self.responses)
 
 
+def _is_sent_from_file(slices: list[LogSlice]) -> bool:
+    return len(slices) == 1 and slices[0].size >= _SENDFILE_BYTES and slices[0].fd >= 0
+
+
 def _attach(data: PartitionData, slices: list[LogSlice]) -> bool:
     """Add the records to the response, unless that would wait for the disk."""
     first = slices[0]
-    if len(slices) == 1 and first.size >= _SENDFILE_BYTES and first.fd >= 0:
+    if _is_sent_from_file(slices):
         if not first.is_cached():
             return False
         data.records = first  # type: ignore[assignment]  # any part can be sent

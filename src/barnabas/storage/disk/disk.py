@@ -26,6 +26,8 @@ Buffer: TypeAlias = bytes | bytearray | memoryview
 
 _PIECE: Final = 128 * 1024
 """Operating systems read ahead and evict file data in pieces of roughly this size or more."""
+LOADED_AT_ONCE: Final = 1 << 20
+"""The bytes that `LogSlice.load` has in memory, unless one batch is larger."""
 NO_DESCRIPTOR: Final = (errno.EMFILE, errno.ENFILE)
 SHORTAGES: Final = (*NO_DESCRIPTOR, errno.ENOMEM, errno.ENOBUFS)
 
@@ -229,6 +231,14 @@ class LogSlice(FileSlice):
         data = self.file.read(self.offset, self.size)
         self.read_ahead()
         return data
+
+    def load(self) -> None:
+        """Like `read`, but the bytes stay in the page cache, and the slice shrinks to them. Send it by `fd` then."""
+        loaded = 0
+        while count := len(self.file.read(self.offset + loaded, min(self.size - loaded, LOADED_AT_ONCE))):
+            loaded += count
+        self.size = loaded
+        self.read_ahead()
 
     def sendable(self) -> Steps[LogSlice | memoryview]:
         """The slice or its bytes, so that sending them does not wait for the disk."""

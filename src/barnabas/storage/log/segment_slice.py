@@ -9,7 +9,7 @@ from typing import Final, Protocol
 
 from barnabas.protocol.records.batch import LENGTH_OFFSET, LOG_OVERHEAD
 from barnabas.storage.disk import cached_reads
-from barnabas.storage.disk.disk import LogSlice
+from barnabas.storage.disk.disk import LOADED_AT_ONCE, LogSlice
 from barnabas.storage.disk.waiting import WouldBlock, without_waiting
 from barnabas.storage.segments.checked_batches import USUAL_FOR_ONE, CheckedBatches, CorruptBatch
 from barnabas.storage.segments.segment import Segment
@@ -102,19 +102,45 @@ class SegmentSlice(LogSlice):
     def read(self, max_batches: int = sys.maxsize) -> memoryview:
         if self._batches is None:
             return super().read()
-        batches, segment = copy(self._batches), self._segment
+        batches = copy(self._batches)
+        if data := self._read_first(batches, self.size, max_batches):
+            self._passed(batches.next_offset, len(data))
+        return data
+
+    def load(self) -> None:
+        if self._batches is None:
+            super().load()
+            return
+        batches = copy(self._batches)
+        is_last = self.size <= LOADED_AT_ONCE
+        size, next_offset = len(self._read_first(batches, min(self.size, LOADED_AT_ONCE))), batches.next_offset
+        with suppress(CorruptBatch):  # the next fetch begins with it
+            while 0 < size < self.size and not is_last:
+                is_last = self.size - size <= LOADED_AT_ONCE
+                count = len(batches.read(min(self.size - size, LOADED_AT_ONCE)))
+                if not 0 < count <= self.size - size:  # the slice ends within that batch
+                    break
+                size, next_offset = size + count, batches.next_offset
+        self.size = size if self._generation == self._log.generation else 0
+        if self.size:
+            self._passed(next_offset, size)
+
+    def _read_first(self, batches: CheckedBatches, max_bytes: int, max_batches: int = sys.maxsize) -> memoryview:
         if self.is_corrupt:
             raise CorruptBatch(self.file.path, self.offset)
         try:
-            data = batches.read(self.size, max_batches)
+            data = batches.read(max_bytes, max_batches)
             if self.size and batches.position - len(data) != self.offset:
                 batches.refuse(self.offset)
         except CorruptBatch:
             if self._generation != self._log.generation:
                 return memoryview(b"")
             raise
-        if self._generation == self._log.generation:
-            checked = range(self._first, batches.next_offset), range(batches.position - len(data), batches.position)
-            segment.checked = (checked, *segment.checked)[:_REMEMBERED]
-        self.read_ahead()
         return data
+
+    def _passed(self, next_offset: int, size: int) -> None:
+        """The first `size` bytes are sound, and end at this offset."""
+        if self._generation == self._log.generation:
+            checked = range(self._first, next_offset), range(self.offset, self.offset + size)
+            self._segment.checked = (checked, *self._segment.checked)[:_REMEMBERED]
+        self.read_ahead()
