@@ -25,6 +25,7 @@ logger = get_logger(__name__)
 
 _RETRY_SECONDS: Final = 0.5
 _CREATE_AGAIN_SECONDS: Final = 60.0
+_WARN_AGAIN_SECONDS: Final = 60.0
 
 
 @compiled
@@ -57,6 +58,13 @@ class JournalWriter:
         """Whether a block is being written, or is about to be."""
         self._syncs_left_part = False
         self._awaits_left_part = False
+        self._warn_at = -inf
+        journal.on_failed_marker = self._not_marked
+
+    def _not_marked(self, error: StorageError) -> None:
+        if self._clock() >= self._warn_at:  # each append tries again
+            self._warn_at = self._clock() + _WARN_AGAIN_SECONDS
+            logger.warning("a log cannot use the journal, so it is synced by itself", reason=str(error))
 
     def create(self) -> None:
         """A log would have used the journal."""

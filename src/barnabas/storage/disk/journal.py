@@ -91,6 +91,8 @@ class Journal:
         """The bytes that `add` takes before the next `seal`. 0 until `begin`."""
         self.waiting: list[bytes] = []
         """The pieces of the entries that are not sealed yet."""
+        self.on_failed_marker: Callable[[StorageError], None] = lambda error: None
+        """Called when a log cannot create its marker, and so must flush its append."""
         self._waiting_markers: set[str] = set()
         self._markers: set[str] = set()
         """Those of the part that is being filled."""

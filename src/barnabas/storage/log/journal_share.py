@@ -54,7 +54,8 @@ class JournalShare:
         marker = journal.new_marker(segment_name, now_ms)
         try:
             journal.disk.open(marker, create=True).close()
-        except StorageError:
+        except StorageError as error:
+            journal.on_failed_marker(error)
             return False  # the append has succeeded, and its flush meets a failed disk itself
         self._marker, self._markers[marker] = marker, MAX_LONG
         return True

@@ -108,3 +108,24 @@ def test_without_room_for_a_journal_each_log_is_flushed(broker, monkeypatch):
     broker.advance(60)
     assert [produced(produce(broker)).base_offset for _ in range(3)] == [3, 4, 5]
     assert broker.partition().log.recovery_point == 5
+
+
+def test_a_log_that_cannot_make_its_marker_is_flushed_and_warns_once_a_minute(broker, monkeypatch, caplog):
+    def warnings():
+        return [each for each in caplog.records if "cannot use the journal" in each.getMessage()]
+
+    disk = begin(broker).disk
+    broker.background.held, original = None, type(disk).open
+
+    def open_file(disk, path, **how):
+        if ".journal-" in path:
+            raise StorageError(disk.directory, path, OSError(errno.ENOSPC, "full"))
+        return original(disk, path, **how)
+
+    monkeypatch.setattr(type(disk), "open", open_file)
+    broker.create_topic("v", write_caching="false")
+    assert [produced(produce(broker, topic="v")).base_offset for _ in range(3)] == [0, 1, 2]
+    assert len(warnings()) == 1
+    broker.advance(60)
+    produce(broker, topic="v")
+    assert len(warnings()) == 2
