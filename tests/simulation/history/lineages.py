@@ -69,13 +69,13 @@ class Lineages:
             standing_in[:] = stand_ins(*arguments)
             return list(standing_in)
 
-        def append_copied(log, records, batches, now_ms):
+        def append_copied(log, records, batches, *times):
             """A leader's stand-in for a lost end covers all offsets since the last batch that is left."""
             if self._is_watched(log.topic) and any(batches[0] is each for each in standing_in):
                 start = log.log_end_offset
                 written = replace(_written(batches[0], self.before(log, start)), start=start)
                 self._batches[log.topic_id, log.partition][written.end][written.epoch] = written
-            return copy(log, records, batches, now_ms)
+            return copy(log, records, batches, *times)
 
         with (
             mock.patch.multiple(PartitionLog, append_checked=append, append_copied=append_copied),
