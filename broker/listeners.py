@@ -12,9 +12,10 @@ from barnabas.metadata.delta import MetadataDelta
 from barnabas.metadata.image import MetadataImage
 from barnabas.net.addresses import host_port_text
 from barnabas.runtime.settings.settings import Settings
-from barnabas.server.configs.reconfiguration import is_limit, is_listeners
+from barnabas.server.configs.reconfiguration import is_limit, is_listeners, named
 from barnabas.server.listeners.listener import Server
 from barnabas.server.listeners.metrics import add_server_metrics
+from barnabas.server.listeners.refused_certificates import REFUSED_SERIALS, check_serials
 from barnabas.server.requests.apis import TELLING_OF_BROKERS
 from barnabas.server.requests.dispatch import ApiTable
 from barnabas.server.startup.node_checks import check_listeners
@@ -42,6 +43,7 @@ class Listeners:
         )
         parts.changeable.add(is_limit, self.server.prepare_limits)
         parts.changeable.add(is_listeners, self._prepare, self.server.try_listeners)
+        parts.changeable.add(named(REFUSED_SERIALS), _check_serials)
         parts.cache.subscribe(self._metadata_changed)
         add_server_metrics(parts.metrics, self.server)
 
@@ -62,6 +64,7 @@ class Listeners:
             parts.spawn(parts.audit.write_topic, host_port_text(own.host, own.port), parts.to_brokers)
 
     def _metadata_changed(self, image: MetadataImage, _: MetadataDelta) -> None:
+        self.server.refuse_certificates(image.configs)
         if image.users is not self._users:
             self._users = image.users
             self.server.close_withdrawn_logins()
@@ -79,3 +82,9 @@ class Listeners:
                 step()
 
         return take_over
+
+
+def _check_serials(changed: Settings) -> Callable[[], None]:
+    """There is nothing to apply, because the server reads the list from the metadata, as a controller's does."""
+    check_serials(changed)
+    return lambda: None

@@ -306,10 +306,15 @@ class _ControllerNode:
         add_quorum_metrics(self._metrics, self._quorum, self._commits)
 
     def _prepare_restore(self, image: MetadataImage) -> Callable[[], None]:
-        return partial(self._driver.restore, image)
+        return partial(self._restore, image)
+
+    def _restore(self, image: MetadataImage) -> None:
+        self._driver.restore(image)
+        self._server.refuse_certificates(image.configs)
 
     def _on_commit(self, batches: Sequence[CommittedBatch]) -> None:
         self._driver.on_commit(batches)
+        self._server.refuse_certificates(self._driver.controller.committed_image.configs)
         if self._quorum.leader is not None and batches[-1].last_offset + 1 == self._quorum.high_watermark:
             self._ready.set()
 

@@ -30,6 +30,7 @@ class Certificate:
     """`subject` and `issuer` are DER. `begin` and `end` are seconds since 1970."""
 
     encoded: bytes
+    serial: int
     subject: bytes
     issuer: bytes
     begin: float
@@ -53,7 +54,7 @@ def read_certificate(data: bytes) -> Certificate:
     try:
         whole = der.read(data)
         fields = whole.parts()[0].parts()
-        _, _, issuer, validity, subject, key, *more = fields[1:] if fields[0].tag == der.EXPLICIT else fields
+        serial, _, issuer, validity, subject, key, *more = fields[1:] if fields[0].tag == der.EXPLICIT else fields
         begin, end = map(_time, validity.parts())
         listed = [each.parts() for part in more if part.tag == der.EXPLICIT + 3 for each in part.parts()[0].parts()]
         extensions = {each[0].oid(): each[-1].content for each in listed}
@@ -63,6 +64,7 @@ def read_certificate(data: bytes) -> Certificate:
 
         return Certificate(
             whole.encoded,
+            int.from_bytes(serial.content, "big"),
             subject.encoded,
             issuer.encoded,
             begin,

@@ -20,6 +20,7 @@ from barnabas.deploy.secure import node_settings
 from barnabas.deploy.secure.hosts import Host, parse_hosts
 from barnabas.deploy.secure.node_settings import SETTINGS_FILE
 from barnabas.deploy.secure.plan import BACKUP, FORWARDER, NOTIFY, REMOVED, ROLES, Growth, Login, Plan, Timers
+from barnabas.deploy.secure.revocations import Revocations
 from barnabas.deploy.secure.scraping import monitoring_files
 from barnabas.deploy.secure.service_settings import of_forwarder, of_service, of_timers
 from barnabas.deploy.secure.texts import service_text, settings_in, text_of, with_service_urls
@@ -50,6 +51,7 @@ class Folder:
         self._directory: Final = directory
         self._authority: Final = Authority(directory)
         self.client_file: Final = directory / CLIENT_FILE
+        self.revocations: Final = Revocations(directory)
         self.changed: Final[dict[str, Path]] = {}
         """The hosts' folders in which this object has written, by name."""
         self.warnings: Final[list[str]] = []
@@ -118,6 +120,7 @@ class Folder:
             self._delete(node.folder, (f"{it}.properties" for it in (NOTIFY, BACKUP) if (node.folder, it) not in texts))
         for node in self.removed():
             parts = (f"{it}.{kind}" for it in ("server", FORWARDER, NOTIFY, BACKUP) for kind in ("properties", "env"))
+            self.revocations.note(node.folder)
             self._delete(node.folder, (NODE_FILE, *parts))
         for name, text in monitoring_files(plan, self._nodes()).items():
             write_secret(self._directory / name, text)
@@ -207,6 +210,8 @@ class Folder:
             names = names or [SERVICE_FILE]
         elif not names or (folder / NODE_FILE).exists() or (folder / SETTINGS_FILE).exists():
             names.insert(0, NODE_FILE)
+        if NODE_FILE in names:
+            self.revocations.note(host.folder)
         for name in names:
             issue = self._authority.issue if name == NODE_FILE else self._authority.issue_for_service
             self._put(host.folder, name, issue([host.name]))

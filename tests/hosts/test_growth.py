@@ -4,6 +4,7 @@ import json
 from contextlib import ExitStack
 
 import pytest
+from cryptography import x509
 
 from tests.support.deploy import machines
 from tests.support.deploy.machines import Machine, install_barnabas, scripts_under
@@ -55,7 +56,9 @@ def test_one_node_grows_to_three_and_brokers_leave(site):
     assert "secure deploy node-1.example" in desk.run("barnabas secure remove --broker node-1.example --yes", status=2)
 
     desk.run(f"barnabas secure add node-4.example; barnabas secure deploy; barnabas broker add 4 --yes --wait {ADMIN}")
+    serial = x509.load_pem_x509_certificate(desk.run("cat secure/node-4.example/node.pem").encode()).serial_number
     desk.run(REMOVE)
+    assert f"{serial:X}" in desk.run(f"barnabas config describe broker default --json {ADMIN}")
     nodes[3].reboot()
     assert nodes[3].state() == "inactive"
     assert "node-4" not in desk.run("ls secure; cat secure/prometheus.yml")

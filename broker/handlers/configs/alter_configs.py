@@ -32,7 +32,7 @@ from barnabas.protocol.messages.incremental_alter_configs import (
 )
 from barnabas.runtime.settings.definitions import node_definitions, value_text
 from barnabas.server.configs.node_configs import definition_of, dynamic_broker_configs, parse_broker_id
-from barnabas.server.configs.reconfiguration import LISTS_OF_LISTENERS, OF_BALANCER, is_listeners
+from barnabas.server.configs.reconfiguration import LISTS_OF_LISTENERS, OF_CLUSTER, is_listeners
 from barnabas.server.configs.throttle_rates import RATES
 from barnabas.server.requests.dispatch import Handler, Request
 
@@ -153,7 +153,7 @@ class AlterConfigsHandler:
         of_brokers = [each for each in given if is_listeners(each) or each == CORDONED]
         if of_brokers and not name:
             raise _invalid(f"These configs are per broker, so a broker id must be specified: {', '.join(of_brokers)}")
-        of_cluster = [each for each in given if each in OF_BALANCER]
+        of_cluster = [each for each in given if each in OF_CLUSTER]
         if of_cluster and name:
             raise _invalid(f"These configs are for all brokers, so no broker id may be given: {', '.join(of_cluster)}")
         for config, operation in zip(configs, operations, strict=True):

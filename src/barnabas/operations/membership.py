@@ -5,13 +5,14 @@ Each step starts by reading the cluster's state, so it can be repeated after an 
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from typing import Final
 
 import trio
 
 from barnabas.client.admin import BROKER, TOPIC, Admin
 from barnabas.client.errors import BrokerError, raise_first
+from barnabas.metadata.setting_values import list_items
 from barnabas.operations.balance.moves import elect_preferred
 from barnabas.operations.drain import drain
 from barnabas.operations.errors import OperationError
@@ -20,6 +21,7 @@ from barnabas.operations.reassignment.moves import execute_plan, generate_plan
 from barnabas.operations.voters import add_voter, remove_voter
 from barnabas.operations.wording import counted, listed_partitions
 from barnabas.protocol.errors import ErrorCode
+from barnabas.server.listeners.refused_certificates import REFUSED_SERIALS
 
 _MIN_IN_SYNC: Final = "min.insync.replicas"
 _SECONDS: Final = 180.0
@@ -77,8 +79,8 @@ async def retire(admin: Admin, node: int, report: Report) -> None:
         await remove_voter(admin, node, _SECONDS)
 
 
-async def unregister(admin: Admin, node: int, *, is_controller: bool) -> None:
-    """Waits until the node has stopped, because it would register again."""
+async def unregister(admin: Admin, node: int, *, is_controller: bool, refused_serials: Collection[str]) -> None:
+    """Waits until the node has stopped. From then on, all nodes refuse the certificates with these serial numbers."""
 
     async def has_stopped() -> bool:
         return not await _is_active(admin, node)
@@ -86,6 +88,7 @@ async def unregister(admin: Admin, node: int, *, is_controller: bool) -> None:
     await _until(
         has_stopped, f"broker {node} still runs. On its host, run: sudo systemctl disable --now barnabas@server"
     )
+    await _refuse_certificates(admin, refused_serials)
     if await _is_active(admin, node) is not None:
         await admin.unregister_broker(node)
     try:
@@ -94,6 +97,17 @@ async def unregister(admin: Admin, node: int, *, is_controller: bool) -> None:
     except BrokerError as error:
         if error.code != ErrorCode.CONTROLLER_ID_NOT_REGISTERED:
             raise
+
+
+async def _refuse_certificates(admin: Admin, serials: Collection[str]) -> None:
+    """It sets the whole list, because the previous release stores the setting but cannot append to it."""
+    [values] = (await admin.describe_configs(BROKER, [""])).values()
+    if isinstance(values, BrokerError):
+        raise values
+    before = {*list_items(next((it.value or "" for it in values if it.name == REFUSED_SERIALS), ""))}
+    if not before.issuperset(serials):
+        change = {REFUSED_SERIALS: ",".join(sorted({*before, *serials}))}
+        raise_first((await admin.alter_configs(BROKER, {"": change})).values())
 
 
 async def _is_active(admin: Admin, broker: int) -> bool | None:

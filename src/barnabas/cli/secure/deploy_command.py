@@ -60,7 +60,9 @@ def deploy(
                     advice = f"If it ever boots again, run there: {_STOP}"
                     say(f"barnabas: warning: {step.host} cannot be reached. {advice}", err=True)
             case Unregister(node, is_controller):
-                with_admin(resolve(asked), partial(unregister, node=node.node_id, is_controller=is_controller))
+                serials = folder.revocations.revoke(node.folder)
+                remove = partial(unregister, node=node.node_id, is_controller=is_controller, refused_serials=serials)
+                with_admin(resolve(asked), remove)
                 folder.forget(node)
             case Grow():
                 operate(resolve(asked), partial(grow, plan), "copying")

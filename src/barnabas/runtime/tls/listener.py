@@ -66,7 +66,7 @@ class TlsListener:
         """Raises SettingsError if a request may not give the listener the stores of these settings."""
         self._context.check_request(Profile(settings, self._listener, connects=False))
 
-    async def accept(self, below: Transport) -> tuple[Transport, Principal] | None:
+    async def accept(self, below: Transport) -> tuple[TlsTransport, Principal] | None:
         """Do the handshake. Returns the encrypted connection and the user of the client's certificate.
 
         None if the client is refused: its connection is closed, and the log has the reason, unless the client

@@ -20,6 +20,7 @@ from barnabas.metadata.configs import ConfigsImage
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.settings.provided_values import hidden
 from barnabas.runtime.settings.settings import CONFIG_PROVIDERS, Settings, SettingsError
+from barnabas.server.listeners.refused_certificates import REFUSED_SERIALS
 from barnabas.server.startup.security_checks import KERBEROS_RENEWAL, NO_KERBEROS_RENEWAL, check_security_values
 
 log = get_logger(__name__)
@@ -100,6 +101,8 @@ OF_BALANCER: Final = frozenset(
     }
 )
 """The active controller reads these from the defaults of all brokers."""
+OF_CLUSTER: Final = OF_BALANCER | {REFUSED_SERIALS}
+"""Requests may set these only for all brokers."""
 
 SCRUB_RATE: Final = "barnabas.log.scrub.bytes.per.second"
 REMOTE_COPIERS: Final = "remote.log.manager.copier.thread.pool.size"
@@ -144,7 +147,7 @@ CHANGEABLE: Final = frozenset(
         STREAMS_ASSIGNMENT_INTERVAL,
         DEAD_LETTER_CREATION,
         DEAD_LETTER_PREFIX,
-        *OF_BALANCER,
+        *OF_CLUSTER,
         SCRUB_RATE,
         REMOTE_COPIERS,
         REMOTE_COPY_RATE,

@@ -30,6 +30,7 @@ from barnabas.runtime.settings.endpoints import ListenerAddress, advertised_list
 from barnabas.runtime.settings.settings import Settings, SettingsError
 from barnabas.server.listeners.connection_limits import Room
 from barnabas.server.listeners.handshake_failures import HandshakeFailures
+from barnabas.server.listeners.refused_certificates import RefusedCertificates
 from barnabas.server.requests.connection import Connection, ConnectionContext, ConnectionLimits
 from barnabas.server.requests.dispatch import ApiTable
 from barnabas.server.requests.outbox import Outbox
@@ -37,6 +38,7 @@ from barnabas.server.requests.request_memory import RequestMemory
 from barnabas.server.timers import Timers
 
 if TYPE_CHECKING:
+    from barnabas.metadata.configs import ConfigsImage
     from barnabas.runtime.tls import TlsListener
     from barnabas.server.audit.log import AuditLog
     from barnabas.server.authentication.login import Logins
@@ -102,6 +104,9 @@ class Server:
         for tls in self._tls.values():
             tls.log_warnings()
         self._logins = self._new_logins(settings, self._wanted)
+        self._refused: Final = RefusedCertificates(settings)
+        self._certificates: Final[dict[Connection, bytes]] = {}
+        """Of the clients that have shown one."""
         self._contexts: Final[dict[str, ConnectionContext]] = {}
         self._host_name = ""
         self._nursery: trio.Nursery | None = None
@@ -284,6 +289,13 @@ class Server:
                 else:
                     connection.close(f"the password or token of {connection.principal} was removed")
 
+    def refuse_certificates(self, configs: ConfigsImage) -> None:
+        """Call it when the metadata has changed. It also closes the open connections of refused certificates."""
+        if self._refused.follow(configs):
+            for connection, certificate in list(self._certificates.items()):
+                if reason := self._refused.reason(certificate):
+                    connection.close(reason)
+
     def close(self) -> None:
         """Stop listening. Connections stay open."""
         for listener in self._open.values():
@@ -352,20 +364,28 @@ class Server:
                 await trio.sleep(pause)
                 transport.close()
                 return
-            principal = ANONYMOUS
+            principal, certificate = ANONYMOUS, None
             if tls is not None:
                 accepted = await tls.accept(transport)
                 if accepted is None:
                     return
                 transport, principal = accepted
+                certificate = transport.certificate
+            if certificate is not None and (reason := self._refused.reason(certificate)):
+                self._failures.warn("connection refused", reason=reason, peer=transport.peer, listener=context.listener)
+                transport.close()
+                return
             connection = Connection(transport, context, principal)
             self.connections[connection] = None
+            if certificate is not None:
+                self._certificates[connection] = certificate
             if context.listener not in _names(self._wanted):
                 connection.drain()  # the listener was closed during the handshake
             try:
                 await connection.run()
             finally:
                 del self.connections[connection]
+                self._certificates.pop(connection, None)
         finally:
             self._room.give_back(context.listener, host)
             self.statistics.open -= 1

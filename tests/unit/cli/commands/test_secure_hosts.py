@@ -5,6 +5,7 @@ import os
 import signal
 
 import pytest
+from cryptography import x509
 
 from barnabas.cli.secure import command, deploy_command
 from barnabas.runtime.settings.settings import Settings
@@ -104,6 +105,51 @@ def test_a_removed_broker_leaves_all_files_and_its_id_is_not_used_again(secure, 
     assert ("cannot be reached" in secure("deploy").err, (files / host).exists()) == (host == "dead", False)
     secure("add", "e")
     assert node(files, "e").int("node.id") == 5
+
+
+def serial(file):
+    return f"{x509.load_pem_x509_certificate(file.read_bytes()).serial_number:X}"
+
+
+@pytest.fixture
+def refused(secure, monkeypatch):
+    """The serial numbers that the cluster was given at each removal."""
+    lists = []
+    monkeypatch.setattr(deploy_command, "with_admin", lambda _, call: lists.append({*call.keywords["refused_serials"]}))
+    return lists
+
+
+def test_the_cluster_refuses_every_certificate_that_a_removed_broker_has_had(secure, files, installed, refused):
+    secure("init", "a", "b", "c")
+    secure("add", "d", "e")
+    of_d = {serial(files / "d" / "node.pem")}
+    secure("renew", "--all")
+    of_d.add(serial(files / "d" / "node.pem"))
+    secure("remove", "--broker", "d", "--yes")
+    secure("deploy")
+    assert (refused, len(of_d)) == ([of_d], 2)
+
+    secure("add", "d")
+    secure("renew", "d")
+    secure("remove", "--broker", "e", "--yes")
+    secure("deploy")
+    assert (refused[1] > of_d, len(refused[1])) == (True, 4)
+
+
+def test_a_certificate_that_another_node_uses_is_not_refused(secure, files, installed, refused):
+    secure("init", "a", "b", "c")
+    secure("add", "a:9192")
+    (files / "a-9192" / "node.pem").write_bytes((files / "a" / "node.pem").read_bytes())
+    secure("remove", "--broker", "a:9192", "--yes")
+    secure("deploy")
+    assert refused == [set()]
+
+
+def test_a_damaged_certificate_can_be_renewed(secure, files):
+    secure("init", "a")
+    (files / "a" / "node.pem").write_text("damaged")
+    assert secure("renew", "a").code == 0
+    assert serial(files / "a" / "node.pem")
 
 
 def test_all_certificates_are_renewed_with_one_command(secure, files):

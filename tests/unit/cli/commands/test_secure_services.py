@@ -44,7 +44,9 @@ def test_only_nodes_have_a_super_users_certificate(secure, files):
     before = contents(files)
     said = secure("renew", "c", "apart")
     assert (said.out.count("a node's certificate"), said.out.count("a service's certificate"), said.err) == (1, 6, "")
-    assert len([name for name, content in contents(files).items() if before[name] != content]) == 7
+    after = contents(files)
+    assert after.keys() - before.keys() == {"certificates.json"}
+    assert len([name for name, content in before.items() if after[name] != content]) == 7
     certificates = [file for file in files.glob("*/*.pem") if file.name != "authority.pem"]
     assert {file.parent.name + file.name for file in certificates if is_a_nodes(file)} == {
         f"{x}node.pem" for x in "abc"
