@@ -492,16 +492,14 @@ class PartitionLog:
             return
         if rolls:
             self.roll(now_ms)
-        if self.is_late(latest, now_ms):
+        if latest < now_ms - LEAST_TOLERANCE_MS and self.is_late(latest, now_ms):  # most appends save the call
             self._note_append(now_ms, now_ms)
         self._write(views, batches)
 
     @compiled
     def is_late(self, timestamp: int, now_ms: int) -> bool:
         """Whether retention needs the time at which a leader appends records with this largest timestamp."""
-        if timestamp >= now_ms - LEAST_TOLERANCE_MS or not self.ages_from_append:
-            return False
-        return timestamp < now_ms - tolerance_ms(self.config)
+        return self.ages_from_append and timestamp < now_ms - tolerance_ms(self.config)
 
     @compiled
     def _note_append(self, appended_ms: int, now_ms: int) -> None:
