@@ -42,7 +42,6 @@ SETTINGS = {
     "transaction.state.log.replication.factor": 1,
     "transaction.state.log.min.isr": 1,
     # Nothing may happen just because time has passed.
-    "barnabas.kafka.defaults": "true",
     "log.cleaner.enable": "false",
     "group.initial.rebalance.delay.ms": 0,
     "group.consumer.assignment.interval.ms": 0,
@@ -74,6 +73,8 @@ class Contender:
         settings = SETTINGS | settings | {"log.dirs": self.data, "controller.quorum.voters": f"1@{controller}"}
         settings["listeners"] = f"PLAINTEXT://127.0.0.1:{self.port},CONTROLLER://{controller}"
         settings["http.listener"] = f"127.0.0.1:{self.port + HTTP_OFFSET}"
+        if name != "previous":  # otherwise appends with old timestamps end segments at other offsets
+            settings["barnabas.kafka.defaults"] = "true"
         config = directory / f"{name}.properties"
         config.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
         command = [sys.executable, "-P", Path(__file__).with_name("stopped_clock.py"), directory / "clock", config]
