@@ -7,6 +7,7 @@ import pytest
 from barnabas.storage.disk.journal import JOURNAL
 from tests.simulation.fixed_seeds import seeds
 from tests.simulation.scripted.controllers.restored import LastCopy, LastCopyAfterStop, LastCopyTooLate, run_restored
+from tests.simulation.world.cluster import WRITE_CACHING
 
 
 @pytest.mark.costly
@@ -26,8 +27,12 @@ def test_stale_replicas_wait_for_the_last_copy_also_if_no_logs_are_compared(kind
     run_restored(seed, kind=kind)
 
 
-@pytest.mark.parametrize(("wait_ms", "folders"), [("300000", ["safe-0"] * 3), ("0", ["safe-0_second"])])
-def test_a_log_is_set_aside_only_if_two_stale_replicas_do_not_wait_for_it(wait_ms, folders):
+@pytest.mark.parametrize(
+    ("caches", "wait_ms", "folders"),
+    [("true", "300000", ["safe-0"] * 3), ("true", "0", ["safe-0_second"]), ("false", "300000", ["safe-0_second"])],
+)
+def test_a_log_is_set_aside_only_if_two_stale_replicas_do_not_wait_for_it(caches, wait_ms, folders):
+    """Old disks leave no mark. Durable replicas cannot tell this from a power cut after which a host stays away."""
     kept = []
 
     class Overruled(LastCopy):
@@ -35,7 +40,7 @@ def test_a_log_is_set_aside_only_if_two_stale_replicas_do_not_wait_for_it(wait_m
 
         async def play(self):
             for node in self._cluster.brokers:
-                node.configure({"barnabas.unclean.recovery.timeout.ms": wait_ms})
+                node.configure({"barnabas.unclean.recovery.timeout.ms": wait_ms, WRITE_CACHING: caches})
             await super().play()
 
         def _check(self):
