@@ -19,6 +19,7 @@ _SINK_SECONDS: Final = 180.0
 """A sink connector commits once a minute, so a lag of up to three minutes' records is no sign of trouble."""
 _LEAST_GROWTH: Final = 1
 """Records by which a group's lag must grow between two snapshots."""
+_IF_IT_STANDS: Final = "check that they run and commit. If nobody needs the group, delete it"
 
 
 def check(seen: Examination) -> Iterator[Finding]:
@@ -179,7 +180,7 @@ def _falling_behind(seen: Examination) -> Iterator[Finding]:
             _growth(group, before, now) + (", and nothing was committed" if stands else ""),
             "it reads more slowly than producers write; retention may delete records before the group reads them",
             f"`barnabas group describe {shlex.quote(group)}` shows its members: "
-            + ("check that they run and commit" if stands else "add more, up to one per partition, or speed them up"),
+            + (_IF_IT_STANDS if stands else "add more, up to one per partition, or speed them up"),
         )
 
 
