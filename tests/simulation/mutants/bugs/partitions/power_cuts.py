@@ -22,7 +22,7 @@ def _bug(name, patch, promise, story, **more):
 
 
 def _drawn(name, patch, promise, **more):
-    return Mutant(name, (patch,), promise=promise, seed=1, kinds=("power loss",), replicas=(3, 2), pause=3.0, **more)
+    return Mutant(name, (patch,), promise=promise, seed=2, kinds=("power loss",), replicas=(3, 2), pause=3.0, **more)
 
 
 def _elects_the_last_leader(original, state, in_sync, rules):
