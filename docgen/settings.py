@@ -9,8 +9,8 @@ from typing import Final
 from barnabas.metadata.group_configs import GroupConfig, group_configs
 from barnabas.metadata.topic_configs import TopicConfig, topic_configs
 from barnabas.runtime.settings.definitions import Definition, node_definitions, value_text
-from barnabas.server.configs.node_configs import dynamic_broker_configs
-from barnabas.server.configs.reconfiguration import OF_BALANCER, is_listeners
+from barnabas.server.configs.node_configs import FACTORS, dynamic_broker_configs
+from barnabas.server.configs.reconfiguration import OF_CLUSTER, is_listeners
 from barnabas.server.configs.throttle_rates import RATES
 from docgen import markdown, without_effect
 from docgen.markdown import code
@@ -18,6 +18,15 @@ from docgen.topic_meanings import MEANINGS
 
 _FACTS: Final = ["setting", "type", "default", "legal values"]
 _IN_WORDS: Final[Mapping[str | None, str]] = {"non-null string": "", "text in requests": "at most 32767 bytes"}
+_REPLICAS: Final = "../operate/reliability.md#replicas"
+_DEFAULTS_IN_WORDS: Final = {
+    **dict.fromkeys(FACTORS, f"[up to `3`]({_REPLICAS})"),
+    **dict.fromkeys(
+        ("min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"),
+        f"[`2` for three replicas]({_REPLICAS})",
+    ),
+    "offsets.retention.minutes": "[no limit](differences.md#safer-defaults)",
+}
 _PER_LISTENER: Final = ("ssl.key", "ssl.trust")
 
 _OF_NODES: Final = """\
@@ -115,7 +124,7 @@ def changes(name: str) -> str:
     """How a setting of a node can be changed, in the words of the page's legend."""
     if name not in dynamic_broker_configs() or name in without_effect.ONLY_AT_START:
         return "live, one listener" if name.startswith(_PER_LISTENER) else "at restart"
-    if name in OF_BALANCER:
+    if name in OF_CLUSTER:
         return "live, all brokers"
     return "live, one broker" if is_listeners(name) else "live"
 
@@ -142,7 +151,7 @@ def _facts(name: str, kind: str, default: str | None, legal_values: str) -> list
     return [
         code(name),
         kind.lower(),
-        "none" if default is None else code(default) if default else "empty",
+        _DEFAULTS_IN_WORDS.get(name) or ("none" if default is None else code(default) if default else "empty"),
         legal_values,
     ]
 

@@ -14,7 +14,7 @@ TESTS_OF: Final = {
     "broker/cleanup": "unit/storage/compaction",
     "broker/client_metrics": "cluster/other_clients",
     "broker/delays": "cluster/testing",
-    "broker/groups": "cluster/other_clients interop/clients",
+    "broker/groups": "cluster/other_clients interop/clients simulation/scripted/coordinators",
     "broker/log_dirs": "cluster/failures simulation/scripted/disks",
     "broker/mirroring": "cluster/mirror simulation/mirror simulation/journeys interop/mirror",
     "broker/repair": "cluster/failures simulation/scripted/disks",

@@ -16,13 +16,12 @@ from barnabas.kube.cluster.members import BROKER, CONTROLLER, Member
 from barnabas.kube.cluster.record import Layout, Record
 from barnabas.kube.cluster.spec import Listener
 from barnabas.runtime.settings.definitions import is_unneeded, node_definitions
-from barnabas.server.configs.node_configs import dynamic_broker_configs
+from barnabas.server.configs.node_configs import FACTORS, dynamic_broker_configs
 
 KEYS_PATH: Final = "/etc/barnabas/keys"
 MIN_ISR: Final = "min.insync.replicas"
 _READ_AT_START: Final = ("ssl.", "sasl.", "num.recovery.threads.per.data.dir")
 _UNSAFE: Final = r"^ |\\|[^ -~\U00010000-\U0010ffff]"
-_FACTORS: Final = ("default", "offsets.topic", "transaction.state.log", "share.coordinator.state.topic")
 
 
 def text_of(value: Any) -> str:
@@ -41,7 +40,7 @@ def _chosen(record: Record) -> dict[str, str]:
     }
     if record.began_small:
         return given
-    found = {f"{each}.replication.factor": str(record.replication_factor) for each in _FACTORS} | given
+    found = dict.fromkeys(sorted(FACTORS), str(record.replication_factor)) | given
     for name, topics in (
         (MIN_ISR, ("default", "offsets.topic")),
         ("transaction.state.log.min.isr", ("transaction.state.log",)),

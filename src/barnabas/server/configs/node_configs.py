@@ -41,7 +41,7 @@ _SYNONYMS: Final = (
 )
 """Several names of the same broker setting. The first one takes precedence."""
 
-_FACTORS: Final = frozenset(
+FACTORS: Final = frozenset(
     f"{each}.replication.factor"
     for each in ("default", "offsets.topic", "transaction.state.log", "share.coordinator.state.topic")
 )
@@ -136,7 +136,7 @@ class NodeConfigs:
                 yield synonym, self._default_text(definition), ConfigSource.DEFAULT_CONFIG
 
     def _default_text(self, definition: Definition) -> str | None:
-        if definition.name in _FACTORS and not self._settings.kafka_defaults:
+        if definition.name in FACTORS and not self._settings.kafka_defaults:
             return str(default_factor(self._image().cluster))
         if definition.name == MIN_INSYNC_REPLICAS and follows_replicas(self._image().features, self.configs, ()):
             return str(default_minimum(default_factor(self._image().cluster)))

@@ -69,6 +69,17 @@ def test_a_setting_wins(settings, orders, offsets):
     run(1, script, **settings)
 
 
+def test_brokers_that_are_down_lower_nothing():
+    async def script(cluster):
+        await start(*cluster.nodes)
+        for node in cluster.brokers[1:]:
+            await stop(cluster, node)
+        await create(cluster, NewTopic("orders"))
+        assert await shapes(cluster) == {"orders": (3, 2)}
+
+    run(1, script)
+
+
 def test_a_minimum_can_be_set_and_removed_while_the_topic_is_in_use():
     async def script(cluster):
         await start(*cluster.nodes)

@@ -12,8 +12,8 @@ from tests.simulation.scripted.controllers.default_replicas import early_topics,
 
 MUTANTS: Final = (
     Mutant(
-        "a broker that is down lowers the replicas of a new topic",
-        (Patch(topics, "default_factor", lambda cluster: len([*cluster.unfenced()])),),
+        "a topic gets one replica by default",
+        (Patch(topics, "_chosen_factor", lambda _, wanted: abs(wanted.replication_factor)),),
         promise="one lost disk has taken",
         seed=1,
         alone=lost_disk,
