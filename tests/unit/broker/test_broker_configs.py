@@ -47,7 +47,7 @@ class Node:
         asked = DescribeConfigsRequest.DescribeConfigsResource(
             resource_type=kind, resource_name=name, configuration_keys=keys or None
         )
-        answer = self.handler.respond(DescribeConfigsRequest(resources=[asked], include_synonyms=True))
+        answer = DescribeConfigsResponse(results=[self.handler.describe(asked, synonyms=True)])
         return codec.decode(DescribeConfigsResponse, 4, codec.encode(answer, 4))[0].results[0]
 
     def entry(self, kind: int, name: str, key: str) -> DescribeConfigsResponse.DescribeConfigsResourceResult:

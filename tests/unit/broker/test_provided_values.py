@@ -13,7 +13,7 @@ from barnabas.client.authentication.jaas import unescaped
 from barnabas.metadata.configs import ConfigsDelta, ConfigsImage
 from barnabas.metadata.records import ConfigRecord, ResourceType
 from barnabas.protocol import codec
-from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest
+from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResponse
 from barnabas.runtime.failure import NodeFailure
 from barnabas.runtime.logging import get_logger
 from barnabas.runtime.settings.definitions import node_definitions
@@ -186,7 +186,7 @@ def test_no_setting_of_the_file_shows_a_provided_value():
     settings, cache = Settings.of(PROVIDERS | texts | {NAME: "${env:OPEN}"}), MetadataCache()
     asked = DescribeConfigsRequest.DescribeConfigsResource(resource_type=4, resource_name="1", configuration_keys=None)
     handler = DescribeConfigsHandler(lambda: cache.image, ConfigView(settings, 1, lambda: cache.image))
-    answer = handler.respond(DescribeConfigsRequest(resources=[asked], include_synonyms=True))
+    answer = DescribeConfigsResponse(results=[handler.describe(asked, synonyms=True)])
     assert {entry.name: entry.value for entry in answer.results[0].configs}["broker.rack"] == "${env:OPEN}"
     assert b"arker" not in codec.encode(answer, 4)
     assert "arker" not in f"{settings!r} {settings.given!r}"

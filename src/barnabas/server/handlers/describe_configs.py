@@ -18,6 +18,7 @@ from barnabas.metadata.records import ResourceType
 from barnabas.metadata.replication_defaults import implied_minimum
 from barnabas.metadata.topic_configs import MIN_INSYNC_REPLICAS, ConfigSource, TopicConfig, listed_configs
 from barnabas.metadata.topic_names import reason_invalid
+from barnabas.net.portions import in_portions
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResponse
 from barnabas.runtime.logging import can_change_levels, levels
@@ -76,15 +77,13 @@ class DescribeConfigsHandler:
         self._image = image
         self._view = view
 
-    def handle(self, request: Request[DescribeConfigsRequest]) -> None:
-        request.reply(self.respond(request.body))
+    async def handle(self, request: Request[DescribeConfigsRequest]) -> None:
+        """A request may name thousands of topics, and each has dozens of settings."""
+        body = request.body
+        results = [self.describe(resource, body.include_synonyms) async for resource in in_portions(body.resources)]
+        request.reply(DescribeConfigsResponse(results=results))
 
-    def respond(self, body: DescribeConfigsRequest) -> DescribeConfigsResponse:
-        return DescribeConfigsResponse(
-            results=[self._result(resource, body.include_synonyms) for resource in body.resources]
-        )
-
-    def _result(
+    def describe(
         self, resource: DescribeConfigsRequest.DescribeConfigsResource, synonyms: bool
     ) -> DescribeConfigsResponse.DescribeConfigsResult:
         result = DescribeConfigsResponse.DescribeConfigsResult(
