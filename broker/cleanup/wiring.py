@@ -18,6 +18,7 @@ _LEAST_BACKOFF: Final = 0.1
 
 def wire_cleanup(context: BrokerContext) -> LogCleaner:
     """Returns the cleaner, which tests may ask to compact at once."""
+    context.replicas.retention_lag_ms = context.environment.retention_lag_ms
     housekeeping = LogHousekeeping(
         context.replicas, housekeeping_config(context.settings), context.environment.retention_lag_ms, context.expiry.at
     )

@@ -343,9 +343,9 @@ class Partition:
         end_offset = self.log.log_end_offset
         for batch in batches:
             batch.assign(batch.base_offset, role.leader_epoch)
-        is_late = self.log.is_late(min((batch.max_timestamp for batch in batches), default=now_ms), now_ms)
+        appended_ms = self.log.late_append_ms(min((batch.max_timestamp for batch in batches), default=now_ms), now_ms)
         try:
-            self.log.append_copied(records, batches, now_ms, now_ms if is_late else 0)
+            self.log.append_copied(records, batches, now_ms, appended_ms)
         finally:
             if self.log.log_end_offset > end_offset:
                 self._appended(role, now)

@@ -338,6 +338,7 @@ class ReplicaChanges:
             return None
         directory = manager.logs.directory_of(replica_log)
         replica_log.ages_from_append = manager.config.ages_from_append
+        replica_log.retention_lag_ms = manager.retention_lag_ms
         partition = Partition(
             topic,
             state.topic_id,

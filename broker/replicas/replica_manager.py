@@ -192,6 +192,8 @@ class ReplicaManager:
         self.certain_ends: Final = CertainEnds(config.broker_id)
         self.before_leading: Callable[[Partition], object] = lambda _: None
         """Lets tiered storage hold a leader back before anything else learns of it."""
+        self.retention_lag_ms: Callable[[], int] = lambda: 0
+        """See `PartitionLog.retention_lag_ms`."""
         self.used_buckets: Final = UsedBuckets()
         self.first_records: Final = FirstRecords(self.call_later)
         self._checkpointed: TopicsImage | None = None

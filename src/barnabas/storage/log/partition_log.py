@@ -135,6 +135,7 @@ class PartitionLog:
         "recovery_messages",
         "recovery_point",
         "removed_below",
+        "retention_lag_ms",
         "share",
         "snapshots",
         "syncs",
@@ -184,6 +185,8 @@ class PartitionLog:
         self._append_times = folder.append_times
         self.ages_from_append = False
         """Whether records with old timestamps stay for the retention after their append. Its replica decides that."""
+        self.retention_lag_ms: Callable[[], int] = lambda: 0
+        """How far the clock of retention is behind the wall clock, because a test has frozen it in the past."""
         self.is_changing = False
         """Whether a rewind is under way."""
         self.is_moving = False
@@ -492,14 +495,18 @@ class PartitionLog:
             return
         if rolls:
             self.roll(now_ms)
-        if latest < now_ms - LEAST_TOLERANCE_MS and self.is_late(latest, now_ms):  # most appends save the call
-            self._note_append(now_ms, now_ms)
+        # Most appends are fresh, and save the call.
+        if latest < now_ms - LEAST_TOLERANCE_MS and (appended_ms := self.late_append_ms(latest, now_ms)):
+            self._note_append(appended_ms, now_ms)
         self._write(views, batches)
 
     @compiled
-    def is_late(self, timestamp: int, now_ms: int) -> bool:
-        """Whether retention needs the time at which a leader appends records with this largest timestamp."""
-        return self.ages_from_append and timestamp < now_ms - tolerance_ms(self.config)
+    def late_append_ms(self, timestamp: int, now_ms: int) -> int:
+        """The time of a leader's append of records with this largest timestamp, or 0 if retention does not need it."""
+        if not self.ages_from_append:
+            return 0
+        appended_ms = now_ms - self.retention_lag_ms()
+        return appended_ms if timestamp < appended_ms - tolerance_ms(self.config) else 0
 
     @compiled
     def _note_append(self, appended_ms: int, now_ms: int) -> None:

@@ -41,7 +41,9 @@ def _without_a_time(original, log, old, new):
 
 
 MUTANTS: Final = (
-    _bug("only their timestamps count", Patch(PartitionLog, "is_late", nothing), _EARLY, stories.nothing_happens),
+    _bug(
+        "only their timestamps count", Patch(PartitionLog, "late_append_ms", nothing), _EARLY, stories.nothing_happens
+    ),
     _bug("a restart forgets their append", Patch(AppendTimes, "restore", nothing), _EARLY, stories.a_restart),
     _bug(
         "the journal acknowledges them before their time is durable",
