@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from barnabas.client.admin.admin import Admin
+from barnabas.client.admin.growing import growing
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.cluster import UNKNOWN_TOPIC, Cluster
 from barnabas.client.config_kinds import TOPIC
@@ -37,7 +38,8 @@ async def create_waiting_topic(cluster: Cluster, target: str) -> bool:
             raise found
         await backoff.wait(found)  # this broker has not heard of a new target yet
     configs = {each.name: each.value or "" for each in found if each.name in _INHERITED and each.source == "topic"}
-    created = (await admin.create_topics([NewTopic(topic, 1, replicas, configs | _SETTINGS)]))[topic]
+    new = await growing(admin, NewTopic(topic, 1, replicas, configs | _SETTINGS))
+    created = (await admin.create_topics([new]))[topic]
     if isinstance(created, BrokerError) and created.code != ErrorCode.TOPIC_ALREADY_EXISTS:
         raise created
     return not isinstance(created, BrokerError)

@@ -11,6 +11,7 @@ import trio
 
 import barnabas
 from barnabas.client.admin import Admin
+from barnabas.client.admin.growing import ENOUGH_REPLICAS
 from barnabas.client.background import Background
 from barnabas.client.cluster import Cluster
 from barnabas.client.errors import ClientError
@@ -152,14 +153,14 @@ def with_probes(metrics: Metrics, ready: trio.Event) -> Callable[[Handler, HttpR
 
 async def ensure_topic(cluster: Cluster, settings: RegistrySettings) -> None:
     """Create the topic of the schemas, or check the one that exists. Raises ClientError."""
-    replicas = min(settings.replication_factor, len((await Admin(cluster).describe_cluster()).brokers))
-    safety = str(max(1, replicas - 1))  # so that a schema on only one broker is not acknowledged
-    configs = {
-        "min.insync.replicas": safety,
-        "max.message.bytes": str(max(_USUAL_BYTES, settings.max_characters * CHARACTER_BYTES)),
-    }
-    if replicas == -1:
-        del configs["min.insync.replicas"]  # the brokers' default goes with their replication factor
+    brokers = len((await Admin(cluster).describe_cluster()).brokers)
+    configs = {"max.message.bytes": str(max(_USUAL_BYTES, settings.max_characters * CHARACTER_BYTES))}
+    replicas: int | None = min(settings.replication_factor, brokers)
+    if brokers < settings.replication_factor == ENOUGH_REPLICAS:
+        replicas = None  # the topic may grow with its cluster, and then so does the brokers' minimum
+    elif settings.replication_factor != -1:  # the brokers' default goes with their replication factor
+        # So that a schema on only one broker is not acknowledged.
+        configs["min.insync.replicas"] = str(max(1, min(settings.replication_factor, brokers) - 1))
     # Any other name may be a mistake, and compaction would destroy that topic's records.
     may_change = settings.topic == "_schemas"
     await CompactedTopic(settings.topic, 1, replicas, configs).prepare(cluster, may_change=may_change, synced=True)

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from barnabas.client.admin.admin import Admin
+from barnabas.client.admin.growing import ENOUGH_REPLICAS, growing
 from barnabas.client.admin_types import NewTopic
 from barnabas.client.cluster import Cluster
 from barnabas.client.config_kinds import TOPIC
@@ -18,7 +19,6 @@ from barnabas.service.access.permissions import on_topic
 
 log = get_logger(__name__)
 
-_REPLICAS: Final = 3
 _NEVER: Final = str(2**63 - 1)
 SYNCED: Final = {"flush.messages": "1"}
 
@@ -34,8 +34,11 @@ async def create_if_missing(
     if found.code != ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
         raise found
     if replicas is None:
-        replicas = min(_REPLICAS, len((await admin.describe_cluster()).brokers))
-    created = (await admin.create_topics([NewTopic(topic, partitions, replicas, configs)]))[topic]
+        most = min(ENOUGH_REPLICAS, len((await admin.describe_cluster()).brokers))
+        new = await growing(admin, NewTopic(topic, partitions, most, configs))
+    else:
+        new = NewTopic(topic, partitions, replicas, configs)
+    created = (await admin.create_topics([new]))[topic]
     if isinstance(created, BrokerError) and created.code != ErrorCode.TOPIC_ALREADY_EXISTS:
         raise created
     return not isinstance(created, BrokerError)
