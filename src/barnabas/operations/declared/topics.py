@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
 from barnabas.client.admin import Admin, NewTopic
 from barnabas.client.admin.concurrency import batches
+from barnabas.client.admin_types import ConfigValue
 from barnabas.client.config_kinds import TOPIC
 from barnabas.client.errors import BrokerError
 from barnabas.operations.cordon import is_cordoned
@@ -75,6 +76,12 @@ async def apply_topics(admin: Admin, plans: Sequence[TopicPlan]) -> dict[str, Re
     return results
 
 
+def _set_minimum(values: Iterable[ConfigValue]) -> int:
+    """A minimum that nobody has set follows the replicas, so it forbids no number of them."""
+    given = (each for each in values if each.name == "min.insync.replicas" and each.source != "default")
+    return next((int(each.value or 1) for each in given), 1)
+
+
 async def _observe(admin: Admin, names: Sequence[str]) -> dict[str, RealTopic | BrokerError]:
     topics, configs = await admin.describe_topics(names), await admin.describe_configs(TOPIC, names)
     found: dict[str, RealTopic | BrokerError] = {}
@@ -88,7 +95,7 @@ async def _observe(admin: Admin, names: Sequence[str]) -> dict[str, RealTopic | 
                 topic.topic_id,
                 [topic.partitions[index].replicas for index in sorted(topic.partitions)],
                 {each.name: each.value or "" for each in values if each.source == "topic"},
-                next((int(each.value or 1) for each in values if each.name == "min.insync.replicas"), 1),
+                _set_minimum(values),
             )
     return found
 

@@ -5,7 +5,13 @@ import trio
 
 from barnabas.client.admin import BROKER, TOPIC, Admin
 from barnabas.client.admin_types import NewTopic
+from barnabas.client.delays.enabling import create_waiting_topic, waiting_topic
 from barnabas.controller.state import young_topics
+from barnabas.operations.declared.topic_plans import WantedTopic
+from barnabas.operations.declared.topics import plan_topics
+from barnabas.registry.process import ensure_topic
+from barnabas.registry.settings import RegistrySettings
+from barnabas.service.topics import create_if_missing
 from tests.simulation.scripted.controllers import default_replicas as scripts
 from tests.simulation.scripted.controllers.default_replicas import TIMEOUT, create, is_acknowledged, run, start, stop
 from tests.simulation.scripted.script import until
@@ -128,6 +134,35 @@ def test_two_replicas_outlast_a_stopped_broker_and_one_takes_records_while_it_is
         await start(*cluster.brokers[1:])
         await until(lambda: not cluster.newest_image.topics.moving, TIMEOUT, "the reassignment has not ended")
         assert await shapes(cluster) == {"two": (2, 1), "one": (3, 2)}
+
+    run(1, script)
+
+
+def test_the_topics_of_services_and_of_records_that_wait_grow_too():
+    async def script(cluster):
+        await start(*cluster.controllers, cluster.brokers[0])
+        await create(cluster, NewTopic("orders"))
+        async with cluster.client("client-0") as client:
+            await ensure_topic(client, RegistrySettings(cluster.bootstrap))
+            await create_if_missing(client, "connect-configs", 1, None, {})
+            await create_if_missing(client, "counted", 1, 1, {})
+            await create_waiting_topic(client, "orders")
+        await start(*cluster.brokers[1:])
+        await until(lambda: not cluster.newest_image.topics.moving, TIMEOUT, "the reassignment has not ended")
+        grown = ["orders", "_schemas", "connect-configs", waiting_topic("orders")]
+        assert await shapes(cluster) == dict.fromkeys(grown, (3, 2)) | {"counted": (1, 1)}
+
+    run(1, script)
+
+
+def test_a_declared_topic_may_have_fewer_replicas_than_a_minimum_that_nobody_has_set():
+    async def script(cluster):
+        await start(*cluster.nodes)
+        await create(cluster, NewTopic("free"), NewTopic("bound", configs={MINIMUM: "2"}))
+        await shapes(cluster)
+        async with cluster.client("client-0") as client:
+            plans = await plan_topics(Admin(client), [WantedTopic(name, None, 1) for name in ("free", "bound")])
+        assert (plans["free"].replicas, plans["bound"].replicas) == (1, None)
 
     run(1, script)
 
