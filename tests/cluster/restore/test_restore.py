@@ -120,7 +120,7 @@ def test_old_records_get_a_day_and_a_smaller_cluster_what_it_can_give(new, backu
     backup.add_point(backup.topic("aged", old, replicas=3, inherited={"retention.ms": "3600000"}, **settings))
     said = " ".join(new.must(f"backup restore {backup}").out.split())
     assert "`barnabas topic alter aged --set retention.ms=3600000`" in said
-    assert own_settings(new, "aged") == {"min.insync.replicas": "1", "retention.ms": str(32 * DAY_MS)}
+    assert own_settings(new, "aged") == {"min.insync.replicas": "1", "retention.ms": str(DAY_MS)}
     new.running.apply_retention()
     assert new.read("aged") == [(0, 0, b"old")]
 

@@ -14,7 +14,7 @@ from barnabas.backup.format import Group, Offset, Point, PointSummary, Quota, To
 from barnabas.backup.restoring.services import Pair, describes_its_cluster, is_sql_command_topic
 from barnabas.backup.restoring.settings import longer_retention, restored_settings
 from barnabas.client.service_topics import WAITING_PREFIX
-from barnabas.metadata.topic_configs import BrokerConfigs
+from barnabas.metadata.topic_configs import KAFKA_DEFAULTS, BrokerConfigs
 from barnabas.operations.backup_status import LINK_PREFIX
 from barnabas.operations.errors import InvalidInput
 from barnabas.operations.wording import listed
@@ -123,7 +123,9 @@ class Plan:
 
     def retention(self, topic: TopicPlan, now_ms: int) -> dict[str, tuple[int, int]]:
         """See `longer_retention`. A limit that the user has given stands."""
-        age = 0 if topic.oldest_ms is None else max(now_ms - topic.oldest_ms, 0)
+        # A broker of 0.6 names no such setting, and counts by the timestamps too.
+        counts_from_append = self.target.defaults.static.get(KAFKA_DEFAULTS) == "false"
+        age = 0 if topic.oldest_ms is None or counts_from_append else max(now_ms - topic.oldest_ms, 0)
         size = max((each.size for each in topic.source.partitions if each.start < each.end), default=0)
         raised = longer_retention(topic.settings, self.target.defaults, age_ms=age, size=size)
         return {name: limits for name, limits in raised.items() if name not in self.wanted.settings}
