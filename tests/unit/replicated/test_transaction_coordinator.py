@@ -294,17 +294,14 @@ def test_a_delayed_end_does_not_decide_a_later_transaction(coordinator: Transact
 
 
 @pytest.mark.parametrize("commit", [True, False])
-@pytest.mark.parametrize("event", ["add", "add_offsets", "failover"])
+@pytest.mark.parametrize("event", ["add", "add_offsets"])
 def test_the_first_version_ends_nothing_on_a_replaced_connection(coordinator, event, commit):
     coordinator.connection = replaced = coordinator.connect()
     producer = coordinator.initialized()
     coordinator.add(producer)
     coordinator.advance(1)
     coordinator.connection = None
-    if event == "failover":
-        coordinator.fail_over()
-    else:
-        getattr(coordinator, event)(producer)
+    getattr(coordinator, event)(producer)
     coordinator.connection = replaced
     coordinator.add(producer)
     assert coordinator.end(producer, commit=commit).replies == []
@@ -312,6 +309,16 @@ def test_the_first_version_ends_nothing_on_a_replaced_connection(coordinator, ev
     assert coordinator.state().state is TransactionState.ONGOING
     coordinator.connection = None
     assert coordinator.ended(producer, commit=commit) == ErrorCode.NONE
+
+
+def test_a_new_coordinator_takes_a_commit_on_a_connection_that_it_had_before(coordinator):
+    """KafkaJS keeps one connection to each broker, and never repeats a commit."""
+    coordinator.connection = coordinator.connect()
+    producer = coordinator.initialized()
+    coordinator.add(producer)
+    coordinator.advance(1)
+    coordinator.fail_over()
+    assert coordinator.ended(producer, commit=True) == ErrorCode.NONE
 
 
 def test_a_fenced_producer_hears_of_it_on_its_old_connection_and_replaces_none(coordinator):

@@ -324,8 +324,6 @@ class TransactionCoordinator:
     def loaded(self, now: float, now_ms: int) -> None:
         """See `CoordinatorMachine`. Sends the markers of transactions that the previous coordinator had prepared."""
         self._serving = True
-        # These may have begun at another broker, after their producer had given up any of the connections here.
-        self._connected_at = dict.fromkeys(self._ongoing, now)
         self._clocks.have_parted(now, now_ms)
         self._next_abort = now + self._config.abort_interval
         self._next_expiration = now + self._config.expiration_interval

@@ -45,7 +45,7 @@ async def _move_coordinator(cluster: Cluster) -> None:
 
 
 def run(seed: int, *, moves: bool = False) -> None:
-    """With `moves`, the next transaction begins at another coordinator, and the first one is back for the request."""
+    """With `moves`, the coordinator leaves and returns before the next transaction, and moves within the last one."""
 
     async def script(cluster: Cluster) -> None:
         cluster.start()
@@ -62,11 +62,10 @@ def run(seed: int, *, moves: bool = False) -> None:
             late = EndTxnRequest(transactional_id="bank", producer_id=producer_id, producer_epoch=epoch, committed=True)
             if moves:
                 await _move_coordinator(cluster)
+                await _move_coordinator(cluster)
             with suppress(_ChangedMindError):
                 async with producer.transaction():
                     await producer.send("ledger", b"debit", timestamp=1)
-                    if moves:
-                        await _move_coordinator(cluster)
                     replaced[first].send_nowait(encode_request(7, "late", late, 3))
                     await trio.sleep(1)
                     await _check(cluster, [b"deposit"])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
 from math import inf
 from typing import Final
 
@@ -15,11 +14,6 @@ def _as_if_new(original, *args, **kwargs):
     return original(*args, **kwargs | {"connected_at": inf})
 
 
-def _trust_old_connections(original, machine, *args):
-    original(machine, *args)
-    machine._connected_at.clear()
-
-
 MUTANTS: Final = (
     Mutant(
         "a replaced connection may end a transaction",
@@ -28,13 +22,5 @@ MUTANTS: Final = (
         seed=1,
         in_ci=True,
         alone=late_ends.run,
-    ),
-    Mutant(
-        "a coordinator that returns trusts its old connections",
-        (wrapped(TransactionCoordinator, "loaded", _trust_old_connections),),
-        promise="but a consumer reads .*debit",
-        seed=1,
-        in_ci=True,
-        alone=partial(late_ends.run, moves=True),
     ),
 )
