@@ -6,7 +6,7 @@ the partition's leader in between. The broker refuses 7 because it does not lead
 Apache Kafka answers 8 with OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then takes a new epoch for all partitions, and may
 write the records of other partitions twice. If the log does not know the producer, Kafka even accepts 8, and never
 takes 7 again (KAFKA-15591). Here 8 is refused like 7, and all clients send both again in order. The same
-goes for a batch 7 that is too large, because Java's producer sends its halves with the same sequence numbers.
+goes for a first batch that is too large, because Java's producer sends its halves with the same sequence numbers.
 
 A producer stops when it hears that 7 was refused, so at most four more batches are under way. If yet another one comes,
 the gap is the producer's mistake, and is answered as such. So this needs no clock.

@@ -315,13 +315,19 @@ class ProduceHandler:
     # Batches that wait for a check
 
     def _expect_again(self, key: SessionPartitionKey, records: memoryview | None, error: ErrorCode) -> None:
-        """The producer will repeat the batch if the error is retriable. It may split one that is too large."""
+        """The producer will repeat the batch if the error is retriable.
+
+        It may split one that is too large. A log that knows the producer leaves room for the parts by itself.
+        """
         if (error.retriable or error == ErrorCode.MESSAGE_TOO_LARGE) and records is not None:
             with suppress(WireError):
                 batch = only_batch(records)
-                holds_up_others = error.retriable or batch.records_count > 1 or self._refused.precede(key, batch)
-                if batch.has_producer_id and holds_up_others:
+                if batch.has_producer_id and (error.retriable or self._is_unknown(key, batch.producer_id)):
                     self._refused.add(key, batch)
+
+    def _is_unknown(self, key: SessionPartitionKey, producer_id: int) -> bool:
+        partition = self._manager.find(*key)
+        return not partition.error and partition.log.producers.get(producer_id) is None
 
     def _after_check(
         self, origin: _Origin, partition: Partition, sent: RecordBatch, verdict: RecordBatch | WireError

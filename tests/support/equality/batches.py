@@ -33,14 +33,15 @@ def of_size(size, now):
     return bytes(assemble_batch(_record(0, 0, b"k", b"v" * length), base_timestamp=now, max_timestamp=now, **header))
 
 
-def draw_batch(rng, now, producer=NO_PRODUCER, flags=0, *, is_alone, may_wait=True):
+def draw_batch(rng, now, producer=NO_PRODUCER, flags=0, *, is_alone, may_wait=True, is_small=False):
     """Returns the bytes, and the number of records that they claim.
 
     Without full validation a compressed batch can claim a huge number, which takes offsets beyond 32 bits. Whether
     such a batch waits for its check depends on the form, so it must be alone in its write. Wrong offset deltas and a
-    wrong timestamp type may wait too. Without `may_wait` all three are left out.
+    wrong timestamp type may wait too. Without `may_wait` all three are left out. A small batch fits any topic.
     """
     count, codec = rng.choice((1, 1, 1, 2, 3, 8)), rarely(rng, Compression.NONE, list(Compression), 0.5)
+    count = 1 if is_small else count
     first = rarely(rng, now, (-1, -1, now - 10**10, now + 3_600_000, now + 3_600_001, rng.choice(INT64)), 0.12)
     spread = 6 if first == now else 0
     times = [rarely(rng, first + rng.randint(-spread, spread), INT64, 0.01) for _ in range(count)]

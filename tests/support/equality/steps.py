@@ -81,7 +81,7 @@ class Steps:
         self.weights = {self.produce: 40, self.transact: 12, self.end_transaction: 4, self.fill: 3, self.fetch: 14}
         self.weights |= {self.wake: 1, self.commit: 8, self.alter: 4, self.delete_records: 1, self.tick: 10}
         self.ids = {name: self._create(name, configs) for name, configs in TOPICS.items()}
-        self.sent, self.next, self.denied = defaultdict(list), {}, set()
+        self.sent, self.next, self.is_known, self.denied = defaultdict(list), {}, {}, set()
         self.session = (0, 0, 12)
         """Its id, next epoch and version."""
         self._start_coordinators()
@@ -166,22 +166,34 @@ class Steps:
     def _sequenced(self, name, index, is_alone, producer_id, epoch=None, flags=0):
         """Mostly the producer's next batch. `epoch` is None if the producer chooses it."""
         key = (name, index, producer_id)
-        may_wait = epoch is None  # a batch that waits for its check would race with a transaction's verification
-        if self.sent[key] and self.rng.random() < 0.1:
-            return self.rng.choice(self.sent[key][-7:])
+        is_transactional = epoch is not None
+        may_wait = not is_transactional  # a batch that waits for its check would race with a verification
         if key not in self.next:
             topic = DescribeProducers.TopicRequest(name=name, partition_indexes=[index])
             known = self.nodes.ask(DescribeProducers(topics=[topic]), 0).topics[0].partitions[0].active_producers
             states = {each.producer_id: (each.producer_epoch, each.last_sequence + 1) for each in known}
             self.next[key] = states.get(producer_id, (0, self.rng.choice((0, 2**31 - self.rng.randint(1, 6)))))
+            self.is_known[key] = producer_id in states
+        # 0.6 takes the batch behind a new producer's too large one, so the logs would differ from then on.
+        is_small = name in ("recompressed", "changing") and not self.is_known[key]
+        if self.sent[key] and not is_small and self.rng.random() < 0.1:
+            return self.rng.choice(self.sent[key][-7:])
         last_epoch, sequence = self.next[key]
         if epoch is None:
             epoch = self._rarely(last_epoch, (last_epoch - 1, last_epoch + 1, last_epoch + 1, -1, 2**15 - 1), 0.08)
             epoch = min(max(epoch, -(2**15)), 2**15 - 1)
         sequence = sequence if epoch == last_epoch else 0
         sequence = self._rarely(sequence % 2**31, ((sequence + 1) % 2**31, sequence - 1, self.rng.choice(INT32)), 0.08)
+        if is_transactional and sequence >= 2**30:  # 0.6 does not let the first batches of a transaction wrap
+            sequence = 0
         data, count = draw_batch(
-            self.rng, self.now, (producer_id, epoch, sequence), flags, is_alone=is_alone, may_wait=may_wait
+            self.rng,
+            self.now,
+            (producer_id, epoch, sequence),
+            flags,
+            is_alone=is_alone,
+            may_wait=may_wait,
+            is_small=is_small,
         )
         self.next[key] = (epoch, (sequence + count) % 2**31)
         self.sent[key] += [data] if count < 100 else []
