@@ -41,8 +41,9 @@ def internal_topics(settings: Settings, factor: int) -> dict[str, CreateTopicsRe
         is_as_in_kafka = settings.kafka_defaults and (
             prefix == _TRANSACTIONS or settings.is_set(f"{prefix}.replication.factor")
         )
+        least = settings.int(f"{prefix}.min.isr")
         if settings.is_set(f"{prefix}.min.isr") or replicas >= ENOUGH_REPLICAS or is_as_in_kafka:
-            configs["min.insync.replicas"] = str(settings.int(f"{prefix}.min.isr"))
+            configs["min.insync.replicas"] = str(least)
     topics = (
         _topic(OFFSETS_TOPIC, settings, "offsets.topic", of_offsets, {"compression.type": "producer"}),
         _topic(TRANSACTIONS_TOPIC, settings, _TRANSACTIONS, of_transactions, transactions),

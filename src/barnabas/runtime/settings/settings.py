@@ -230,7 +230,8 @@ class Settings:
 
     def chosen_int(self, name: _Str) -> _Int | None:
         """For a setting whose default depends on the cluster. None unless it is set, or Kafka's default applies."""
-        return self.int(name) if self.is_set(name) or self.kafka_defaults else None
+        value = self.int(name)
+        return value if self.is_set(name) or self.kafka_defaults else None
 
     @property
     def kafka_defaults(self) -> _Bool:

@@ -444,7 +444,7 @@ def internal_topics(talk: Talk, version: int) -> None:
     talk.ask(produce(min(version, 12), Topic("__no_such_topic", UNKNOWN_ID), ABC), min(version, 12))
 
 
-@case(NEWEST, difference="Records are on disk before they count")
+@case(NEWEST)
 def zero_and_negative_timeouts(talk: Talk, version: int) -> None:
     topic = talk.create()
     for timeout_ms in (0, -1, -0x80000000):
