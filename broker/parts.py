@@ -85,6 +85,11 @@ class BrokerParts(BrokerContext):
         self.delays: Final = OwnForwarder(self)
         self.schema_checks: Final = schema_checks(settings, environment.network, self.rng, self.spawn)
         self.injected_failures: Final[list[ChosenFailure]] = []
+        self.replicas.may_be_cut_off = self.may_be_cut_off
+
+    def may_be_cut_off(self) -> bool:
+        """Whether others may have taken over from this broker without its knowledge."""
+        return bool(self.witness.peers.lost or self.relay.unreachable)
 
     def _partition_state(self, topic: str, index: int) -> object:
         known, replica = self.cache.image.topics.by_name(topic), self.replicas.by_name.get(topic, {}).get(index)

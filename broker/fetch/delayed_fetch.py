@@ -272,6 +272,11 @@ class PendingFetch:
         """
         partition = check.asked.partition
         if partition is not None and not self._params.from_follower:
+            is_beyond = (
+                error == ErrorCode.OFFSET_OUT_OF_RANGE and check.asked.fetch_offset > partition.log.log_end_offset
+            )
+            if is_beyond and self._host.may_be_cut_off():
+                error = ErrorCode.NOT_LEADER_OR_FOLLOWER  # a new leader may have that offset, so nobody must reset it
             partition.statistics.refused_fetches += error != ErrorCode.NOT_LEADER_OR_FOLLOWER
         if error in _UNKNOWN_TOPIC:
             self._lost += 1

@@ -56,6 +56,11 @@ class FetchHost(Protocol[Fetch_contra]):
         ...
 
     @property
+    def may_be_cut_off(self) -> Callable[[], bool]:
+        """Tells whether another broker may lead by now."""
+        ...
+
+    @property
     def statistics(self) -> ReplicaStatistics:
         """Counts what is sent."""
         ...

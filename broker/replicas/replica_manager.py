@@ -194,6 +194,7 @@ class ReplicaManager:
         """Lets tiered storage hold a leader back before anything else learns of it."""
         self.retention_lag_ms: Callable[[], int] = lambda: 0
         """See `PartitionLog.retention_lag_ms`."""
+        self.may_be_cut_off: Callable[[], bool] = lambda: False
         self.used_buckets: Final = UsedBuckets()
         self.first_records: Final = FirstRecords(self.call_later)
         self._checkpointed: TopicsImage | None = None

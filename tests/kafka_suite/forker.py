@@ -78,7 +78,7 @@ def _end_with(caller):
 
 
 def _adapt(config):
-    """Take Kafka's defaults. Leave out the settings that Kafka keeps for its own tests, and name them in the node's log."""
+    """Take Kafka's defaults. Leave out the settings that it keeps for its own tests, and name them in the log."""
     lines = config.read_text().splitlines()
     try:
         Settings.load(config, overrides=(), environment={})

@@ -28,11 +28,8 @@ _FIRST_VERSION_WITH_EPOCH_BUMP: Final = 5
 
 
 def make_handler(parts: BrokerParts) -> Handler:
-    def may_be_cut_off() -> bool:
-        return bool(parts.witness.peers.lost or parts.relay.unreachable)
-
     own = parts.transactions
-    return EndTxnHandler(own.coordinators, own.producer_ids, may_be_cut_off, own.after_markers).handle
+    return EndTxnHandler(own.coordinators, own.producer_ids, parts.may_be_cut_off, own.after_markers).handle
 
 
 class EndTxnHandler:

@@ -296,6 +296,9 @@ class Broker:
     def recheck_later(self, known: SessionPartition, delay: float) -> None:
         raise AssertionError("nothing is throttled here")
 
+    def may_be_cut_off(self) -> bool:
+        return False
+
     def needs_leader(self, partition: Partition, offset: int) -> bool:
         return False
 
