@@ -14,7 +14,8 @@ from barnabas.registry.settings import RegistrySettings
 from barnabas.service.topics import create_if_missing
 from tests.simulation.scripted.controllers import default_replicas as scripts
 from tests.simulation.scripted.controllers.default_replicas import TIMEOUT, create, is_acknowledged, run, start, stop
-from tests.simulation.scripted.script import until
+from tests.simulation.scripted.script import play, until
+from tests.simulation.world.releases import PreviousRelease, Release
 
 MINIMUM = "min.insync.replicas"
 
@@ -165,6 +166,22 @@ def test_a_declared_topic_may_have_fewer_replicas_than_a_minimum_that_nobody_has
         assert (plans["free"].replicas, plans["bound"].replicas) == (1, None)
 
     run(1, script)
+
+
+def test_an_upgrade_changes_no_topic_until_the_stored_minimum_is_removed():
+    async def script(cluster):
+        await start(*cluster.nodes)
+        await create(cluster, NewTopic("one"), NewTopic("three", 1, 3))
+        for node in cluster.nodes:
+            await node.stop()
+            node.release = Release()
+            await start(node)
+        await create(cluster, NewTopic("new"))
+        assert await shapes(cluster) == {"one": (1, 1), "three": (3, 1), "new": (3, 1)}
+        assert await alter(cluster, BROKER, "", None) is None
+        assert await shapes(cluster) == {"one": (1, 1), "three": (3, 2), "new": (3, 2)}
+
+    play(1, script, controllers=1, brokers=3, settings={}, releases=[PreviousRelease({}), Release()])
 
 
 def test_only_young_topics_whose_replicas_nobody_has_counted_grow(monkeypatch):

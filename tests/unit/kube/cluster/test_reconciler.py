@@ -98,6 +98,13 @@ async def test_fifteen_lines_make_a_secure_cluster_whose_pods_cannot_format_a_vo
         assert len(shop.api.writes) == writes
 
 
+async def test_a_cluster_that_began_small_leaves_the_replicas_to_its_nodes(autojump_clock):
+    async with shop_with() as shop:
+        await shop.found()
+        await shop.apply(replicas=3)
+        assert not [name for name in shop.settings() if name.endswith(("replication.factor", "replicas", "min.isr"))]
+
+
 async def test_only_a_fixed_setting_restarts_a_node(autojump_clock):
     async with shop_with() as shop:
         await shop.found()
