@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 import trio
 
+from barnabas.client.admin.growing import ENOUGH_REPLICAS
 from barnabas.client.cluster import Cluster
 from barnabas.client.consumer.leader_epochs import LastRead, ask_where_epochs_end
 from barnabas.client.errors import BrokerError, ClientError, UnreadableRecords, successes
@@ -203,8 +204,11 @@ class Witness:
         replicas = (await self._watched.topic(next(iter(news)))).partitions[0].replication_factor
         if self._watched.view.cluster_id != self._cluster.view.cluster_id:
             replicas = min(replicas, len(self._cluster.view.nodes))
-        configs = {"cleanup.policy": "compact", "min.insync.replicas": str(max(1, replicas - 1))}
-        await create_if_missing(self._cluster, self._name, 1, replicas, configs)
+        if replicas < ENOUGH_REPLICAS:  # the cluster may still be starting, and then both topics grow
+            await create_if_missing(self._cluster, self._name, 1, None, {"cleanup.policy": "compact"})
+        else:
+            configs = {"cleanup.policy": "compact", "min.insync.replicas": str(replicas - 1)}
+            await create_if_missing(self._cluster, self._name, 1, replicas, configs)
         async with SyncedProducer[bytes, bytes](self._cluster, enable_idempotence=False) as producer:
             for topic, extent in news.items():
                 await producer.send(self._name, msgspec.json.encode(extent), key=self._key(topic), partition=0)

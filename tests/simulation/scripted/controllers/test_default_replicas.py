@@ -9,9 +9,9 @@ from barnabas.client.delays.enabling import create_waiting_topic, waiting_topic
 from barnabas.controller.state import young_topics
 from barnabas.operations.declared.topic_plans import WantedTopic
 from barnabas.operations.declared.topics import plan_topics
-from barnabas.registry.process import ensure_topic
-from barnabas.registry.settings import RegistrySettings
+from barnabas.service.own_topics import witness_of
 from barnabas.service.topics import create_if_missing
+from tests.simulation.scripted import test_witness
 from tests.simulation.scripted.controllers import default_replicas as scripts
 from tests.simulation.scripted.controllers.default_replicas import TIMEOUT, create, is_acknowledged, run, start, stop
 from tests.simulation.scripted.script import play, until
@@ -144,16 +144,23 @@ def test_the_topics_of_services_and_of_records_that_wait_grow_too():
         await start(*cluster.controllers, cluster.brokers[0])
         await create(cluster, NewTopic("orders"))
         async with cluster.client("client-0") as client:
-            await ensure_topic(client, RegistrySettings(cluster.bootstrap))
+            await test_witness.registry(cluster, client)
             await create_if_missing(client, "connect-configs", 1, None, {})
             await create_if_missing(client, "counted", 1, 1, {})
             await create_waiting_topic(client, "orders")
         await start(*cluster.brokers[1:])
         await until(lambda: not cluster.newest_image.topics.moving, TIMEOUT, "the reassignment has not ended")
-        grown = ["orders", "_schemas", "connect-configs", waiting_topic("orders")]
+        grown = [
+            "orders",
+            test_witness.TOPIC,
+            witness_of(test_witness.TOPIC),
+            "connect-configs",
+            waiting_topic("orders"),
+        ]
+        grown.append("__transaction_state")
         assert await shapes(cluster) == dict.fromkeys(grown, (3, 2)) | {"counted": (1, 1)}
 
-    run(1, script)
+    run(1, script, log_message_timestamp_after_max_ms=2**63 - 1)  # the registry has the real clock
 
 
 def test_a_declared_topic_may_have_fewer_replicas_than_a_minimum_that_nobody_has_set():
