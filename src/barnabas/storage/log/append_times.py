@@ -20,7 +20,7 @@ from barnabas.storage.disk.disk import Disk
 from barnabas.storage.segments.segment_list import SegmentList
 
 LEAST_TOLERANCE_MS: Final = 1000
-_MOST_TOLERANCE_MS: Final = 60_000
+_MAX_TOLERANCE_MS: Final = 60_000
 _NAME: Final = re.compile(r"appended-([0-9]{1,19})-([0-9]{1,15})-([0-9]{1,15})")
 
 
@@ -28,8 +28,8 @@ _NAME: Final = re.compile(r"appended-([0-9]{1,19})-([0-9]{1,15})-([0-9]{1,15})")
 def tolerance_ms(config: LogConfig) -> int:
     """How inexact the time of an append may be: a hundredth of the retention, within limits."""
     if config.retention_ms < 0:
-        return _MOST_TOLERANCE_MS
-    return min(max(config.retention_ms // 100, LEAST_TOLERANCE_MS), _MOST_TOLERANCE_MS)
+        return _MAX_TOLERANCE_MS
+    return min(max(config.retention_ms // 100, LEAST_TOLERANCE_MS), _MAX_TOLERANCE_MS)
 
 
 class _Mark(NamedTuple):
@@ -54,7 +54,7 @@ class AppendTimes:
             if segments and mark.offset >= segments[0].base_offset:
                 segment = segments[segments.number_of(mark.offset)]
                 segment.first_appended_ms, segment.appended_until_ms = mark.first_ms, mark.until_ms
-                is_rounded_up = 0 < mark.until_ms - now_ms <= _MOST_TOLERANCE_MS
+                is_rounded_up = 0 < mark.until_ms - now_ms <= _MAX_TOLERANCE_MS
                 segment.appended_ms = now_ms if is_rounded_up else mark.until_ms
 
     def write(self, offset: int, first_ms: int, until_ms: int) -> None:
