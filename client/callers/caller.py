@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 import threading
 from abc import ABC, abstractmethod
@@ -9,8 +10,9 @@ from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from inspect import CO_COROUTINE
 from math import inf
+from operator import call
 from types import FrameType
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 import trio
 
@@ -118,10 +120,22 @@ class _ThreadJob(Caller):
         return is_from(self._frame, "barnabas.client.")
 
 
+def _top_frame(thread: int) -> FrameType | None:
+    """Python 3.11 can deadlock if it collects garbage while it lists the frames (CPython's issue 106883).
+
+    The three calls are one step for the interpreter, so no other thread turns the collector on between them.
+    """
+    steps: tuple[Callable[[], Any], ...] = (gc.isenabled, gc.disable, sys._current_frames)
+    was_enabled, _, frames = map(call, steps)
+    if was_enabled:
+        gc.enable()
+    return cast("FrameType | None", frames.get(thread))
+
+
 def _stack_of(thread: int) -> list[FrameType]:
     """The thread runs on meanwhile. A generator that yields forgets its caller, so such a walk must begin again."""
     for _ in range(_MAX_WALKS):
-        frames = list(stack(sys._getframe(1) if thread == threading.get_ident() else sys._current_frames().get(thread)))
+        frames = list(stack(sys._getframe(1) if thread == threading.get_ident() else _top_frame(thread)))
         if not frames or not frames[-1].f_code.co_flags & (GENERATORS | CO_COROUTINE):
             return frames
     return []
