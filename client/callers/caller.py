@@ -12,7 +12,7 @@ from inspect import CO_COROUTINE
 from math import inf
 from operator import call
 from types import FrameType
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, TypeVar
 
 import trio
 
@@ -129,7 +129,9 @@ def _top_frame(thread: int) -> FrameType | None:
     was_enabled, _, frames = map(call, steps)
     if was_enabled:
         gc.enable()
-    return cast("FrameType | None", frames.get(thread))
+    frame: FrameType | None = frames.get(thread)
+    frames.clear()  # it has this very frame, and that cycle would keep loops alive
+    return frame
 
 
 def _stack_of(thread: int) -> list[FrameType]:
