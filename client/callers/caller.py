@@ -125,7 +125,7 @@ def _top_frame(thread: int) -> FrameType | None:
 
     The three calls are one step for the interpreter, so no other thread turns the collector on between them.
     """
-    steps: tuple[Callable[[], Any], ...] = (gc.isenabled, gc.disable, sys._current_frames)
+    steps: list[Callable[[], Any]] = [gc.isenabled, gc.disable, sys._current_frames]
     was_enabled, _, frames = map(call, steps)
     if was_enabled:
         gc.enable()
