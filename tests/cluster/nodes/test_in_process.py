@@ -263,6 +263,8 @@ async def test_a_broker_whose_disk_fails_leaves_its_place_to_others(tmp_path: Pa
         leader = await cluster.leader("t")
         disks[leader][0].broken = True
         assert await cluster.produce("t", b"after") == 1
+        with trio.fail_after(READY_SECONDS):  # the new leader may respond while the old one still closes its files
+            await cluster.brokers[leader].ended.wait()
         assert cluster.brokers[leader].failure is not None
         assert await cluster.fetch("t") == [b"before", b"after"]
         assert not (tmp_path / str(leader) / ".kafka_cleanshutdown").exists()
