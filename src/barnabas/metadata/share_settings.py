@@ -40,7 +40,7 @@ class ShareGroupSettings(msgspec.Struct, frozen=True, kw_only=True):
     delivery_count_limit: int = 5
     partition_max_record_locks: int = 2_000
     offset_reset: OffsetReset = OffsetReset("earliest")
-    read_committed: bool = False
+    read_committed: bool = True
     renew_acknowledge_enable: bool = True
     dead_letter_topic: str = ""
     dead_letter_copies_record: bool = False

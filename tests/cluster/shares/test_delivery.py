@@ -147,9 +147,8 @@ async def test_a_new_group_stores_where_it_starts_before_it_gets_records(tmp_pat
         assert (await queue.state("summarize")).start_offset == start
 
 
-async def test_read_committed_leaves_out_aborted_records_and_stops_at_open_transactions(tmp_path):
+async def test_a_queue_leaves_out_aborted_records_and_stops_at_open_transactions(tmp_path):
     async with new_queue(tmp_path) as queue:
-        await queue.configure(share_isolation_level="read_committed")
         for producer in (1, 2, 3):
             append(
                 queue,

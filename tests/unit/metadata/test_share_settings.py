@@ -27,10 +27,11 @@ def test_a_group_that_sets_nothing_follows_the_broker():
 
 
 @pytest.mark.parametrize(("kafka_defaults", "start"), [(False, "earliest"), (True, "latest")])
-def test_where_a_new_group_starts(kafka_defaults, start):
+def test_where_a_new_group_starts_and_what_it_reads(kafka_defaults, start):
     settings = ShareSettings(lambda name: node_definitions()[name].default, 1, kafka_defaults=kafka_defaults)
     image = configs((GROUP, "own", "share.auto.offset.reset", "by_duration:PT1S"))
     assert settings.of_group(image, "g").offset_reset == OffsetReset(start)
+    assert settings.of_group(image, "g").read_committed is not kafka_defaults
     assert settings.of_group(image, "own").offset_reset == OffsetReset("by_duration", 1000)
 
 
@@ -43,7 +44,7 @@ def test_a_group_has_its_own_values_within_the_bounds_of_the_broker():
         "share.delivery.count.limit": " 3",
         "share.partition.max.record.locks": "100",
         "share.auto.offset.reset": "latest",
-        "share.isolation.level": "read_committed",
+        "share.isolation.level": "read_uncommitted",
         "share.renew.acknowledge.enable": "FALSE",
         "errors.deadletterqueue.topic.name": "dlq.g",
         "errors.deadletterqueue.copy.record.enable": "True",
@@ -57,7 +58,7 @@ def test_a_group_has_its_own_values_within_the_bounds_of_the_broker():
         delivery_count_limit=3,
         partition_max_record_locks=100,
         offset_reset=OffsetReset("latest"),
-        read_committed=True,
+        read_committed=False,
         renew_acknowledge_enable=False,
         dead_letter_topic="dlq.g",
         dead_letter_copies_record=True,
