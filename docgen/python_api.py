@@ -156,7 +156,7 @@ PAGES: Final = (
         "blocking.md",
         blocking,
         "The clients for synchronous code. Their arguments, results and errors are those of the\n"
-        "[trio clients](client.md). [Without trio](../../applications/client.md#without-trio) has examples.",
+        "[trio clients](client.md). [The client guide](../../applications/client.md) has examples.",
         _named(blocking, "Producer", "Consumer", "ShareConsumer", "Admin", "GroupMembership", "Receipt"),
     ),
     Page(

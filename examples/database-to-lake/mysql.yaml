@@ -25,7 +25,6 @@ connectors:
       topics.regex: db\.\w+\.\w+
       key.converter: org.apache.kafka.connect.json.JsonConverter
       value.converter: org.apache.kafka.connect.json.JsonConverter
-      consumer.override.isolation.level: read_committed
       consumer.override.metadata.max.age.ms: 2000  # find a new topic soon
       consumer.override.session.timeout.ms: 10000
 

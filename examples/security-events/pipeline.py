@@ -49,8 +49,6 @@ class Pipeline:
         variables |= {"FOLDER": str(self.folder), "FOLDER_URL": self.folder.as_uri(), "SSHD_LOG": str(self._sshd_log)}
         variables |= {"WEBHOOK": self._webhook, "WEBHOOK_TOKEN": self._token}
         self.barnabas("apply", str(HERE / "platform.yaml"), "--yes", **variables)
-        queue = ["--set", "share.auto.offset.reset=earliest", "--set", "share.isolation.level=read_committed"]
-        self.barnabas("config", "alter", "group", "responders", *queue)
         self._run("inventory.py", "inventory").wait()
         self.check()
         self.barnabas("sql", "-f", str(HERE / "rules.sql"))
