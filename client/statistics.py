@@ -86,7 +86,7 @@ class PartitionStatistics:
     high_watermark: int | None
     last_stable_offset: int | None
     lag: int | None
-    """The offsets from the position to the high watermark, or with "read_committed" to the last stable offset."""
+    """The offsets from the position to the last stable offset, or with "read_uncommitted" to the high watermark."""
     paused: bool
 
 
@@ -111,6 +111,8 @@ class ConsumerStatistics(Statistics):
     partitions: dict[tuple[str, int], PartitionStatistics]
     records_given_up: int = 0
     """The records that `run` and `handle` have written to their dead-letter topic."""
+    offsets_missed: int = 0
+    """The offsets that were passed over because the next record was deleted before the consumer read it."""
 
     @property
     def lag(self) -> int:

@@ -62,7 +62,7 @@ class ConsumerSettings(SecuritySettings, Generic[ReadK, ReadV], total=False):
     on_assigned: RebalanceCallback | None
     on_revoked: RebalanceCallback | None
     on_lost: RebalanceCallback | None
-    auto_offset_reset: OffsetReset
+    auto_offset_reset: OffsetReset | None
     isolation_level: Literal["read_uncommitted", "read_committed"]
     key_deserializer: AnyDeserializer[ReadK] | None
     value_deserializer: AnyDeserializer[ReadV] | None

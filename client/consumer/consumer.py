@@ -108,8 +108,8 @@ class Consumer(TrioClient, Generic[K, V]):
         on_assigned: RebalanceCallback | None = None,
         on_revoked: RebalanceCallback | None = None,
         on_lost: RebalanceCallback | None = None,
-        auto_offset_reset: OffsetReset = "latest",
-        isolation_level: Literal["read_uncommitted", "read_committed"] = "read_uncommitted",
+        auto_offset_reset: OffsetReset | None = None,
+        isolation_level: Literal["read_uncommitted", "read_committed"] = "read_committed",
         key_deserializer: AnyDeserializer[K] | None = None,
         value_deserializer: AnyDeserializer[V] | None = None,
         fetch_min_bytes: int = 1,
@@ -142,12 +142,13 @@ class Consumer(TrioClient, Generic[K, V]):
         on_assigned, on_revoked, on_lost: functions that get partitions, plain or async. Called before the first record,
             after the last one (you can still commit), and when others may already have the partitions (`on_revoked` is
             the default for `on_lost`).
-        auto_offset_reset: where to start without a committed offset, or when the offset is no longer in the log:
-            "earliest", "latest", or "none" to raise an error. With "latest", a partition that was added after the
-            group's first start is still read from its beginning.
+        auto_offset_reset: where to start without a committed offset, or when the offset is not in the log: "earliest",
+            "latest", or "none" to raise an error. The default is "earliest", except that a consumer without a group
+            first starts at the end. With "latest", a group still reads an added partition from its beginning.
         key_deserializer, value_deserializer: functions that turn bytes or None into keys and values. If one fails, the
             iteration raises UndecodableRecord, which has the record. Iterate again to continue after it.
-        isolation_level: "read_committed" leaves out records of open and aborted transactions.
+        isolation_level: "read_committed" leaves out aborted transactions, and a partition ends where its first open
+            transaction begins. "read_uncommitted" returns all records.
         fetch_min_bytes, fetch_max_wait: a broker responds when it has this many bytes, or after this time.
         fetch_max_bytes, max_partition_fetch_bytes: the most in one response, and for one partition in it. A single
             larger batch is still sent.
@@ -162,13 +163,15 @@ class Consumer(TrioClient, Generic[K, V]):
         self._stack: Final = AsyncExitStack()
         self._owned: Final = not isinstance(bootstrap, Cluster)
         self.cluster = cluster_for(bootstrap, client_id, request_timeout, security)
+        self._first_start: Final[OffsetReset] = auto_offset_reset or "latest"
+        """Where a consumer without a group begins."""
+        auto_offset_reset = "earliest" if auto_offset_reset is None else auto_offset_reset
         if auto_offset_reset not in ("earliest", "latest", "none"):
             raise ConfigurationError(f'auto_offset_reset={auto_offset_reset!r}; it is "earliest", "latest" or "none"')
         if isolation_level not in ("read_uncommitted", "read_committed"):
             raise ConfigurationError(f'isolation_level={isolation_level!r}; "read_uncommitted" or "read_committed"')
         if not 0 <= fetch_max_wait < self.cluster.request_timeout:
             raise ConfigurationError(f"fetch_max_wait={fetch_max_wait:g}; it must be from 0 to below request_timeout")
-        self._offset_reset: Final[OffsetReset] = auto_offset_reset
         self._task: Callable[[], object] = trio.lowlevel.current_task
         """Returns the current task, more cheaply than `_caller`."""
         self._last_read: tuple[Delivery | None, Any] = None, None
@@ -363,9 +366,9 @@ class Consumer(TrioClient, Generic[K, V]):
     async def _default_starts(self, partitions: Iterable[TopicPartition]) -> Mapping[TopicPartition, Start]:
         if self._membership is not None:
             return {tp: at.offset for tp, at in (await self._membership.starts(partitions)).items()}
-        if self._offset_reset == "none":
+        if self._first_start == "none":
             raise ConfigurationError('with auto_offset_reset="none", give each partition a start: {("orders", 0): 42}')
-        return dict.fromkeys(partitions, self._offset_reset)
+        return dict.fromkeys(partitions, self._first_start)
 
     async def assign_committed(self, places: Iterable[TopicPartition]) -> None:
         """Read these partitions from the group's committed offsets, without being a member."""
@@ -804,6 +807,7 @@ class Consumer(TrioClient, Generic[K, V]):
                 position.topic_partition: self._statistics_of(position) for position in self._fetching.positions
             },
             records_given_up=self._reading.given_up,
+            offsets_missed=fetched.missed,
         )
 
     def _statistics_of(self, position: Position) -> PartitionStatistics:

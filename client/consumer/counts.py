@@ -15,6 +15,7 @@ class FetchCounts(msgspec.Struct):
     records: int = 0
     size: int = 0
     retries: int = 0
+    missed: int = 0
 
     def fetched(self, batches: Iterable[tuple[RecordBatch, bool]], size: int) -> None:
         """These batches have arrived. Each comes with whether it is skipped."""

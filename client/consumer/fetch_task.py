@@ -272,7 +272,10 @@ class FetchTask:
                     self._fetching.is_in_log(position, trio.current_time())
                 case ListedOffset(offset, _, leader_epoch):
                     if position.fetch_offset != UNKNOWN and self._fetching.reads(position):
-                        _log.warning("%s is not in the log; resuming at %s, %d", position, reset_to, offset)
+                        missed = max(offset - position.fetch_offset, 0)
+                        self._fetching.counts.missed += missed
+                        loss = f"; {missed} offsets were never read" if missed else ""
+                        _log.warning("%s is not in the log; resuming at %s, %d%s", position, reset_to, offset, loss)
                         if self.on_reset is not None:
                             self.on_reset(position.topic_partition, position.fetch_offset, offset)
                     self._fetching.reset(position, offset, leader_epoch)
@@ -295,7 +298,7 @@ class FetchTask:
         others = await ask_for_offsets(
             self._cluster,
             {position.topic_partition: other_end for position in doubtful},
-            read_committed=self._config.read_committed,
+            read_committed=False,  # an offset behind an open transaction is in the log too
             timeout_seconds=_OFFSETS_TIMEOUT,
         )
         in_log: list[Position] = []

@@ -22,7 +22,8 @@ class Shop:
         self._producer, self._protocol = producer, protocol
 
     def member(self, **settings):
-        return Consumer(self.client, **{"group": "g", "topics": "t", "group_protocol": self._protocol, **settings})
+        usual = {"group": "g", "topics": "t", "group_protocol": self._protocol, "auto_offset_reset": "latest"}
+        return Consumer(self.client, **usual | settings)
 
     async def send(self, value, *partitions, topic="t"):
         for partition in partitions:

@@ -412,9 +412,11 @@ class FakeCluster:
                     code = ErrorCode.OFFSET_OUT_OF_RANGE
                 whole = b"".join(b.view for b in found.batches if b.next_offset > wanted.fetch_offset and not code)
                 records = whole[: max(wanted.partition_max_bytes, 1000)]
-                answers.append(
-                    new.PartitionData(partition_index=wanted.partition, error_code=code, records=memoryview(records))
+                answer = new.PartitionData(
+                    partition_index=wanted.partition, error_code=code, records=memoryview(records)
                 )
+                answer.last_stable_offset = answer.high_watermark
+                answers.append(answer)
             topics.append(new.FetchableTopicResponse(topic=topic.topic, topic_id=topic.topic_id, partitions=answers))
         return new(responses=topics)
 

@@ -74,7 +74,7 @@ async def test_a_consumer_knows_its_lag_from_fetches_without_news_too(brokers, c
     def add_the_ends(answer, version):
         for topic in answer.responses if isinstance(answer, FetchResponse) else ():
             for each in topic.partitions:
-                each.high_watermark = brokers.topics["t"][each.partition_index].end
+                each.high_watermark = each.last_stable_offset = brokers.topics["t"][each.partition_index].end
 
     brokers.fetch_sessions, brokers.twist = {}, add_the_ends
     async with Producer(cluster) as producer:
