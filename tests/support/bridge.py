@@ -90,7 +90,7 @@ class Http:
 
     def consumer(self, group, topics=None, **options):
         """The instance's path."""
-        body = {"format": "json", "auto.offset.reset": "earliest", **options}
+        body = {"format": "json", **options}
         path = urlsplit(self.ok("POST", f"/consumers/{group}", body)["base_uri"]).path
         if topics is not None:
             self.ok("POST", f"{path}/subscription", {"topics": topics})

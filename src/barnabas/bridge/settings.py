@@ -84,15 +84,15 @@ class BridgeSettings:
     offset_reset: str = setting(
         "Where a consumer instance begins without a committed offset.",
         name="kafka.consumer.auto.offset.reset",
-        default="latest",
+        default="earliest",
     )
     auto_commit: bool = setting(
         "Whether a poll commits the records of the poll before.", name="kafka.consumer.enable.auto.commit", default=True
     )
     isolation_level: str = setting(
-        "`read_committed` leaves out open and aborted transactions, also in pages and event streams.",
+        "`read_uncommitted` adds open and aborted transactions, also in pages and event streams.",
         name="kafka.consumer.isolation.level",
-        default="read_uncommitted",
+        default="read_committed",
     )
     max_poll_records: int = setting(
         "The most records in a poll.", name="kafka.consumer.max.poll.records", default=500, minimum=1

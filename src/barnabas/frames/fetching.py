@@ -20,7 +20,7 @@ _AGAIN: Final = "scan the topic again"
 
 
 def consumer_for(bootstrap: Bootstrap | Cluster, settings: Mapping[str, Any]) -> Consumer:
-    usual: dict[str, Any] = {"isolation_level": "read_committed", "client_id": "barnabas-scan", **settings}
+    usual: dict[str, Any] = {"client_id": "barnabas-scan", **settings}
     return Consumer(bootstrap, auto_offset_reset="none", **usual)
 
 

@@ -78,7 +78,7 @@ async def read_status(admin: Admin) -> BackupStatus:
             raise found
         return status
     with trio.move_on_after(admin.cluster.request_timeout):
-        async with Consumer(admin.cluster, auto_offset_reset="earliest") as consumer:
+        async with Consumer(admin.cluster) as consumer:
             await consumer.assign({(TOPIC, 0): "earliest"}, stop_at_end=True)
             async for record in consumer:
                 with suppress(msgspec.DecodeError):  # another program's record says nothing about backups

@@ -33,9 +33,7 @@ class LiveRecords:
 
     async def _read(self, cluster: Cluster, number: int, end: int) -> None:
         live = self._live[number]
-        async with Consumer[bytes | None, bytes | None](
-            cluster, isolation_level="read_committed", auto_offset_reset="earliest", fetch_max_wait=0.01, tracing=False
-        ) as consumer:
+        async with Consumer[bytes | None, bytes | None](cluster, fetch_max_wait=0.01, tracing=False) as consumer:
             await consumer.assign({(self._topic, number): self._positions[number]}, stop_at_end=True)
             async for columns in consumer.columns():
                 for key, value, offset in zip(columns.keys, columns.values, columns.offsets, strict=True):

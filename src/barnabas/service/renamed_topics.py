@@ -52,7 +52,7 @@ async def _first_records(cluster: Cluster, topic: str) -> tuple[list[bytes | Non
     found = (await cluster.refresh([topic])).topics.get(topic)
     topic_partitions = [(topic, number) for number in sorted(found.partitions)] if found else []
     async with Consumer[bytes | None, bytes | None](
-        cluster, isolation_level="read_uncommitted", auto_offset_reset="earliest", fetch_max_wait=0.01, tracing=False
+        cluster, isolation_level="read_uncommitted", fetch_max_wait=0.01, tracing=False
     ) as consumer:
         ends = await consumer.offsets(dict.fromkeys(topic_partitions, "latest")) if topic_partitions else {}
         for topic_partition in filter(ends.get, topic_partitions):

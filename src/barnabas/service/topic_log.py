@@ -371,7 +371,7 @@ class TopicLog(Follower):
 
 
 def _consumer(cluster: Cluster, wait: float = 5) -> Consumer[bytes | None, bytes | None]:
-    return Consumer(cluster, isolation_level="read_committed", auto_offset_reset="earliest", fetch_max_wait=wait)
+    return Consumer(cluster, fetch_max_wait=wait)
 
 
 def _may_succeed_later(error: ClientError) -> bool:

@@ -215,7 +215,7 @@ async def read_status(cluster: Cluster, application: str) -> Status | None:
             return None
         raise BrokerError(code, f"topic {topic}")
     latest: dict[bytes | None, bytes | None] = {}
-    async with Consumer(cluster, auto_offset_reset="earliest", tracing=False) as consumer:
+    async with Consumer(cluster, tracing=False) as consumer:
         await consumer.assign({(topic, 0): "earliest"}, stop_at_end=True)
         async for columns in consumer.columns():
             latest.update(row for row in zip(columns.keys, columns.values, strict=True) if _is_known(row[0]))

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from barnabas.client.blocking import Admin, Consumer
+from barnabas.client.errors import successes
 from barnabas.local.probe import probe_status
 from barnabas.local.test_controls_client import OrderRefused, StillInUse, order
 from barnabas.net import real_time
@@ -17,6 +18,7 @@ from barnabas.testing.waiting import POLL_SECONDS
 
 if TYPE_CHECKING:
     from barnabas.local.secure.access import ClientAccess
+    from barnabas.protocol.types import TopicPartition
     from barnabas.testing.processes import Cluster
 
 _TIMEOUT: Final = 120.0
@@ -80,7 +82,14 @@ class Connections:
     def consumer(self, committed: bool, **settings: Any) -> Consumer[Any, Any]:
         """A consumer that is not open yet. Use `admin` first, which finds the brokers that are awake."""
         settings["isolation_level"] = "read_committed" if committed else "read_uncommitted"
-        return Consumer(self._awake, auto_offset_reset="earliest", **settings, **self._settings)
+        return Consumer(self._awake, **settings, **self._settings)
+
+    def wait_for_markers(self, stable: Mapping[TopicPartition, int]) -> None:
+        """A commit returns before readers can see its records. `stable` has the partitions' last stable offsets."""
+        ends = successes(self.admin.list_offsets(dict.fromkeys(stable, "latest")))
+        if any(stable[tp] < end.offset for tp, end in ends.items()):
+            ending = ("PrepareCommit", "PrepareAbort")
+            wait_until(lambda: not self.admin.list_transactions(states=ending), "transactions have their markers")
 
     def unfenced(self) -> set[int]:
         """The brokers that serve clients."""

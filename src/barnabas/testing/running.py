@@ -143,11 +143,11 @@ class Kafka:
             self._own.catch_up()
 
     def records(
-        self, topic: str, *, key: Decoder | None = None, value: Decoder | None = None, committed: bool = False
+        self, topic: str, *, key: Decoder | None = None, value: Decoder | None = None, committed: bool = True
     ) -> list[ConsumerRecord[Any, Any]]:
         """Every record of a topic, partition by partition. Empty if there is no such topic.
 
-        `key` and `value` decode, as in `value=json.loads`. `committed` leaves out the records of open or aborted
+        `key` and `value` decode, as in `value=json.loads`. `committed=False` adds the records of open and aborted
         transactions.
         """
         of_key, plain_key = _decoders(key, "key")
@@ -156,6 +156,8 @@ class Kafka:
         if not partitions:
             return []
         with self._own.consumer(committed, key_deserializer=of_key, value_deserializer=of_value) as consumer:
+            if committed:
+                self._own.wait_for_markers(consumer.offsets(dict.fromkeys(partitions, "latest")))
             consumer.assign(dict.fromkeys(partitions, "earliest"), stop_at_end=True)
             found = sorted(consumer, key=lambda record: (record.partition, record.offset))
         for record in found:
@@ -163,7 +165,7 @@ class Kafka:
             record.value = _decoded(plain_value, record.value)
         return found
 
-    def values(self, topic: str, *, value: Decoder | None = None, committed: bool = False) -> list[Any]:
+    def values(self, topic: str, *, value: Decoder | None = None, committed: bool = True) -> list[Any]:
         """The values of `records`."""
         return [record.value for record in self.records(topic, value=value, committed=committed)]
 
@@ -175,7 +177,7 @@ class Kafka:
         *,
         key: Decoder | None = None,
         value: Decoder | None = None,
-        committed: bool = False,
+        committed: bool = True,
     ) -> list[ConsumerRecord[Any, Any]]:
         """The topic's records, as soon as there are `count`. AssertionError after `timeout` seconds."""
         return self._for_records(topic, count, timeout, key=key, value=value, committed=committed).block(
@@ -190,7 +192,7 @@ class Kafka:
         *,
         key: Decoder | None = None,
         value: Decoder | None = None,
-        committed: bool = False,
+        committed: bool = True,
     ) -> list[ConsumerRecord[Any, Any]]:
         """`wait_for_records` for asyncio and trio. Other tasks run meanwhile."""
         return await self._for_records(topic, count, timeout, key=key, value=value, committed=committed).in_task()

@@ -109,9 +109,12 @@ def test_aborted_records_and_markers_are_passed(cluster, topic):
             raise KeyError
         with producer.transaction():
             producer.send(topic, b"2", partition=0)
-    with running_bridge(cluster.bootstrap, {"kafka.consumer.isolation.level": "read_committed"}) as bridge:
+    with running_bridge(cluster.bootstrap, {}) as bridge:
         page = bridge.get(f"/topics/{topic}/records?timeout=60000")
-    assert (values(page["records"]), page["at_end"]) == ([2], True)
+        assert (values(page["records"]), page["at_end"]) == ([2], True)
+        assert values(bridge.get(f"{bridge.consumer(new_name(), [topic])}/records?timeout=60000")) == [2]
+    with running_bridge(cluster.bootstrap, {"kafka.consumer.isolation.level": "read_uncommitted"}) as bridge:
+        assert values(bridge.get(f"/topics/{topic}/records?timeout=60000")["records"]) == [1, 2]
 
 
 def test_a_reader_that_does_not_read_is_sent_little_and_holds_nobody_up(cluster, topic):

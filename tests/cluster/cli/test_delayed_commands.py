@@ -132,7 +132,7 @@ def test_records_arrive_once_after_a_forwarder_is_killed(barnabas, run, tmp_path
         with Producer(barnabas.bootstrap) as producer:
             for number in range(count):
                 producer.send_soon("mails", b"%d" % number, delay=5 + number / 40)
-        barnabas.wait_for_records("mails", timeout=SECONDS)
+        barnabas.wait_for_records("mails", timeout=SECONDS, committed=False)
         process.kill()
     with forwarder(tmp_path, settings) as process:
         eventually(lambda: facts(run, "delayed list mails") == [])

@@ -304,8 +304,9 @@ def test_the_isolation_level_decides_about_aborted_and_open_transactions(console
             raise KeyError
         with producer.transaction():
             producer.send(topic, b"v", key=b"open")
-            assert keys(console.get(path)) == ["open", "aborted", "committed"]
-            assert keys(console.get(path, isolation="read_committed")) == ["committed"]
+            assert keys(console.get(path, isolation="read_uncommitted")) == ["open", "aborted", "committed"]
+            assert keys(console.get(path)) == ["committed"]
+            assert "open transaction" in console.get(f"{path}/0/4", 404).text
     assert "marker" in console.get(f"{path}/0/1", 404).text
     assert "transactional" in console.get(f"{path}/0/0").text
 

@@ -38,6 +38,20 @@ def test_lag_counts_only_records_that_can_be_read(barnabas):
     assert barnabas.lag("books") == 0
 
 
+@pytest.mark.barnabas(topics={"orders": 1}, brokers=3)
+def test_records_are_those_of_the_transactions_that_have_been_committed(barnabas):
+    with Producer(barnabas.bootstrap, transactional_id="till") as producer:
+        producer.begin_transaction()
+        producer.send("orders", b"aborted")
+        producer.abort_transaction()
+        for count in range(1, 21):
+            with producer.transaction():
+                producer.send("orders", b"paid")
+            assert barnabas.values("orders") == [b"paid"] * count
+    assert barnabas.wait_for_records("orders")[0].value == b"paid"
+    assert barnabas.values("orders", committed=False)[0] == b"aborted"
+
+
 @pytest.mark.barnabas({"orders": {"cleanup.policy": "compact"}, "plain": 1})
 def test_lag_does_not_count_what_compaction_removed(barnabas):
     with Producer(barnabas.bootstrap) as producer:

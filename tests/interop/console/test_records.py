@@ -43,7 +43,7 @@ def test_browse_download_and_send_again(site, tab):
         producer.send(topic, b"aborted")
         producer.abort_transaction()
 
-    tab.go(f"/topics/{topic}/records?isolation=read_committed")
+    tab.go(f"/topics/{topic}/records")
     assert offsets(tab) == list(range(59, 9, -1))
     page.click("#rows summary")
     assert f'"id": {BIG},' in page.inner_text("#rows pre")

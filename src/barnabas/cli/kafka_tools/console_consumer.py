@@ -127,7 +127,8 @@ def _settings(found: Namespace, given: dict[str, Any]) -> dict[str, Any]:
     # Like Kafka's program, use a private group that commits no offsets. Process ids repeat between containers.
     protocol = "classic" if _CLASSIC & settings.keys() else "consumer"
     own = f"console-consumer-{uuid.uuid4().hex[:12]}"
-    return {"group_protocol": protocol, "enable_auto_commit": False, **settings, "group": own}
+    usual = {"group_protocol": protocol, "enable_auto_commit": False, "auto_offset_reset": "latest"}
+    return {**usual, **settings, "group": own}
 
 
 class _Console:

@@ -83,7 +83,7 @@ def consume(
     plan = Plan(topic, records, rate=rate)
 
     async def load(cluster: Cluster, progress: Progress) -> Measured:
-        async with Consumer(cluster, auto_offset_reset="earliest") as consumer:
+        async with Consumer(cluster) as consumer:
             return await loads.consume(consumer, plan, access.timeout, progress)
 
     _run("consume", access, plan, load, as_json=as_json)
@@ -116,7 +116,11 @@ def end_to_end(
             ) as producer,
             # Use separate connections. On a shared connection, acknowledgements would queue behind waiting fetches.
             Consumer(
-                access.bootstrap, client_id=access.client_id, request_timeout=access.timeout, **access.security
+                access.bootstrap,
+                client_id=access.client_id,
+                request_timeout=access.timeout,
+                isolation_level="read_uncommitted",  # another program's open transaction is no latency of the cluster
+                **access.security,
             ) as consumer,
         ):
             return await loads.end_to_end(producer, consumer, plan, access.timeout, progress)

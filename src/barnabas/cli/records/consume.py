@@ -19,7 +19,6 @@ from barnabas.cli.records.source import (
     From,
     InGroup,
     InQueue,
-    Isolation,
     IsolationLevel,
     Last,
     MaxRecords,
@@ -62,7 +61,7 @@ def consume(
         str | None,
         typer.Option(metavar="CONDITION", help="Print only records that pass this SQL condition: \"city = 'Oslo'\"."),
     ] = None,
-    isolation_level: IsolationLevel = Isolation.UNCOMMITTED,
+    isolation_level: IsolationLevel = None,
     print_key: Annotated[bool, typer.Option("--print-key", help="Print the key and a tab before the value.")] = False,
     key_separator: Annotated[
         str | None, typer.Option(metavar="TEXT", help="Print the key and this text before the value.")

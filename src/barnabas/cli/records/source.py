@@ -57,7 +57,7 @@ class Source:
     timeout_seconds: float
     """Seconds to wait for a broker's response, or for the next record before the end. A longer wait is an error."""
     group: str | None = None
-    isolation: Isolation = Isolation.UNCOMMITTED
+    isolation: Isolation = Isolation.COMMITTED
     queue: str | None = None
 
 
@@ -95,7 +95,8 @@ Partitions = Annotated[
 Follow = Annotated[bool, typer.Option("--follow", "-f", help="At the end, wait for new records until Ctrl-C.")]
 MaxRecords = Annotated[int | None, typer.Option(min=1, metavar="NUMBER", help="Stop after this many records.")]
 IsolationLevel = Annotated[
-    Isolation, typer.Option(help="read_committed leaves out the records of open and aborted transactions.")
+    Isolation | None,
+    typer.Option(help="read_uncommitted adds the records of open and aborted transactions. Default: read_committed."),
 ]
 
 
@@ -108,7 +109,7 @@ def source_of(
     max_records: int | None,
     timeout_seconds: float,
     group: str | None,
-    isolation: Isolation,
+    isolation: Isolation | None,
     queue: str | None,
 ) -> Source:
     """The source that these options name. Raises UsageError if they contradict each other."""
@@ -119,11 +120,12 @@ def source_of(
         raise UsageError("--group needs a name, and takes no partitions: the group assigns them")
     if queue is not None and (partitions or group is not None or not queue):
         raise UsageError("--queue needs a name, and takes neither --group nor partitions")
-    if queue is not None and isolation is not Isolation.UNCOMMITTED:
+    if queue is not None and isolation is not None:
         raise UsageError(
             f"a share group has its own isolation level: `barnabas config alter group {queue} "
-            "--set share.isolation.level=read_committed`"
+            f"--set share.isolation.level={isolation.value}`"
         )
+    isolation = isolation or Isolation.COMMITTED
     return Source(topic, partitions, _parse_start(start), follow, max_records, timeout_seconds, group, isolation, queue)
 
 

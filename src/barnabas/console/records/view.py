@@ -97,6 +97,8 @@ class View:
             why = f"It was deleted: the partition now begins at offset {span.start}."
         elif offset >= span.stop:
             why = f"The partition ends before offset {span.stop}."
+            if self.choices.get("isolation") != "read_uncommitted":
+                why = f"The partition ends before offset {span.stop}, or an open transaction begins there."
         else:
             async with aclosing(read_all(self.reader, {partition: range(offset, offset + 1)}, None)) as found:
                 async for entry, *_ in found:
@@ -110,7 +112,7 @@ class View:
 async def open_view(visit: Visit, topic: str, query: Form, *, read_committed: bool = False) -> View:
     """Raises Problem if the topic's records are hidden, or the query is wrong."""
     visit.check_records(topic)
-    isolation = query.choice("isolation", ("read_uncommitted", "read_committed"), "read_uncommitted")
+    isolation = query.choice("isolation", ("read_uncommitted", "read_committed"), "read_committed")
     limits = Limits(visit.console.settings.max_batch_bytes, visit.console.settings.max_decoded_bytes)
     masking = Masking(visit.masks, topic, visit.shared(_Schemas), limits)
     reader = TopicReader(

@@ -91,9 +91,7 @@ async def _records(admin: Admin, topic: str, *, whole: bool) -> list[tuple[bytes
     found: list[tuple[bytes, bytes]] = []
     with trio.move_on_after(_TIMEOUT):
         try:
-            async with Consumer(
-                admin.cluster, isolation_level="read_committed", auto_offset_reset="earliest", tracing=False
-            ) as consumer:
+            async with Consumer(admin.cluster, tracing=False) as consumer:
                 await consumer.assign({(topic, 0): "earliest"}, stop_at_end=True)
                 async for batch in consumer.columns():
                     found += [(key or b"", value or b"") for key, value in zip(batch.keys, batch.values, strict=True)]

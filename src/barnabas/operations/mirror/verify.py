@@ -74,7 +74,7 @@ async def verify(
 
 
 def _consumer(cluster: Cluster) -> Consumer[bytes | None, bytes | None]:
-    return Consumer(cluster, isolation_level="read_committed", auto_offset_reset="none")
+    return Consumer(cluster, auto_offset_reset="none")
 
 
 async def _read(consumer: Consumer[bytes | None, bytes | None]) -> Sequence[Record] | None:

@@ -31,7 +31,8 @@ async def read_reports(admin: Admin, host_count: int) -> dict[str, Report]:
     if isinstance(end := (await admin.list_offsets({tp: "latest"}))[tp], ClientError):
         raise end
     reports: dict[str, Report] = {}
-    async with Consumer(admin.cluster, auto_offset_reset="earliest", tracing=False) as consumer:
+    # The start comes from the high watermark, and a foreign open transaction must not hide the reports.
+    async with Consumer(admin.cluster, isolation_level="read_uncommitted", tracing=False) as consumer:
         await consumer.assign({tp: max(end.offset - _ROUNDS * host_count, 0)}, stop_at_end=True)
         async for columns in consumer.columns():
             for value in columns.values:

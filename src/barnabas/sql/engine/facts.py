@@ -155,9 +155,7 @@ class _Record(NamedTuple):
 async def _some_records(link: Link, topic: str) -> tuple[list[_Record], list[_Record]]:
     """The newest, and others from both ends of the partitions. Large records make the sample smaller."""
     partitions, newest, others = await partitions_of(link, topic), list[_Record](), list[_Record]()
-    async with Consumer(
-        link.cluster, isolation_level="read_committed", auto_offset_reset="earliest", tracing=False
-    ) as consumer:
+    async with Consumer(link.cluster, tracing=False) as consumer:
         starts = await consumer.offsets(dict.fromkeys(partitions, "earliest"))
         ends = await consumer.offsets(dict.fromkeys(partitions, "latest"))
         filled = [tp for tp in partitions if starts[tp] < ends[tp]][:_SAMPLED_PARTITIONS]

@@ -55,7 +55,7 @@ class Placement:
         partitions = [(view.name, number) for number, it in view.partitions.items() if it.leader >= 0]
         keys = set[tuple[bytes, int]]()
         async with Consumer[bytes | None, bytes | None](
-            self._cluster, auto_offset_reset="earliest", isolation_level="read_uncommitted", tracing=False
+            self._cluster, isolation_level="read_uncommitted", tracing=False
         ) as consumer:
             firsts = await consumer.offsets(dict.fromkeys(partitions, "earliest"))
             ends = await consumer.offsets(dict.fromkeys(partitions, "latest"))

@@ -75,7 +75,6 @@ class Group(Assignor):
             max_poll_interval=_REBALANCE_TIMEOUT,
             enable_auto_commit=False,
             auto_offset_reset=settings.auto_offset_reset,
-            isolation_level="read_committed",
             fetch_max_wait=FETCH_WAIT,
             client_rack=settings.client_rack,
             tracing=False,

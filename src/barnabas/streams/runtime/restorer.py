@@ -83,7 +83,6 @@ class Restorer(Waiter):
         self._consumer: Final = Consumer(
             cluster,
             auto_offset_reset="none",
-            isolation_level="read_committed",
             fetch_max_wait=FETCH_WAIT,
             client_rack=settings.client_rack,
             tracing=False,

@@ -53,9 +53,7 @@ async def show(
     cluster: Cluster, worker: Worker, copartition_check: CopartitionCheck, tp: TopicPartition, start: int, end: int
 ) -> None:
     """Raises MisplacedKeys and ClientError."""
-    async with Consumer[bytes | None, bytes | None](
-        cluster, auto_offset_reset="earliest", isolation_level="read_committed", tracing=False
-    ) as consumer:
+    async with Consumer[bytes | None, bytes | None](cluster, tracing=False) as consumer:
         await consumer.assign({tp: start}, stop_at_end=True)
         while start < end and (records := await consumer.next_columns(end - start)) is not None:
             await worker.run(partial(copartition_check.see, records))

@@ -56,13 +56,13 @@ async def test_strimzis_fields_take_effect(autojump_clock, tmp_path):
         **LOGIN,
         allowAnonymous=True,
         http={"port": 8085, "cors": {"allowedOrigins": ["https://a.test"], "allowedMethods": ["GET", "POST"]}},
-        consumer={"timeoutSeconds": 60, "config": {"auto.offset.reset": "earliest"}},
+        consumer={"timeoutSeconds": 60, "config": {"auto.offset.reset": "latest"}},
         producer={"enabled": False, "config": {"acks": 1}},
         jvmOptions={"-Xmx": "1g"},
     )
     settings = settings_in_the_pod(api, tmp_path)
     assert (settings.http.origins, settings.http.methods) == (("https://a.test",), ("GET", "POST"))
-    assert (settings.consumer_idle_seconds, settings.offset_reset) == (60, "earliest")
+    assert (settings.consumer_idle_seconds, settings.offset_reset) == (60, "latest")
     assert (settings.writes, settings.reads, settings.acks) == (False, True, "1")
     assert (settings.http.has_kafka_login, settings.security["sasl_password"]) == (False, "hush")
     assert "web-bridge-service" in settings.http.listener.allowed_hosts

@@ -35,9 +35,7 @@ async def open_print(request: Request, statement: Print, id: str) -> AsyncIterat
     if not await describe(link, [topic], with_retention=False):
         names = [each.name for each in await link.admin.list_topics()]
         raise SqlError(f"The topic {topic} does not exist.{did_you_mean(topic, names)}", statement.position)
-    async with Consumer[bytes | None, bytes | None](
-        link.cluster, isolation_level="read_committed", auto_offset_reset="earliest", tracing=False
-    ) as consumer:
+    async with Consumer[bytes | None, bytes | None](link.cluster, tracing=False) as consumer:
         partitions = await partitions_of(link, topic)
         await consumer.assign(dict.fromkeys(partitions, "earliest" if statement.from_beginning else "latest"))
         yield _Printer(request, statement, id, consumer).rows

@@ -64,8 +64,6 @@ async def open_push(request: Request, query: PushQuery, id: str) -> AsyncIterato
     worker = request.context.environment.new_worker()
     consumer = Consumer[bytes | None, bytes | None](
         request.link.cluster,
-        isolation_level="read_committed",
-        auto_offset_reset="earliest",
         fetch_max_wait=_FETCH_WAIT,
         tracing=False,
     )

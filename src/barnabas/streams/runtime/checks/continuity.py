@@ -90,6 +90,6 @@ async def offsets_of(
 
 async def has_records(cluster: Cluster, partitions: Collection[TopicPartition] | Mapping[TopicPartition, int]) -> bool:
     """Whether there are committed records, from the start or from the given offsets on."""
-    async with Consumer(cluster, auto_offset_reset="earliest", isolation_level="read_committed", tracing=False) as it:
+    async with Consumer(cluster, auto_offset_reset="earliest", tracing=False) as it:
         await it.assign(partitions, stop_at_end=True)
         return await it.next_columns(1) is not None

@@ -88,9 +88,7 @@ class Shapes:
         spans = await log_spans(cluster, [(topic, number) for number in partitions])
         starts = {tp: max(start, end - _SURVEYED) for tp, (start, end) in spans.items()}
         named: set[tuple[str, str]] = set()
-        async with Consumer(
-            cluster, auto_offset_reset="earliest", isolation_level="read_uncommitted", tracing=False
-        ) as consumer:
+        async with Consumer(cluster, isolation_level="read_uncommitted", tracing=False) as consumer:
             await consumer.assign(starts, stop_at_end=True)
             async for columns in consumer.columns():
                 named |= classes_named(b"".join(filter(None, [*columns.keys, *columns.values])))
