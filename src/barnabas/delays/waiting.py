@@ -1,15 +1,15 @@
 """Enables delays for a topic, and lists and cancels its waiting records.
 
-These functions take the `Admin` of trio or of asyncio. With the blocking one, use `admin.call`.
+These functions take any `Admin`. Await them, unless it is the blocking one.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field
-from functools import partial
+from functools import partial, wraps
 from itertools import islice
-from typing import Final
+from typing import TYPE_CHECKING, Any, Concatenate, Final, ParamSpec, Protocol, TypeVar, cast, overload
 
 import trio
 
@@ -25,8 +25,34 @@ from barnabas.client.producer.producer import SupervisedProducer
 from barnabas.delays.schedule import Schedule, due_of, offset_of
 from barnabas.delays.waiting_log import Stored, WaitingLog
 
+if TYPE_CHECKING:
+    from barnabas.client import blocking
+
+P = ParamSpec("P")
+T = TypeVar("T")
+T_co = TypeVar("T_co", covariant=True)
+
 _FOR_MARKERS: Final = 2.0
 """The seconds for which a list waits for transactions that look open."""
+
+
+class _ForAnyAdmin(Protocol[P, T_co]):
+    @overload
+    def __call__(self, admin: Admin, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, T_co]: ...
+    @overload
+    def __call__(self, admin: blocking.Admin, *args: P.args, **kwargs: P.kwargs) -> T_co: ...
+
+
+def _for_any_admin(ask: Callable[Concatenate[Admin, P], Coroutine[Any, Any, T]]) -> _ForAnyAdmin[P, T]:
+    """These cannot be methods of `Admin`, because the client does not import this package."""
+
+    @wraps(ask)
+    def call(admin: Admin | blocking.Admin, *args: Any, **kwargs: Any) -> Any:
+        if isinstance(admin, Admin):
+            return ask(admin, *args, **kwargs)
+        return admin.call(lambda client: ask(client, *args, **kwargs))
+
+    return cast("_ForAnyAdmin[P, T]", call)
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +80,7 @@ class WaitingRecord:
         return _id_of(self._stored_key).decode(errors="replace")
 
 
+@_for_any_admin
 async def enable(admin: Admin, target: str) -> bool:
     """Let an existing topic take delayed records. Returns False if it was enabled already. Raises ClientError.
 
@@ -77,11 +104,13 @@ def only_compacts(settings: list[ConfigValue]) -> bool:
     return any((each.name, each.value) in COMPACTED.items() for each in settings)
 
 
+@_for_any_admin
 async def enabled_targets(admin: Admin) -> list[str]:
     """The topics whose waiting topics this user may see."""
     return [target for topic in await admin.list_topics() if (target := target_of(topic.name))]
 
 
+@_for_any_admin
 async def list_waiting(
     admin: Admin, target: str, *, key: bytes | str | None = None, limit: int | None = None
 ) -> list[WaitingRecord]:
@@ -94,6 +123,7 @@ async def list_waiting(
     return await on_trio(partial(_find, admin, text(target, "target"), wants, limit, is_exact=False))
 
 
+@_for_any_admin
 async def cancel(admin: Admin, target: str, key: bytes | str) -> list[WaitingRecord]:
     """Cancel all waiting records with this key or `id`, and return them. Raises ClientError.
 

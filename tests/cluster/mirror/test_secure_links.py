@@ -97,7 +97,7 @@ def test_a_source_that_hides_its_waiting_topics_stops_the_promotion(tmp_path):
             rights = [("topic", "orders", "read"), ("topic", "orders", "describe_configs")]
             rights.append(("cluster", "kafka-cluster", "describe"))
             successes(admin.create_acls(Acl(kind, name, "User:mirror", what) for kind, name, what in rights))
-            admin.call(lambda client: delays.enable(client, "orders"))
+            delays.enable(admin, "orders")
             eventually(lambda: "barnabas.delayed.forwarders" in {each.group for each in admin.list_groups()})
         reader = properties(tmp_path / "reader", source.access, "mirror", PASSWORD)
         new.must(f"mirror create old --topics orders {FAST} --source-config {reader}")

@@ -84,7 +84,7 @@ def test_the_clock_moves_in_a_pretended_release(barnabas):
 def test_it_can_be_switched_off():
     with kafka(topics=["mails"], settings={"barnabas.delayed.forwarder.enable": False}) as running:
         with Admin(running.bootstrap) as admin:
-            admin.call(lambda client: enable(client, "mails"))
+            enable(admin, "mails")
         send(running, soon=DAY)
         with pytest.raises(AssertionError, match="due records of mails have not arrived"):
             running.move_clock(2 * DAY, timeout=1)

@@ -19,7 +19,7 @@ def send_list_cancel_and_forward(bootstrap: str) -> None:
     topic = f"later-{uuid.uuid4().hex}"
     with blocking.Admin(bootstrap) as admin:
         admin.create_topics([NewTopic(topic, 2, 1)])
-        assert admin.call(lambda client: delays.enable(client, topic))
+        assert delays.enable(admin, topic)
     with blocking.Producer(bootstrap, transactional_id=topic) as producer:
         with producer.transaction():
             producer.send(topic, b"blocking", partition=1, delay=timedelta(hours=1))

@@ -37,7 +37,7 @@ def test_defaults_and_limits_are_sentences(run):
     text = " ".join(run("consume", "--help").out.split())
     assert text.startswith("Usage: barnabas consume TOPIC[:PARTITION,...] [OPTIONS] ")
     assert "--timeout SECONDS How long to try before giving up. At least 1. Default: 15." in text
-    assert "Values: read_uncommitted, read_committed. Default: read_uncommitted." in text
+    assert "Default: read_committed. Values: read_uncommitted, read_committed." in text
 
 
 def test_the_list_of_commands_cuts_no_sentence(run):
