@@ -1,4 +1,4 @@
-"""One process of `barnabas streams run`. The supervisor starts this module with a `Launch` as its argument."""
+"""The processes of `barnabas streams run`. The supervisor starts this module with a `Launch` as its argument."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import importlib
 import os
 import signal
 import sys
-import threading
 import traceback
 from functools import partial
 from pathlib import Path
@@ -15,11 +14,14 @@ from typing import Any, Literal
 import msgspec
 from msgspec.structs import replace
 
+from barnabas import system
 from barnabas.cli.connection.access import DEFAULT_BOOTSTRAP, Asked, read_client_properties, resolve
 from barnabas.cli.connection.local_cluster import find_local_cluster, local_cluster_at
 from barnabas.cli.ending import run_to_end
-from barnabas.cli.failures import CommandError, UsageError
+from barnabas.cli.failures import EXIT_USAGE, CommandError, UsageError
+from barnabas.cli.terminal.wrapping import say
 from barnabas.net.addresses import host_port_text, parse_host_port
+from barnabas.runtime.process_pool import ProcessFailed, stop_with_supervisor, supervise
 from barnabas.streams.app import App, deferred_runs
 from barnabas.streams.errors import RecordError, StreamsError
 from barnabas.streams.state import StateError
@@ -73,6 +75,18 @@ def run_here(launch: Launch) -> None:
         raise CommandError(str(error)) from None
 
 
+def run_several(launch: Launch, count: int) -> None:
+    """Until SIGTERM or Ctrl-C. Raises CommandError if a process has failed."""
+    load(launch)  # so that a mistake is reported once
+    system.require_unix("a streams application")
+    commands = [[sys.executable, "-m", __name__, replace(launch, number=number).text()] for number in range(count)]
+    try:
+        supervise(commands, lambda event: say(f"barnabas: {event}", err=True))
+    except ProcessFailed as error:
+        kind = UsageError if error.code == EXIT_USAGE else CommandError  # systemd does not restart after the first
+        raise kind(str(error)) from None
+
+
 def _use_development_cluster(app: App) -> None:
     """Only if the application names that cluster, or none. Its own security settings come first."""
     brokers = app.bootstrap if isinstance(app.bootstrap, str) else ",".join(app.bootstrap)
@@ -113,13 +127,7 @@ def _shifted(address: str | None, number: int) -> str | None:
     return host_port_text(host, port and port + number)
 
 
-def _stop_with_supervisor() -> None:
-    """Standard input ends when the supervisor closes it, or dies."""
-    os.read(sys.stdin.fileno(), 1)
-    os.kill(os.getpid(), signal.SIGTERM)
-
-
 if __name__ == "__main__":
-    threading.Thread(target=_stop_with_supervisor, daemon=True).start()
+    stop_with_supervisor(partial(os.kill, os.getpid(), signal.SIGTERM))
     given = msgspec.json.decode(sys.argv[1], type=Launch, dec_hook=lambda kind, value: kind(value))
     run_to_end("barnabas", partial(run_here, given))

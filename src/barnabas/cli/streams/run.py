@@ -33,12 +33,10 @@ def run(
     `barnabas streams run shop:app` runs the object `app` of shop.py. A process that is killed starts again. If one
     fails with an error, all stop.
     """
-    from barnabas.cli.streams.process import Launch, load, run_here  # noqa: PLC0415 - 100 ms of the help
-    from barnabas.cli.streams.supervisor import supervise  # noqa: PLC0415 - 100 ms of the help
+    from barnabas.cli.streams.process import Launch, run_here, run_several  # noqa: PLC0415 - 100 ms of the help
 
     launch = Launch(target, Asked(bootstrap, None, profile, command_config), state_dir, metrics, loop)
     if processes == 1:
         run_here(launch)
     else:
-        load(launch)  # so that a mistake is reported once
-        supervise(launch, processes)
+        run_several(launch, processes)
