@@ -75,6 +75,7 @@ class Consumer(Reading, Generic[ReadK, ReadV]):
     consumed_in_transaction = calls_sync(AsyncConsumer.consumed_in_transaction)
     with_epochs = calls_sync(AsyncConsumer.with_epochs)
     settle = calls_sync(AsyncConsumer.settle)
+    _leave_commits_to_transactions = waits(AsyncConsumer._leave_commits_to_transactions)
     statistics = calls_sync(AsyncConsumer.statistics)
 
     @property

@@ -30,7 +30,7 @@ from barnabas.client.callers.caller import Caller, this_caller
 from barnabas.client.callers.frames import CallSite, End, Loop
 from barnabas.client.cluster import Bootstrap, Cluster, cluster_for
 from barnabas.client.columns import Columns
-from barnabas.client.consumer.current_batch import YIELD_AFTER, CurrentBatch, OthersUnfinished, warn_of_doubt
+from barnabas.client.consumer.current_batch import YIELD_AFTER, CurrentBatch, OffsetsRefused, warn_of_doubt
 from barnabas.client.consumer.fetch_task import FetchConfig, FetchTask
 from barnabas.client.consumer.fetcher import Fetching, FetchingConfig, OffsetReset
 from barnabas.client.consumer.health import NOT_OPEN, ConsumerHealth, HealthCheck
@@ -138,7 +138,8 @@ class Consumer(TrioClient, Generic[K, V]):
         session_timeout, heartbeat_interval: for the "classic" protocol. With the other one the brokers decide.
         max_poll_interval: if you take longer to ask for the next record, the consumer leaves the group and others take
             its partitions. It rejoins when you ask again. A rebalance waits for you just as long.
-        enable_auto_commit, auto_commit_interval: whether finished records are committed for you, and how often.
+        enable_auto_commit, auto_commit_interval: whether finished records are committed for you, and how often. The
+            first `send_offsets` ends these commits. After an exception, closing commits nothing more.
         on_assigned, on_revoked, on_lost: functions that get partitions, plain or async. Called before the first record,
             after the last one (you can still commit), and when others may already have the partitions (`on_revoked` is
             the default for `on_lost`).
@@ -181,10 +182,7 @@ class Consumer(TrioClient, Generic[K, V]):
         """The event loop's clock, in a form that other threads can read."""
         self._was_opened = False
         self._handled_at_open: BaseException | None = None
-        self._commits_at_close = group is not None
-        self._commits_by_itself: Final = group is not None and enable_auto_commit
         self._find_spans: Final = partial(spans_for, tracing, self.cluster.client_id, group)
-        self._warns_of_auto_commit = enable_auto_commit and group is not None
         self._read_committed = isolation_level == "read_committed"
         self._fetching = Fetching(FetchingConfig(auto_offset_reset, max_buffered, check_crcs), self.cluster.rng.random)
         fetch = FetchConfig(
@@ -253,11 +251,12 @@ class Consumer(TrioClient, Generic[K, V]):
     def _stop_reading(self, error: BaseException | None) -> None:
         """The first step of closing. `error` may also be one that the caller is handling."""
         if self._reading.is_open:
+            group = self._membership
             if error is None or error is self._handled_at_open:
-                if self._reading.in_flight.close(self._caller()) and self._commits_by_itself:
+                if self._reading.in_flight.close(self._caller()) and group is not None and group.commits_by_itself:
                     warn_of_doubt()
-            else:
-                self._commits_at_close &= not RecordsDropped.is_reported_by(error)
+            elif group is not None and _is_failure(error):
+                group.program_failed()
             self._reading.close()
 
     def _make_membership(self, **settings: Any) -> Membership:
@@ -295,7 +294,7 @@ class Consumer(TrioClient, Generic[K, V]):
         try:
             if self._membership is not None:
                 timeout_seconds = signals.GRACE if error is None else _AFTER_ERROR
-                await self._membership.close(commits=self._commits_at_close, for_outputs=timeout_seconds)
+                await self._membership.close(for_outputs=timeout_seconds)
         finally:
             self._fetch_task.end_sessions()
             ended = await self._stack.__aexit__(kind, error, tb)
@@ -572,7 +571,7 @@ class Consumer(TrioClient, Generic[K, V]):
         """Call `handler`, a plain or async function, with each record, until the iteration ends.
 
         If it raises an exception, try again as `dead_letters` says, and then write the record to the dead-letter topic.
-        Undecodable records go there at once. A topic's name alone gives the default policy. No record is committed for
+        Undecodable records go there at once. A topic's name alone tries for 15 minutes. No record is committed for
         you before it is handled or in that topic. Raises ClientError, and the policy's `fatal` errors.
         """
         from barnabas.client.consumer.handling import Handling  # noqa: PLC0415 - saves the producer's import
@@ -627,10 +626,9 @@ class Consumer(TrioClient, Generic[K, V]):
         Records with the same partition and key are handled in order, and with one handler all of a partition's are. No
         commit passes a record whose handler has not returned.
 
-        With `retry`, a record that has failed waits for its next attempt, while other records use its handler. When
-        the policy gives up, the record goes to the topic `dead_letters`. With `dead_letters` alone, failures are
-        treated as in `handle`. Without a topic, the error cancels the other handlers and is raised here. Unfinished
-        records are read again.
+        A record that has failed waits for its next attempt, while other records use its handler. `retry` is `Retry()`
+        by default, which tries for 15 minutes. Then the record goes to the topic `dead_letters`. Without a topic, the
+        error cancels the other handlers and is raised here. Unfinished records are read again.
         """
         from barnabas.client.consumer.running import Running  # noqa: PLC0415 - saves the producer's import
 
@@ -679,6 +677,8 @@ class Consumer(TrioClient, Generic[K, V]):
         read = self._fetching.offsets if vouches and schedule is None else {}  # `run` reads ahead of its handlers
         self._group().held_back = {tp: at for tp, at in read.items() if at > chosen[tp].offset}
         await self._group().commit(chosen)
+        for tp in chosen:
+            self._group().passed.pop(tp, None)
         for delivery in covered:
             for tp in delivery.firsts.keys() & named:
                 delivery.firsts[tp] = max(delivery.firsts[tp], named[tp])
@@ -731,17 +731,30 @@ class Consumer(TrioClient, Generic[K, V]):
         if any(in_flight.starts(in_flight.vouched_for(self._caller()))):
             if not self._reading.is_open:
                 raise ClientClosed("the consumer was closed before its records were finished")
-            raise OthersUnfinished(
+            raise OffsetsRefused(
                 "another task, thread or loop has unfinished records, so the transaction would not match its offsets: "
                 "read and commit in one task (use handle, not run), or pass the offsets"
             )
         return self.consumed(with_record_in_hand=True)
 
+    async def _leave_commits_to_transactions(self) -> None:
+        """The first step of `send_offsets`."""
+        group = self._group()
+        await group.end_automatic_commits()
+        if group.passed:
+            places = ", ".join(f"{topic}-{number}@{at}" for (topic, number), at in sorted(group.passed.items()))
+            raise OffsetsRefused(
+                f"an automatic commit has passed records before the first send_offsets ({places}), so an abort would "
+                "lose them: set enable_auto_commit=False. The consumer has moved the group back where it still has "
+                "the partition"
+            )
+
     def settle(self) -> None:
-        """Tell the consumer that a transaction has committed all records that were read."""
-        if self._warns_of_auto_commit:
-            self._warns_of_auto_commit = False
-            _log.warning("this consumer also commits the records of aborted transactions: set enable_auto_commit=False")
+        """Tell the consumer that a transaction has the offsets of all records that were read. That ends its automatic
+        commits.
+        """
+        if self._membership is not None:
+            self._membership.commits_by_itself = False
         for delivery in self._reading.in_flight.vouched_for(self._caller()):
             delivery.is_committed, delivery.batch = True, None
         self._reading.settle()
@@ -769,7 +782,8 @@ class Consumer(TrioClient, Generic[K, V]):
     def health(self) -> ConsumerHealth:
         """Whether heartbeats, fetches and your work on records all make progress, for example for a Kubernetes probe.
 
-        An idle topic and a rebalance are healthy. This never blocks and asks no broker, and any thread may call it.
+        An idle topic and a rebalance are healthy, and a topic that does not exist is not. This never blocks and asks no
+        broker, and any thread may call it.
         """
         if not self._reading.is_open:
             return NOT_OPEN
@@ -779,6 +793,7 @@ class Consumer(TrioClient, Generic[K, V]):
             fetches=self._fetching.progress,
             callback=None if self._membership is None else self._membership.running_callback,
             record=self._reading.progress,
+            missing=self._group().missing if self._reading.subscribed else self._fetching.missing,
             failure=self._reading.failure,
         )
 
@@ -889,6 +904,18 @@ class Consumer(TrioClient, Generic[K, V]):
 
     def _something_arrived(self) -> None:
         self._reading.something_arrived()
+
+
+def _is_failure(error: BaseException) -> bool:
+    """Ctrl-C, a cancellation and a successful exit only stop the program."""
+    if RecordsDropped.is_reported_by(error):
+        return True
+    if isinstance(error, BaseExceptionGroup):
+        return any(map(_is_failure, error.exceptions))
+    if isinstance(error, SystemExit):
+        return bool(error.code)
+    # A client that is cancelled or left open closes itself with a ClientClosed that nobody has raised.
+    return isinstance(error, Exception) and not (isinstance(error, ClientClosed) and error.__traceback__ is None)
 
 
 def _flat(groups: Iterable[TopicPartition | Iterable[TopicPartition]]) -> set[TopicPartition]:

@@ -43,8 +43,8 @@ _POLL_INTERVAL: Final = 0.5
 _NO_BATCH: Final[Iterator[Any]] = iter(())
 
 
-class OthersUnfinished(ConfigurationError):
-    """`send_offsets` was called beside other readers. That is never the fault of a record."""
+class OffsetsRefused(ConfigurationError):
+    """`send_offsets` was called beside other readers, or too late. That is never the fault of a record."""
 
 
 def warn_of_doubt() -> None:
@@ -210,7 +210,7 @@ class CurrentBatch(Generic[K, V]):
             self._current = rest if rest.needs_look_up else None
         else:
             delivery.offset, delivery.raw = record.offset, self.deserializer.last_bytes
-            self.handed_out.add(tp)
+            self.handed_out.add(tp, record.offset)
         return record
 
     def take_another(self, delivery: Delivery) -> ConsumerRecord[K, V] | None:
@@ -244,7 +244,7 @@ class CurrentBatch(Generic[K, V]):
             if delivery.loop is None or not delivery.loop.retries:
                 delivery.has_error, delivery.loop = True, None
             self.in_flight.hold(delivery)
-            self.handed_out.add(delivery.topic_partition)
+            self.handed_out.add(delivery.topic_partition, delivery.offset)
         elif isinstance(error, ClientError):
             self.in_flight.release(delivery)
         else:
@@ -367,7 +367,7 @@ class CurrentBatch(Generic[K, V]):
         if len(records) != limit and self._failure_to_come is None and not rest.needs_look_up:
             self._current = None
         if len(records) > before:
-            self.handed_out.add(tp)
+            self.handed_out.add(tp, records[before].offset)
         elif is_first:
             self.in_flight.forget(tp, [delivery])
 
@@ -388,7 +388,7 @@ class CurrentBatch(Generic[K, V]):
             self.interrupted(delivery, error)
             raise
         if columns is not None and columns.offsets:
-            self.handed_out.add(position.topic_partition)
+            self.handed_out.add(position.topic_partition, columns.offsets[0])
         else:
             self.in_flight.forget(position.topic_partition, [delivery])
         return columns

@@ -231,6 +231,11 @@ class Fetching:
             and (position.error is not None or not (self.waits_for_user or position.is_topic_gone))
         }
 
+    @property
+    def missing(self) -> dict[str, float]:
+        """The topics that the metadata lacks, and since when they have not been read. Any thread may ask."""
+        return {it.topic: it.failing_since for it in self._positions.copy().values() if it.is_topic_gone}
+
     def reads(self, position: Position) -> bool:
         """Whether this position is still the current one for its partition."""
         return self._positions.get(position.topic_partition) is position

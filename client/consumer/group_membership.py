@@ -4,6 +4,7 @@ These rules hold:
 
 - A record that a task is working on is not committed, unless that task commits it.
 - A commit waits for the records that the program has sent.
+- Automatic commits end with the first `send_offsets`, and when the program fails.
 - Commits follow one another, so a repeated commit never undoes a later one.
 - A partition is given up between two records: when the user asks for the next one, or after the time that a rebalance
   may take. The records that were read are committed before another member gets the partition.
@@ -58,6 +59,7 @@ from barnabas.client.groups.committed import (
 )
 from barnabas.client.groups.member import AssignorCall, Generation, Member
 from barnabas.client.groups.session import GroupSession, TopicFilter
+from barnabas.client.groups.uncommitted_partitions import HandedOut
 from barnabas.client.offsets import ListedOffset, OffsetSpec, ask_for_offsets, list_offsets
 from barnabas.client.positions import UNKNOWN
 from barnabas.client.retries import next_round, retry_pause
@@ -96,6 +98,11 @@ def _filter(pattern: re.Pattern[str]) -> TopicFilter:
 
 class Reader(Protocol):
     """The part of the consumer that its membership uses."""
+
+    @property
+    def handed_out(self) -> HandedOut:
+        """The records that the user has got since the user's last commit."""
+        ...
 
     async def rest(self, partitions: frozenset[TopicPartition], timeout_seconds: float) -> None:
         """Return no more records of these partitions.
@@ -160,6 +167,11 @@ class Membership:
         """`_losses` when the last commit was sent. If it differs while that commit is open, `take` waits for the
         commit.
         """
+        self.commits_by_itself = config.auto_commit
+        self.passed: Final[dict[TopicPartition, int]] = {}
+        """The first record in each partition that only an automatic commit may have passed."""
+        self._keeps_start = False
+        """Whether `close` commits the start in partitions without a commit, although the program has failed."""
         self.held_back: dict[TopicPartition, int] = {}
         """The offsets that the user's last commit would have covered, but for the records of other tasks. Without auto
         commit, `close` commits those that the consumer has reached exactly.
@@ -206,6 +218,11 @@ class Membership:
     def progress(self) -> int | None:
         """Changes with each response of the coordinator. None while no response is due."""
         return None if self._session is None or self._user_is_away else self._session.progress
+
+    @property
+    def missing(self) -> Mapping[str, float]:
+        """The topics that are subscribed to by name and cannot be read, and since when. Any thread may ask."""
+        return {} if self._session is None else self._session.missing
 
     @property
     def group(self) -> str:
@@ -284,7 +301,7 @@ class Membership:
         try:
             with self._stop:
                 async with trio.open_nursery() as nursery:
-                    if self._config.auto_commit:
+                    if self.commits_by_itself:
                         nursery.start_soon(self._auto_commit)
                     while self._session is None:
                         await self._has_session.wait()
@@ -295,28 +312,38 @@ class Membership:
         finally:
             self._stopped.set()
 
-    async def close(self, *, commits: bool, for_outputs: float) -> None:
+    def program_failed(self) -> None:
+        """Records that count as finished may only have waited in a queue or a pool, so none is committed any more."""
+        self._keeps_start = self.commits_by_itself and self._config.offset_reset == "latest"
+        self.commits_by_itself, self.held_back = False, {}
+
+    async def close(self, *, for_outputs: float) -> None:
         """Commit what was read, give up the partitions, and leave. Takes a limited time, even if no broker responds."""
         self._stop.cancel()
         self._for_outputs = for_outputs
         with trio.CancelScope(shield=True):
             await self._stopped.wait()
             partitions = frozenset(self._fetching.offsets)
-            finished = self._reader.consumed()
-            if not self._config.auto_commit:
-                finished = {tp: at for tp, at in self.held_back.items() if finished.get(tp) == at}
-            if finished and commits:
-                with trio.move_on_after(
-                    _CLOSE_SECONDS + (for_outputs if self.outputs.producers else 0)
-                ) as timeout_seconds:
-                    await self._commit_quietly(finished)
-                if timeout_seconds.cancelled_caught:
-                    _log.warning(_NOT_COMMITTED, self._config.group, _CLOSE_SECONDS)
+            with trio.move_on_after(_CLOSE_SECONDS + (for_outputs if self.outputs.producers else 0)) as limit:
+                await self._commit_quietly(await self._last_offsets())
+            if limit.cancelled_caught:
+                _log.warning(_NOT_COMMITTED, self._config.group, _CLOSE_SECONDS)
             if self._session is not None:
                 await self._call(self._config.on_revoked, partitions)
                 await self._session.leave()
             self._is_closed = True
             self.outputs.close()
+
+    async def _last_offsets(self) -> dict[TopicPartition, int]:
+        if self._keeps_start:  # without a commit, the next start would be at a later end
+            try:
+                committed = await self.committed(starts := self._fetching.starts)
+            except ClientError as error:
+                _log.warning("group %s: its start is not committed: %s", self._config.group, error)
+                return {}
+            return {tp: offset for tp, (offset, _) in starts.items() if tp not in committed}
+        finished = self._reader.consumed()
+        return {tp: at for tp, at in finished.items() if self.commits_by_itself or self.held_back.get(tp) == at}
 
     async def _watch_user(self, session: GroupSession) -> None:
         """Leave the group if the user does not come back in time, so that others can take its partitions."""
@@ -454,7 +481,7 @@ class Membership:
         self.counts.partitions_changed(-1 if lost else self._generation().epoch)
         if lost:
             await self._reader.rest(partitions, 0.0)
-        elif config.auto_commit:
+        elif self.commits_by_itself:
             offsets = self._reader.consumed()
             await self._commit_quietly({tp: offsets[tp] for tp in sorted(partitions) if tp in offsets})
         await self._call((config.on_lost or config.on_revoked) if lost else config.on_revoked, partitions)
@@ -532,7 +559,19 @@ class Membership:
     async def _auto_commit(self) -> None:
         while True:
             await trio.sleep(self._config.auto_commit_interval)
+            if not self.commits_by_itself:
+                return
             await self._commit_quietly(self._reader.consumed())
+
+    async def end_automatic_commits(self) -> None:
+        """Afterwards no such commit is on its way. Those that have passed records are taken back, if possible."""
+        self.commits_by_itself = False
+        if self._committing.locked():
+            async with self._committing:
+                pass
+        await self.commit(
+            {tp: OffsetAndMetadata(at) for tp, at in self.passed.items() if tp in self._fetching.assigned}
+        )
 
     async def _commit_quietly(self, offsets: Mapping[TopicPartition, int]) -> None:
         """An automatic commit. If it fails, records may be read again, and the next commit may succeed.
@@ -540,6 +579,9 @@ class Membership:
         Every position is committed, even without new records. Otherwise it could be lost at the next start, or when the
         broker deletes old offsets.
         """
+        for tp, first in self._reader.handed_out.firsts.items():
+            if offsets.get(tp, first) > first:
+                self.passed.setdefault(tp, first)
         epoch = self._fetching.epoch
         partitions = {tp: OffsetAndMetadata(at, leader_epoch=epoch(tp)) for tp, at in offsets.items()}
         try:

@@ -38,6 +38,8 @@ class ConsumerHealth:
 
 
 NOT_OPEN: Final = ConsumerHealth(("the consumer is not open",))
+_METADATA_GAP: Final = 5.0
+"""Seconds for which a broker may not know a topic that was just created."""
 
 
 class Stall:
@@ -75,15 +77,18 @@ class HealthCheck:
         fetches: Mapping[tuple[str, int], int],
         record: object,
         callback: object,
+        missing: Mapping[str, float],
         failure: Exception | None,
     ) -> ConsumerHealth:
-        """Takes the marks, and the error that has ended the consumer's reading."""
+        """Takes the marks, since when each topic is missing, and the error that has ended the consumer's reading."""
         heartbeat_age = self._heartbeat.age(heartbeat, now)
         stalls = self._fetches = {tp: self._fetches.get(tp) or Stall() for tp in fetches}
         fetch_ages = {tp: stalls[tp].age(mark, now) for tp, mark in fetches.items()}
         fetch_age = max(fetch_ages.values(), default=0.0)
         record_age = self._record.age(record, now)
         problems = [] if failure is None else [f"the consumer has failed: {failure}"]
+        for topic in sorted(topic for topic, since in missing.items() if now - since > _METADATA_GAP):
+            problems.append(f"the topic {topic} does not exist, or the consumer may not read it")
         if heartbeat_age > self._session_timeout:
             problems.append(f"the group's coordinator has not responded for {heartbeat_age:.0f} s")
         if late := sorted(tp for tp, age in fetch_ages.items() if age > self._fetch_timeout):

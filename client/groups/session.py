@@ -92,6 +92,8 @@ class GroupSession:
         self._leave_timeout: Final = leave_timeout
         self._news = trio.Event()
         self.member: Final = member
+        self.missing: Mapping[str, float] = {}
+        """The subscribed names that cannot be read, and since when. It is replaced and never changed."""
 
     @property
     def is_subscribed(self) -> bool:
@@ -110,6 +112,7 @@ class GroupSession:
     def subscribe(self, topics: frozenset[str] | TopicFilter) -> None:
         """Subscribe to names, or to a filter for all topics. Without names the member leaves the group."""
         self._topics = topics
+        self.missing = {} if callable(topics) else {name: at for name, at in self.missing.items() if name in topics}
         if self._is_running:
             self._tell_topics()
             self._watching.cancel()
@@ -204,28 +207,27 @@ class GroupSession:
 
     async def _watch_metadata(self) -> None:
         """Notice new topics, including those that match a pattern, and new partitions. `subscribe` restarts this."""
-        missing: frozenset[str] = frozenset()
         while True:
             with trio.CancelScope() as self._watching:
                 if not self.is_subscribed:
                     await trio.sleep_forever()
                 names = self._topics
                 if has_response := await self._describe(None if callable(names) else names | self.member.watched):
-                    missing = self._on_metadata(names, missing)
+                    self._on_metadata(names)
                 self.changed()
                 pause = min(
                     self._metadata_max_age,
-                    _REFRESH_INTERVAL if has_response and not missing else _REFRESH_WHILE_MISSING,
+                    _REFRESH_INTERVAL if has_response and not self.missing else _REFRESH_WHILE_MISSING,
                 )
                 await trio.sleep_until(next_round(trio.current_time(), pause))
 
-    def _on_metadata(self, names: frozenset[str] | TopicFilter, were_missing: frozenset[str]) -> frozenset[str]:
-        """A broker has described the subscription's topics. Returns the names that cannot be read yet."""
+    def _on_metadata(self, names: frozenset[str] | TopicFilter) -> None:
+        """A broker has described the subscription's topics."""
         if callable(names):
             self._tell_topics(knows_all_topics=True)
-            return frozenset()
+            return
         missing = names.difference(known_topics(self._cluster.view))
-        for topic in sorted(missing - were_missing):
+        for topic in sorted(missing.difference(self.missing)):
             known = self._cluster.view.topics.get(topic)
             if known is None or known.error in UNKNOWN_TOPIC:
                 _log.warning(
@@ -233,7 +235,8 @@ class GroupSession:
                 )
             else:
                 _log.warning("subscribed topic %s cannot be read now: %s", topic, known.error.name)
-        return missing
+        now = trio.current_time()
+        self.missing = {topic: self.missing.get(topic, now) for topic in missing if self.wants(topic)}
 
     async def leave(self) -> None:
         """Tell the coordinator that this member leaves, if that works in time."""

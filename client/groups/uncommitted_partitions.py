@@ -13,22 +13,23 @@ from barnabas.protocol.types import TopicPartition
 
 
 class HandedOut:
-    __slots__ = ("_gone", "_topic_partitions")
+    __slots__ = ("_gone", "firsts")
 
     def __init__(self) -> None:
-        self._topic_partitions: set[TopicPartition] = set()
+        self.firsts: dict[TopicPartition, int] = {}
+        """The lowest offset that was returned from each partition."""
         self._gone: set[TopicPartition] = set()
         """The partitions that were revoked or lost after records were returned. Only `settle` clears it, not a new
         assignment.
         """
 
-    def add(self, tp: TopicPartition) -> None:
-        """Records of this partition were returned."""
-        self._topic_partitions.add(tp)
+    def add(self, tp: TopicPartition, offset: int) -> None:
+        """Records of this partition were returned, from this offset on."""
+        self.firsts[tp] = min(offset, self.firsts.get(tp, offset))
 
     def gone(self, partitions: Iterable[TopicPartition]) -> None:
         """The consumer is losing these partitions."""
-        self._gone |= self._topic_partitions.intersection(partitions)
+        self._gone |= {tp for tp in partitions if self.firsts.pop(tp, None) is not None}
 
     def check(self, what: str) -> None:
         """Raise CommitFailed if records were returned from a partition that was lost since the last commit.
@@ -46,4 +47,4 @@ class HandedOut:
 
     def settle(self) -> None:
         """All returned records were committed or given up."""
-        self._topic_partitions, self._gone = set(), set()
+        self.firsts, self._gone = {}, set()

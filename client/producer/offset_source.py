@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Mapping
 from dataclasses import replace
 from typing import Protocol
 
@@ -17,6 +17,10 @@ class OffsetSource(Protocol):
     @property
     def group_metadata(self) -> tuple[str, Generation]:
         """The group, and the consumer's identity in it."""
+        ...
+
+    def _leave_commits_to_transactions(self) -> Awaitable[None] | None:
+        """End the automatic commits. A blocking consumer does so before it returns."""
         ...
 
     def consumed_in_transaction(self) -> dict[TopicPartition, int]:

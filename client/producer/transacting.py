@@ -198,11 +198,15 @@ class Transacting:
     ) -> None:
         """Commit the consumer's offsets in the open transaction, by default those of all records that it has read.
 
-        The consumer needs `enable_auto_commit=False`. Raises CommitFailed if the consumer has left its group, or lost a
-        partition that it read in this transaction. Let this error leave the `transaction()` block to abort it, and call
-        `consumer.rewind()` to go back to the committed offsets.
+        The first call ends the consumer's automatic commits. It raises ConfigurationError if one has passed a record.
+
+        Raises CommitFailed if the consumer has left its group, or lost a partition that it read in this transaction.
+        Let this error leave the `transaction()` block to abort it, and call `consumer.rewind()` to go back to the
+        committed offsets.
         """
         try:
+            if (ending := consumer._leave_commits_to_transactions()) is not None:
+                await ending
             chosen = to_commit(consumer, offsets)
         except ClientError as error:
             self._spoil_transaction(error)

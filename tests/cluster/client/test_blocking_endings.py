@@ -39,18 +39,29 @@ def test_a_worker_process_sends_its_last_records(barnabas):
     assert barnabas.values("orders") == [b"last"]
 
 
-@pytest.mark.parametrize(("divisor", "committed"), [(0, 0), (1, 1)])
+@pytest.mark.parametrize(("divisor", "committed"), [(0, []), (1, [1])])
 def test_close_does_not_commit_the_record_that_failed(barnabas, divisor, committed):
     with Producer(barnabas.bootstrap) as producer:
         producer.send("orders", b"one")
-    consumer = Consumer(barnabas.bootstrap, group="billing", topics="orders", auto_offset_reset="earliest").open()
+    consumer = Consumer(barnabas.bootstrap, group="billing", topics="orders", auto_commit_interval=3600).open()
     with suppress(ZeroDivisionError):
         try:
             next(consumer).offset / divisor
         finally:
             consumer.close()
     with Admin(barnabas.bootstrap) as admin:
-        assert admin.group_offsets("billing")["orders", 0].offset == committed
+        assert [at.offset for at in admin.group_offsets("billing").values()] == committed
+
+
+def test_close_commits_nothing_after_a_pool_has_failed(barnabas):
+    with Producer(barnabas.bootstrap) as producer:
+        producer.send_columns("orders", [b"v"] * 20, partition=0)
+    consumer = Consumer(barnabas.bootstrap, group="billing", auto_commit_interval=3600)
+    with suppress(ZeroDivisionError), consumer, ThreadPoolExecutor() as pool:
+        consumer.assign([("orders", 0)], stop_at_end=True)
+        list(pool.map(lambda record: record.offset / 0, consumer))
+    with Admin(barnabas.bootstrap) as admin:
+        assert admin.group_offsets("billing") == {}
 
 
 def test_a_patched_process_is_told(monkeypatch):

@@ -13,10 +13,10 @@ from functools import partial
 import anyio
 import pytest
 
-from barnabas.client import Assignor, AssignorFailed, BrokerError, MemberAssignment, TimedOut
+from barnabas.client import Assignor, AssignorFailed, BrokerError, ConfigurationError, MemberAssignment, TimedOut
 from barnabas.protocol.errors import ErrorCode
 from tests.support.client.guide import GUIDE
-from tests.support.client.kinds import Admin, Consumer, of_this_kind
+from tests.support.client.kinds import Admin, Consumer, Producer, of_this_kind
 from tests.support.client.suite import TIMEOUT, new_topic, unique
 from tests.support.waiting import eventually
 
@@ -71,6 +71,43 @@ async def reading(bootstrap, **settings):
         tasks.start_soon(read)
         yield consumer, calls, records
         tasks.cancel_scope.cancel()
+
+
+# Defaults
+
+
+async def check_an_aborted_transaction_leaves_no_record_and_no_commit(bootstrap):
+    topic, group = await new_topic(bootstrap, partitions=1, records=2), unique("g")
+    async with (
+        Producer(bootstrap, transactional_id=group) as producer,
+        Consumer(bootstrap, group=group, topics=topic, auto_commit_interval=3600) as consumer,
+    ):
+        assert (await anext(consumer)).offset == 0
+        await producer.begin_transaction()
+        await producer.send(topic, b"aborted")
+        await producer.send_offsets(consumer)
+        await producer.abort_transaction()
+        async with producer.transaction():
+            await producer.send(topic, b"committed")
+        assert (await anext(consumer)).offset == 1
+        assert (await anext(consumer)).value == b"committed"
+    assert await committed(bootstrap, group) == {}
+
+
+async def check_offsets_are_refused_after_an_automatic_commit_of_their_records(bootstrap):
+    topic, group = await new_topic(bootstrap, partitions=1, records=2), unique("g")
+    async with (
+        Producer(bootstrap, transactional_id=group) as producer,
+        Consumer(bootstrap, group=group, topics=topic, auto_commit_interval=0.05) as consumer,
+    ):
+        assert [(await anext(consumer)).offset for _ in range(2)] == [0, 1]
+        with anyio.fail_after(TIMEOUT):
+            while await committed(bootstrap, group) != {(topic, 0): 1}:
+                await anyio.lowlevel.checkpoint()
+        with pytest.raises(ConfigurationError, match="enable_auto_commit=False"):
+            async with producer.transaction():
+                await producer.send_offsets(consumer)
+    assert await committed(bootstrap, group) == {(topic, 0): 0}
 
 
 # Subscriptions
@@ -271,6 +308,8 @@ async def check_a_broken_leader_harms_no_one(bootstrap):
 def checks():
     """All of them by name. Those that begin with "consumer" need Kafka 4.0."""
     return {
+        "aborted offsets": check_an_aborted_transaction_leaves_no_record_and_no_commit,
+        "late offsets": check_offsets_are_refused_after_an_automatic_commit_of_their_records,
         "eager: new topics": partial(check_the_loop_changes_its_topics, protocol="classic", assignor="range"),
         "cooperative: new topics": partial(
             check_the_loop_changes_its_topics, protocol="classic", assignor="cooperative-sticky"

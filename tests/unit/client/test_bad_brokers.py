@@ -175,7 +175,7 @@ async def test_a_member_whose_coordinator_hangs_leaves_in_time(
         with trio.CancelScope() as scope, suppress(ZeroDivisionError):
             await read(cluster, scope)
         assert trio.current_time() - start <= CLOSING
-    assert "group g: the last commit got no answer within 5 s" in caplog.text
+    assert ("group g: the last commit got no answer within 5 s" in caplog.text) == (end != "fails")
 
 
 @pytest.mark.parametrize("end", ["leaves", "fails", "is cancelled"])

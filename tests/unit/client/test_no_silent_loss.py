@@ -124,15 +124,32 @@ async def test_the_offset_of_a_time_after_the_last_record_is_the_end(cluster):
         assert consumer.position(*PLACE) == 4
 
 
-async def test_calls_that_cannot_have_their_effect_are_logged(cluster, caplog):
+@pytest.mark.parametrize(
+    ("error", "offsets"),
+    [
+        (KeyError(), []),
+        (SystemExit(1), []),
+        (BaseExceptionGroup("", [KeyboardInterrupt(), KeyError()]), []),
+        (SystemExit(0), [2]),
+        (KeyboardInterrupt(), [2]),
+        (BaseExceptionGroup("", [KeyboardInterrupt()]), [2]),
+    ],
+    ids=repr,
+)
+async def test_a_stop_commits_the_finished_records_and_a_failure_none(cluster, error, offsets, autojump_clock):
+    with suppress(type(error)):
+        async with Consumer(cluster, group="g", topics="t") as consumer:
+            async for record in consumer:
+                if record.offset == 2:
+                    raise error
+    async with Consumer(cluster, group="g") as consumer:
+        assert [at.offset for at in (await consumer.committed([PLACE])).values()] == offsets
+
+
+async def test_a_pause_that_cannot_have_its_effect_is_logged(cluster, caplog):
     async with Consumer(cluster, group="g") as consumer:
         consumer.pause(PLACE)
-        consumer.settle()
-        consumer.settle()
-    assert caplog.messages == [
-        "t-0 is not assigned, so it is not paused",
-        "this consumer also commits the records of aborted transactions: set enable_auto_commit=False",
-    ]
+    assert caplog.messages == ["t-0 is not assigned, so it is not paused"]
 
 
 @pytest.mark.parametrize("error", [ZeroDivisionError, SystemExit])
@@ -154,7 +171,7 @@ async def test_only_a_loss_that_the_program_does_not_see_is_reported(brokers, cl
             assert not caplog.messages
             for _ in range(3):
                 await producer.send_soon("t", b"unseen")
-                await producer.flush()
+                await producer._drain()
             [said] = caplog.messages
             assert said.startswith("records were not written, and the program did not check their receipts: 1 records")
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 import trio
 
@@ -14,6 +16,7 @@ from tests.support.client.fake_group import FakeGroup
 
 LIMITS = {"session_timeout": 9.0, "max_poll_interval": 40.0, "auto_offset_reset": "earliest"}
 MEMBER = {"group": "g", "topics": "t", **LIMITS}
+MISSING = "the topic u does not exist, or the consumer may not read it"
 PROTOCOLS = pytest.mark.parametrize("protocol", ["classic", "consumer"])
 
 
@@ -177,9 +180,40 @@ async def test_a_hanging_callback_is_reported(cluster, autojump_clock):
         assert consumer.health()
 
 
-async def test_a_deleted_topic_is_healthy(brokers, cluster, autojump_clock):
+@pytest.mark.parametrize("is_member", [True, False])
+async def test_a_deleted_topic_is_reported_until_it_is_back(brokers, cluster, is_member, autojump_clock):
     brokers.create("u", (1,))
-    async with Consumer(cluster, **MEMBER | {"topics": ["t", "u"]}) as consumer:
+    async with Consumer(cluster, **MEMBER | {"topics": ["t", "u"] if is_member else None}) as consumer:
+        if not is_member:
+            await consumer.assign([("t", 0), ("u", 0)])
         await problems_within(consumer, 5)
+        del brokers.topics["u"]
+        assert await problems_within(consumer, 20) == {MISSING}
+        brokers.create("u", (1,))
+        await problems_within(consumer, 5)
+        assert consumer.health()
+
+
+@PROTOCOLS
+async def test_a_misspelt_topic_is_reported_until_it_is_dropped(cluster, protocol, autojump_clock):
+    async with Consumer(cluster, **MEMBER | {"topics": ["t", "u"]}, group_protocol=protocol) as consumer:
+        await trio.sleep(7)
+        assert str(consumer.health()) == MISSING
+        consumer.subscribe("t")
+        assert consumer.health()
+
+
+async def test_a_topic_that_comes_a_moment_late_is_healthy(brokers, cluster, autojump_clock):
+    async with Consumer(cluster, **MEMBER | {"topics": ["t", "u"]}) as consumer:
+        assert not await problems_within(consumer, 3)
+        brokers.create("u", (1,))
+        assert not await problems_within(consumer, 30)
+
+
+@pytest.mark.parametrize("topics", [[], re.compile("nothing"), re.compile("[tu]")])
+async def test_only_a_topic_that_is_named_can_be_missing(brokers, cluster, topics, autojump_clock):
+    brokers.create("u", (1,))
+    async with Consumer(cluster, **MEMBER | {"topics": topics}) as consumer:
+        assert not await problems_within(consumer, 15)
         del brokers.topics["u"]
         assert not await problems_within(consumer, 60)
