@@ -5,7 +5,8 @@
         └──release, timeout─┘
 
 The ledger covers the offsets from `start` to `end`. Everything before `start` is complete, and nothing from `end` on
-was delivered. The limit on record locks bounds that window, so the backlog costs no memory.
+was delivered. The limit on record locks bounds the records in between that are not complete. Complete neighbours are
+one span. So neither the backlog nor the records that have passed a stuck one cost memory.
 
 Locks exist only in memory. Every other change is decided first, which sets a span's `target`. `next_write` collects the
 decisions for the share coordinator. They take effect in `replay`, once they are durable, or are undone by `roll_back`.
@@ -37,6 +38,8 @@ _MAX_IN_WRITE: Final = 5000
 """A write becomes one record of the state topic, with 20 bytes for each span."""
 _MAX_COMPLETE: Final = 2**31 - 1
 """The stored count has 32 bits. A gap in a compacted log can have more offsets."""
+_ANY_DELIVERIES: Final = 1000
+"""Above every delivery limit, because the share coordinator keeps the batch with the highest count."""
 _IN_TRANSITION: Final = "The record state is invalid. The acknowledgement of delivery could not be completed."
 
 
@@ -48,6 +51,8 @@ class Rules(msgspec.Struct, frozen=True):
     max_locks: int
     may_renew: bool = True
     has_dead_letters: bool = False
+    counts_complete: bool = False
+    """Whether complete records after the start count against `max_locks`, as in Apache Kafka."""
 
 
 class Write(msgspec.Struct, frozen=True):
@@ -142,6 +147,11 @@ class Ledger:
 
     # Delivering
 
+    def _room(self) -> int:
+        """How many new records the limit on locks allows."""
+        rules = self.rules
+        return rules.max_locks - (self.end - self.start) + (0 if rules.counts_complete else self._complete)
+
     def next_offset(self) -> int | None:
         """The first offset that a member can acquire. None while the limit on locks allows none."""
         if self._search_from < self.end:
@@ -151,12 +161,12 @@ class Ledger:
                     self._search_from = spans[number].first
                     return self._search_from
             self._search_from = self.end
-        return self.end if self.end - self.start < self.rules.max_locks else None
+        return self.end if self._room() > 0 else None
 
     def acquire(self, claim: Claim, first: int, end: int, now: float) -> bool:
         """Lock the available records of the log's batch with these offsets. Returns whether the claim got any."""
         taken = claim.taken
-        if end > self.end and (room := self.rules.max_locks - (self.end - self.start)) > 0:
+        if end > self.end and (room := self._room()) > 0:
             if claim.is_exact:
                 claim.left = min(claim.left, room)
             if first == self.end and self._extend(claim, end):
@@ -368,13 +378,20 @@ class Ledger:
             assert span.target is not None
             complete += span.end - span.first if span.target in COMPLETE else 0
             if span.end > start:
-                first = span.first
-                if batches and batches[-1] == StateBatch(
-                    batches[-1].first_offset, first - 1, span.target, span.deliveries
-                ):
+                first, (state, deliveries) = span.first, self._as_stored(span, start)
+                if batches and batches[-1] == StateBatch(batches[-1].first_offset, first - 1, state, deliveries):
                     first = batches.pop().first_offset
-                batches.append(StateBatch(first, span.end - 1, span.target, span.deliveries))
+                batches.append(StateBatch(first, span.end - 1, state, deliveries))
         return Write(start, min(complete, _MAX_COMPLETE), batches, spans, is_partial=first_left is not None)
+
+    def _as_stored(self, span: Span, start: int) -> tuple[State, int]:
+        """The share coordinator joins only neighbours with the same state and count. So all complete records far from
+        the start get the same, or the stored state would grow for as long as one record is stuck.
+        """
+        assert span.target is not None
+        if span.target in COMPLETE and span.first >= start + self.rules.max_locks:
+            return State.ARCHIVED, _ANY_DELIVERIES
+        return span.target, span.deliveries
 
     def replay(self, write: Write) -> None:
         """The write is durable."""

@@ -42,8 +42,9 @@ class Shares:
         self.sessions: Final = Sessions()
         self.partitions: Final[dict[ShareKey, SharePartition]] = {}
         self.waiting: Final = TimedPurgatory(context.timers, context.replicas.clock)
+        self._kafka_defaults: Final = context.settings.kafka_defaults
         self._settings: Final = ShareSettings(
-            context.settings.int, context.broker_id, kafka_defaults=context.settings.kafka_defaults
+            context.settings.int, context.broker_id, kafka_defaults=self._kafka_defaults
         )
         self._max_sessions: Final = context.settings.int("group.share.max.share.sessions")
         self._of_connection: Final[dict[object, dict[Session, None]]] = {}
@@ -61,6 +62,7 @@ class Shares:
             max_locks=settings.partition_max_record_locks,
             may_renew=settings.renew_acknowledge_enable,
             has_dead_letters=bool(settings.dead_letter_topic),
+            counts_complete=self._kafka_defaults,
         )
 
     def cuts_of(self, partition: Partition) -> tuple[Cut, ...]:

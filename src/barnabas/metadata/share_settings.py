@@ -18,6 +18,8 @@ from barnabas.metadata.records import ResourceType
 if TYPE_CHECKING:
     from barnabas.metadata.configs import ConfigsImage
 
+EVERY_MEMBER: Final = 2**31 - 1
+"""The default of `barnabas.share.min.readers`."""
 _ASSIGNMENT_INTERVAL: Final = "group.share.assignment.interval.ms"
 _MS_OF_UNIT: Final = {"D": 86_400_000, "H": 3_600_000, "M": 60_000, "S": 1_000}
 
@@ -35,7 +37,7 @@ class ShareGroupSettings(msgspec.Struct, frozen=True, kw_only=True):
     session_timeout_ms: int = 45_000
     heartbeat_interval_ms: int = 5_000
     assignment_interval_ms: int = 1_000
-    min_readers: int = 2
+    min_readers: int = EVERY_MEMBER
     record_lock_duration_ms: int = 30_000
     delivery_count_limit: int = 5
     partition_max_record_locks: int = 2_000

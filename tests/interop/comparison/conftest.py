@@ -46,7 +46,6 @@ GUARDED = {
 }
 AS_KAFKA = {
     "barnabas.kafka.defaults": "true",
-    "barnabas.share.min.readers": "1",
     # A broker that a case has restarted would get its leaderships back after five seconds, and so take the coordinator
     # away from whichever case runs then. Apache Kafka looks only every five minutes.
     "auto.leader.rebalance.enable": "false",

@@ -7,9 +7,10 @@ import pytest
 from barnabas.broker.shares.acknowledgements import Acknowledgement, Kind, read_acknowledgements
 from barnabas.broker.shares.ledger import Claim, Ledger, Rules
 from barnabas.broker.shares.sessions import CLOSE, OPEN, Member, Sessions
-from barnabas.broker.shares.spans import State
+from barnabas.broker.shares.spans import COMPLETE, State
 from barnabas.protocol.errors import ErrorCode, WireError
 from barnabas.protocol.messages.share_fetch import ShareFetchRequest
+from barnabas.replicated.share_state.batches import merge_into
 from barnabas.replicated.share_state.values import StateBatch
 
 
@@ -53,8 +54,38 @@ def test_batch_size_splits_ranges_between_batches():
     assert fetch(new(), most=50, batch_size=15) == [(0, 19, 1), (20, 39, 1), (40, 49, 1)]
 
 
-def test_one_unacknowledged_record_holds_the_window():
+def test_only_unfinished_records_count_against_the_limit():
     ledger = new()
+    assert fetch(ledger) == [(0, 99, 1)]
+    say(ledger, 10, 99, Kind.ACCEPT)
+    assert fetch(ledger) == []
+    store(ledger)
+    assert fetch(ledger) == [(100, 189, 1)]
+    assert fetch(ledger) == []
+
+
+def test_the_state_stays_small_however_many_records_pass_a_stuck_one():
+    """Neighbours differ in their outcomes and their delivery counts, which would keep them apart at the coordinator."""
+    ledger, stored = new(), []
+    fetch(ledger, "stuck", most=1, exact=True)
+    while ledger.end < 20_000:
+        for first, last, deliveries in fetch(ledger, log_end=10**9):
+            for offset in range(first, last + 1):
+                kind = (Kind.ACCEPT, Kind.REJECT, Kind.RELEASE)[offset % 3] if deliveries == 1 else Kind.ACCEPT
+                say(ledger, offset, offset, kind)
+        write = store(ledger)
+        merge_into(stored, write.batches, write.start)
+        assert len(ledger.spans) < 200
+        assert len(stored) < 300
+    successor = new(stored)
+    got = [at for first, last, _ in fetch(successor, log_end=ledger.end) for at in range(first, last + 1)]
+    assert got == [at for span in ledger.spans if span.state not in COMPLETE for at in range(span.first, span.end)]
+    assert got[0] == 0
+    assert successor.next_offset() == ledger.end
+
+
+def test_with_kafkas_defaults_one_unacknowledged_record_holds_the_window():
+    ledger = new(counts_complete=True)
     assert fetch(ledger) == [(0, 99, 1)]
     say(ledger, 1, 99, Kind.ACCEPT)
     write = store(ledger)

@@ -49,7 +49,8 @@ class Run:
         most = rng.randint(1, 12)
         claim = Claim(rng.choice("abc"), most, rng.randint(1, 10), is_exact=rng.random() < 0.5)
         expected = next(offset for offset in range(ledger.start, ledger.end + 1) if self.is_free(offset))
-        if expected == ledger.end and ledger.end - ledger.start >= self.rules.max_locks:
+        unfinished = sum(self.records[offset].state not in COMPLETE for offset in range(ledger.start, ledger.end))
+        if expected == ledger.end and unfinished >= self.rules.max_locks:
             expected = None
         assert ledger.next_offset() == expected
         while not claim.is_full and (offset := ledger.next_offset()) is not None:

@@ -2,9 +2,11 @@
 
 from collections import Counter
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from barnabas.metadata.share_settings import EVERY_MEMBER
 from barnabas.replicated.groups.assignors.spec import MemberSpec
 from barnabas.replicated.groups.share.assignor import assign
 from barnabas.replicated.groups.share.group import topic_id_partitions
@@ -40,6 +42,12 @@ def test_partitions_and_members_are_balanced_whatever_came_before(rounds, min_re
         shares = [len(topic_id_partitions(partitions)) for partitions in target.values()]
         assert 1 <= min(shares) >= max(shares) - 1
         assert assigned(alike(members), {T: of_t, U: of_u}, target, min_readers) == target
+
+
+@pytest.mark.parametrize(("members", "partitions", "readers"), [(200, 50, 200), (200, 1000, 10), (3, 6000, 2)])
+def test_the_default_gives_a_very_large_group_fewer_readers(members, partitions, readers):
+    target = assigned(alike(range(members)), {T: partitions}, min_readers=EVERY_MEMBER)
+    assert Counter(index for each in target.values() for index in each[T]) == dict.fromkeys(range(partitions), readers)
 
 
 def test_a_new_member_takes_partitions_and_nothing_else_moves():

@@ -251,10 +251,10 @@ def test_a_group_with_offsets_does_not_become_a_share_group(h):
     assert refusal(h.share, lambda share, draft: share.handle_alter("g", {}, draft)) == "GROUP_ID_NOT_FOUND"
 
 
-def test_by_default_each_partition_has_a_second_reader():
+def test_by_default_every_member_reads_every_partition():
     h = ShareHarness(min_readers=None, t=3)
     assigned = h.settle(a=["t"], b=["t"], c=["t"])
-    assert sorted(each for places in assigned.values() for each in places) == ["t0", "t0", "t1", "t1", "t2", "t2"]
+    assert sorted(each for places in assigned.values() for each in places) == sorted(["t0", "t1", "t2"] * 3)
 
 
 @pytest.mark.parametrize(("stored", "min_readers", "readers"), [(True, 1, 1), (True, 2, 2), (False, 2, 1)])

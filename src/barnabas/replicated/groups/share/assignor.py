@@ -1,7 +1,10 @@
 """The `simple` assignor of share groups.
 
-With 3 members and 7 partitions, each partition gets 2 members, so the members read 5, 5 and 4 partitions. With 7
-members and 3 partitions, each partition gets 3 members, so two members read two partitions.
+By default every member reads every partition of its topics, so that no record waits while a member is idle. A leader
+looks at all of a member's partitions for each fetch, so a very large group gets fewer readers for each partition.
+
+With `min_readers` 2, three members of seven partitions read 5, 5 and 4 of them. Seven members of three partitions make
+three readers for each, so two members read two partitions.
 
 Topics with the same subscribers are shared out together. Among them, every partition has the same number of members:
 the smallest with which no member is idle, but at least `min_readers`. A second reader takes a dead member's records at
@@ -13,10 +16,15 @@ from __future__ import annotations
 
 from collections import Counter, deque
 from collections.abc import Mapping, Sequence
+from typing import Final
 
+from barnabas.metadata.share_settings import EVERY_MEMBER
 from barnabas.protocol.types import TopicIdPartition
 from barnabas.replicated.groups.assignors.spec import Assignment, MemberSpec, Partitions, partitions_of
 from barnabas.replicated.groups.share.group import topic_id_partitions
+
+_MAX_SEATS: Final = 10_000
+"""Partitions times their readers, up to which the default adds readers. It always allows two."""
 
 
 def assign(members: Mapping[str, MemberSpec], assignable: Partitions, min_readers: int) -> Assignment:
@@ -34,9 +42,12 @@ def assign(members: Mapping[str, MemberSpec], assignable: Partitions, min_reader
             topic_partition for topic_partitions in before.values() for topic_partition in topic_partitions
         )
         kept = {each: sum(readers[topic_partition] for topic_partition in before[each]) for each in subscribers}
+        wanted = min_readers
+        if min_readers == EVERY_MEMBER:
+            wanted = max(2, _MAX_SEATS // sum(map(len, partitions.values())))
         order = sorted(subscribers, key=lambda each: (-len(before[each]), -kept[each], len(result[each])))
         for member_id, topic_partitions in (
-            _Sharing(order, topic_id_partitions(partitions), min_readers).share_out(before).items()
+            _Sharing(order, topic_id_partitions(partitions), wanted).share_out(before).items()
         ):
             result[member_id] += topic_partitions
     return {member_id: partitions_of(topic_partitions) for member_id, topic_partitions in result.items()}
