@@ -21,7 +21,7 @@ from barnabas.protocol.errors import ErrorCode, WireError
 
 _RACK_TAGS = "streams.rack.aware.assignment.tags"
 
-_DEAD_LETTER_TOPIC: Final = "errors.deadletterqueue.topic.name"
+DEAD_LETTER_TOPIC: Final = "errors.deadletterqueue.topic.name"
 
 
 class GroupConfig(msgspec.Struct, frozen=True):
@@ -72,8 +72,8 @@ def validate_group_configs(values: Mapping[str, str], setting: Callable[[str], i
     parsed = {name: known[name].parse(text) for name, text in values.items()}
     for name, value in parsed.items():
         _check_bounds(known[name], value, setting)
-    if str(parsed.get(_DEAD_LETTER_TOPIC, "")).startswith("__"):
-        raise WireError(ErrorCode.INVALID_CONFIG, f"{_DEAD_LETTER_TOPIC}: DLQ topic name must not start with '__'")
+    if str(parsed.get(DEAD_LETTER_TOPIC, "")).startswith("__"):
+        raise WireError(ErrorCode.INVALID_CONFIG, f"{DEAD_LETTER_TOPIC}: DLQ topic name must not start with '__'")
     tags = [tag.strip() for tag in values.get(_RACK_TAGS, "").split(",")]
     if len(tags) > 1 and not all(tags):
         raise WireError(ErrorCode.INVALID_CONFIG, f"{_RACK_TAGS} must not contain empty tag keys.")

@@ -98,6 +98,14 @@ def test_nothing_is_sent_unless_all_can_be(bootstrap, source, text):
     assert facts(bootstrap, f"replay {topic}.dead --to {topic}")["sent"] == {topic: 2}
 
 
+def test_a_connectors_dead_letters_go_back_to_a_topic_that_it_reads(bootstrap, topic):
+    with Producer(bootstrap) as producer, Admin(bootstrap) as admin:
+        admin.alter_group_offsets("connect-search", {(topic, 0): 0})
+        headers = {"__connect.errors.topic": topic, "__connect.errors.connector.name": "search"}
+        producer.send(f"{topic}.dead", b"v", headers=headers)
+    assert facts(bootstrap, f"replay {topic}.dead")["sent"] == {topic: 1}
+
+
 def test_a_share_groups_letters_point_to_records(bootstrap, topic):
     def point_to(offset, value=None):
         origin = {"topic": topic, "partition": "1", "offset": str(offset), "group": "workers", "message": "Rejected."}
@@ -111,7 +119,13 @@ def test_a_share_groups_letters_point_to_records(bootstrap, topic):
         point_to(1)
         point_to(99)
     assert counts(bootstrap, f"{topic}.dead") == {"Rejected.": 3}
-    assert facts(bootstrap, f"replay {topic}.dead") == {"sent": {topic: 1}, "gone": 2, "dry_run": False}
+    refused = run(bootstrap, f"replay {topic}.dead --dry-run")
+    assert f"`barnabas dead-letters replay {topic}.dead --source {topic}`" in " ".join(refused.stderr.split())
+    assert facts(bootstrap, f"replay {topic}.dead --source {topic}") == {
+        "sent": {topic: 1},
+        "gone": 2,
+        "dry_run": False,
+    }
     assert read(bootstrap, topic, start="earliest") == [(1, b"k", b"kept", [("own", b"1")])] * 2
 
 
@@ -125,9 +139,9 @@ def test_a_replay_stops_at_a_record_that_is_newer_than_its_letter(bootstrap, top
             sent = producer.send(topic, value, partition=0)
             headers = {f"__dlq.errors.{name}": str(getattr(sent, name)) for name in ("topic", "partition", "offset")}
             producer.send(f"{topic}.dead", None, headers=headers, partition=0, timestamp=sent.timestamp - earlier)
-    done = run(bootstrap, f"replay {topic}.dead")
+    done = run(bootstrap, f"replay {topic}.dead --source {topic}")
     assert (done.returncode, option in done.stderr) == (1, True), done.stderr
-    assert run(bootstrap, f"replay {topic}.dead {option}").returncode == 0
+    assert run(bootstrap, f"replay {topic}.dead --source {topic} {option}").returncode == 0
     assert [each[2] for each in read(bootstrap, topic)] == sorted([b"failed", b"other", *again])
 
 

@@ -121,7 +121,7 @@ def test_a_replay_keeps_both_the_bytes_and_the_mask(shy, kafka):
     write(kafka.bootstrap, letters, [dead_letter(paid, "KeyError", JSON)])
     assert "with their masks" in shy.preview("dead-letters-replay", 400, topic=letters, to=other).text
     shy.preview("record-produce", 403, topic=other, headers=f"__dlq.errors.topic={letters}")
-    shy.finish(shy.act("dead-letters-replay", topic=letters))
+    shy.finish(shy.act("dead-letters-replay", topic=letters, source=paid))
     assert [each.value for each in kafka.records(paid)] == [JSON.encode()]
 
 

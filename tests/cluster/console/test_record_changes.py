@@ -190,7 +190,8 @@ def test_dead_letters_are_grouped_by_cause_and_replayed_once(console, kafka, mon
     assert [(row[0], row[2]) for row in console.get(path).rows()] == [("2", source), ("1", source), ("1", "–")]
     assert "name no source" in console.preview("dead-letters-replay", 400, topic=topic).text
 
-    preview = console.preview("dead-letters-replay", topic=topic, cause=MARKUP)
+    assert "Name the source" in console.preview("dead-letters-replay", 400, topic=topic, cause=MARKUP).text
+    preview = console.preview("dead-letters-replay", topic=topic, cause=MARKUP, source=source)
     write(kafka.bootstrap, topic, [dead_letter(source, MARKUP, "after the preview")])
     assert f"Sent 2 records to {source}" in console.finish(console.agree(preview)).text
     assert kafka.values(source) == [b"b", b"b"]
@@ -243,4 +244,4 @@ def test_hidden_records_are_hidden_on_every_route(kafka):
         assert survey.rows()[0][:3] == ["1", "KeyError", secret]
         assert "classified" not in survey.html
         assert "only go back" in console.preview("dead-letters-replay", 400, topic=letters, to=other).text
-        assert "Sent 1 record" in console.finish(console.act("dead-letters-replay", topic=letters)).text
+        assert "Sent 1 record" in console.finish(console.act("dead-letters-replay", topic=letters, source=secret)).text

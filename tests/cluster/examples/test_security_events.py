@@ -126,7 +126,7 @@ def fix_and_replay(story, streams):
     assert pipeline.values("dlq.events") == broken
     pipeline.stop(streams)
     pipeline.start_streams(key="address", port_names=True)
-    pipeline.barnabas("dead-letters", "replay", "dlq.events")
+    pipeline.barnabas("dead-letters", "replay", "dlq.events", "--source", "raw.firewall")
     story.wait(lambda: len(pipeline.archived()) >= len(story.lines), "the mended events are archived")
     assert pipeline.values("dlq.events") == broken
 

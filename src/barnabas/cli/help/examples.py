@@ -83,7 +83,7 @@ EXAMPLES: Final[Mapping[str, Sequence[str]]] = {
     "share delete": ["barnabas share delete mailers"],
     "share delete-offsets": ["barnabas share delete-offsets mailers --topic mails"],
     "dead-letters show": ["barnabas dead-letters show payments.dead"],
-    "dead-letters replay": ["barnabas dead-letters replay payments.dead --cause KeyError"],
+    "dead-letters replay": ["barnabas dead-letters replay payments.dead --source payments --cause KeyError"],
     "delayed enable": ["barnabas delayed enable reminders --sender shop"],
     "delayed list": ["barnabas delayed list reminders"],
     "delayed cancel": ["barnabas delayed cancel reminders order-17"],

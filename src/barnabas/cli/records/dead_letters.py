@@ -16,6 +16,7 @@ from barnabas.cli.failures import CommandError
 from barnabas.cli.terminal.output import on_one_line, show_json, show_table
 from barnabas.cli.terminal.wrapping import say
 from barnabas.operations.dead_letters.replay import Replay, replay_dead_letters, replay_targets
+from barnabas.operations.dead_letters.sources import check_sources
 from barnabas.operations.dead_letters.survey import DeadLetterCause, DeadLetterSurvey, survey_dead_letters
 from barnabas.operations.errors import NoWayBack
 from barnabas.operations.wording import counted
@@ -82,6 +83,7 @@ def replay(
         done = Replay(replay_targets(survey, to), gone=0)
     except NoWayBack as error:
         raise CommandError(f"{error}: name a topic with --to, or choose others with --cause or --source") from error
+    with_admin(access, lambda admin: check_sources(admin, survey, to))
     if survey.causes and not dry_run:
         confirm(access, f"Send {_amounts(done)}", "Every group that reads there gets them.", yes=yes)
         done = with_admin(access, lambda admin: replay_dead_letters(admin, survey, to=to, send_newer=send_newer))

@@ -15,8 +15,9 @@ from barnabas.console.records.view import open_view
 from barnabas.operations.dead_letters.bounded_survey import bounded_survey
 from barnabas.operations.dead_letters.progress import Choice
 from barnabas.operations.dead_letters.replay import replay_dead_letters, replay_targets
+from barnabas.operations.dead_letters.sources import check_sources
 from barnabas.operations.dead_letters.survey import DeadLetterSurvey
-from barnabas.operations.errors import NoWayBack
+from barnabas.operations.errors import NoWayBack, OperationError
 from barnabas.operations.wording import counted
 from barnabas.protocol.acls import AclOperation
 from barnabas.service.access.permissions import on_topic
@@ -29,7 +30,7 @@ _PREVIEW_SECONDS: Final = 60.0
 async def _survey(
     visit: Visit, topic: str, form: Form, progress: Callable[[int, int], None] = lambda done, total: None
 ) -> DeadLetterSurvey:
-    view = await open_view(visit, topic, Form(), read_committed=True)
+    view = await open_view(visit, topic, Form())
     choice = Choice(form.raw("cause") or None, form.raw("source") or None)
     async with SURVEYS.take():
         return await bounded_survey(visit.admin, view.reader, choice, with_replayed=form.flag("all"), progress=progress)
@@ -84,6 +85,10 @@ async def _plan(visit: Visit, form: Form) -> Plan:
     for target in targets:
         if await belongs_to_service(visit.admin.cluster, target):
             raise Problem(f"{target} belongs to a service, so the console writes no records to it.", 403, field="to")
+    try:
+        await check_sources(visit.admin, survey, to)
+    except OperationError as error:
+        raise Problem(f"Name the source here: {error}.", field="source") from None
     previewed = survey
 
     async def work(job: Job) -> str:
@@ -118,7 +123,7 @@ REPLAY: Final = Action(
     fields=[
         Field("topic", kind="hidden"),
         Field("cause", "Only this cause", help="An exception's class, such as KeyError. By default, all causes."),
-        Field("source", "Only from this topic"),
+        Field("source", "Only from this topic", help="Needed unless the cluster confirms where they came from."),
         Field("to", "Send them to", help="By default, each goes back to the partition that it came from."),
         Field("all", "Include those that were replayed before", "checkbox"),
     ],

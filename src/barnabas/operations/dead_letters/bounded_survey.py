@@ -40,7 +40,7 @@ async def bounded_survey(
                 await in_thread(partial(_count, tally, entries, choice, replayed.get(number, Replayed())))
                 progress(passed + entries[-1].end - span.start, total)
         passed += len(span)
-    return DeadLetterSurvey(reader.topic, choice.cause, choice.source, with_replayed, spans, tally.causes())
+    return tally.survey(reader.topic, choice, spans, with_replayed=with_replayed)
 
 
 def _count(tally: Tally, entries: Sequence[Entry], choice: Choice, done: Replayed) -> None:

@@ -16,6 +16,7 @@ from barnabas.client.positions import ConsumerRecord
 from barnabas.client.producer import Producer
 from barnabas.client.producer.receipts import Receipt
 from barnabas.operations.dead_letters.progress import Choice, Replayed, progress_group
+from barnabas.operations.dead_letters.sources import check_sources
 from barnabas.operations.dead_letters.survey import DeadLetterSurvey, chosen, next_records, reader, replayed_so_far
 from barnabas.operations.errors import NoWayBack, OperationError
 from barnabas.protocol.types import TopicPartition
@@ -67,13 +68,16 @@ async def replay_dead_letters(
     that was interrupted may send some of them twice. Nothing is sent if a topic is missing. `progress` gets the
     number of records that have been sent so far.
 
+    Headers can be forged. Unless the survey names its `source`, the replay raises OperationError for a source that the
+    cluster does not confirm.
+
     If a letter only points to a record that is newer than itself, its offset was probably used again. The replay then
     raises OperationError, unless `send_newer` says whether to send such records.
     """
     partitions: dict[str, int] = {}
     targets = replay_targets(survey, to)
-    origins = {each.source for each in survey.causes if each.source is not None}
-    for name, described in (await admin.describe_topics(sorted({*targets, *origins}))).items():
+    await check_sources(admin, survey, to)
+    for name, described in (await admin.describe_topics(sorted({*targets, *survey.pointed_at}))).items():
         if not isinstance(described, ClientError):
             partitions[name] = len(described.partitions)
         elif name in targets:

@@ -44,6 +44,7 @@ class DeadLetterSurvey:
     """The chosen dead letters of a topic, by cause, the most frequent first.
 
     `spans` has the offsets that were read in each partition. Later dead letters are not part of the survey.
+    `pointed_at` has the sources of share groups' dead letters, from which a replay reads the original records.
     """
 
     topic: str
@@ -52,6 +53,7 @@ class DeadLetterSurvey:
     with_replayed: bool
     spans: Mapping[int, range]
     causes: tuple[DeadLetterCause, ...]
+    pointed_at: frozenset[str] = frozenset()
 
     @property
     def count(self) -> int:
@@ -86,7 +88,7 @@ async def survey_dead_letters(
             while records := await next_records(consumer, tp, span):
                 for record, failure in chosen(records, choice, done):
                     tally.add(record.timestamp, failure)
-    return DeadLetterSurvey(topic, choice.cause, choice.source, with_replayed, spans, tally.causes())
+    return tally.survey(topic, choice, spans, with_replayed=with_replayed)
 
 
 class Tally:
@@ -94,6 +96,7 @@ class Tally:
 
     def __init__(self) -> None:
         self._found: Final[dict[tuple[str, str | None, str | None], DeadLetterCause]] = {}
+        self._pointed_at: Final[set[str]] = set()
 
     def __len__(self) -> int:
         return len(self._found)
@@ -101,10 +104,15 @@ class Tally:
     def add(self, at: int, failure: Failure) -> None:
         key = (failure.cause or UNKNOWN_CAUSE, failure.topic, failure.group)
         self._found[key] = _with(self._found.get(key), at, failure)
+        if failure.is_of_share_group and failure.topic is not None:
+            self._pointed_at.add(failure.topic)
 
-    def causes(self) -> tuple[DeadLetterCause, ...]:
-        """The most frequent first."""
-        return tuple(sorted(self._found.values(), key=lambda each: (-each.count, each.cause)))
+    def survey(
+        self, topic: str, choice: Choice, spans: Mapping[int, range], *, with_replayed: bool
+    ) -> DeadLetterSurvey:
+        causes = tuple(sorted(self._found.values(), key=lambda each: (-each.count, each.cause)))
+        pointed_at = frozenset(self._pointed_at)
+        return DeadLetterSurvey(topic, choice.cause, choice.source, with_replayed, spans, causes, pointed_at)
 
 
 def _with(known: DeadLetterCause | None, at: int, failure: Failure) -> DeadLetterCause:
@@ -134,7 +142,6 @@ async def reader(admin: Admin, group: str | None = None) -> AsyncIterator[Consum
         admin.cluster,
         group=group,
         enable_auto_commit=False,
-        isolation_level="read_committed",
         auto_offset_reset="earliest",
         fetch_max_wait=0,
     ) as consumer:

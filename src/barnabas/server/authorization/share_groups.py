@@ -2,17 +2,28 @@
 
 from __future__ import annotations
 
+from copy import copy
 from functools import partial
 from typing import Any, Final
 
+from barnabas.metadata.group_configs import DEAD_LETTER_TOPIC
+from barnabas.metadata.records import ResourceType
 from barnabas.protocol.acls import AclOperation, AclResource
+from barnabas.protocol.error_replies import part_reply
 from barnabas.protocol.errors import ErrorCode
 from barnabas.protocol.messages.describe_share_group_offsets import (
     DescribeShareGroupOffsetsRequest,
     DescribeShareGroupOffsetsResponse,
 )
 from barnabas.protocol.messages.share_group_describe import ShareGroupDescribeResponse
-from barnabas.server.authorization.needs import Each, rule, sort_out, subject_of
+from barnabas.server.authorization.needs import (
+    Each,
+    add_to_response,
+    respond_without_handler,
+    rule,
+    sort_out,
+    subject_of,
+)
 from barnabas.server.requests.dispatch import Request
 from barnabas.server.rights import Action
 
@@ -82,3 +93,30 @@ def _denied(asked: Any) -> DescribeShareGroupOffsetsResponse.DescribeShareGroupO
         for index in asked.partitions
     ]
     return new.DescribeShareGroupOffsetsResponseTopic(topic_name=asked.topic_name, partitions=partitions)
+
+
+@rule()
+def dead_letter_topics(request: Request) -> bool:
+    """Brokers write a group's dead letters without any check, so whoever names their topic needs WRITE on it."""
+    body = request.body
+    body.resources, refused = sort_out(request, body.resources, lambda _, entry: _writing_dead_letters(entry))
+    for entry in refused.get(_DENIED, ()):
+        part = copy(body)
+        part.resources = [entry]
+        response: Any = part_reply(part, request.version, _DENIED)
+        response.responses[
+            0
+        ].error_message = f"{DEAD_LETTER_TOPIC} needs WRITE on the topic {_named_topic(entry)[:255]}."
+        add_to_response(request, response)
+    return bool(body.resources) or not refused or respond_without_handler(request)
+
+
+def _writing_dead_letters(resource: Any) -> Action | None:
+    topic = _named_topic(resource)
+    return (AclOperation.WRITE, AclResource.TOPIC, topic) if topic else None
+
+
+def _named_topic(resource: Any) -> str:
+    """The controller refuses a resource that has a setting twice."""
+    configs = resource.configs if resource.resource_type == ResourceType.GROUP else ()
+    return next((each.value.strip() for each in configs if each.name == DEAD_LETTER_TOPIC and each.value), "")

@@ -36,7 +36,11 @@ from barnabas.server.authorization.groups import (
     streams_group_heartbeat,
 )
 from barnabas.server.authorization.needs import EVERYTHING, Each, Need, Rule, Shown, Topics, UsualTopics, Whole
-from barnabas.server.authorization.share_groups import describe_share_group_offsets, share_group_describe
+from barnabas.server.authorization.share_groups import (
+    dead_letter_topics,
+    describe_share_group_offsets,
+    share_group_describe,
+)
 from barnabas.server.authorization.topics import (
     DeleteTopics,
     Metadata,
@@ -162,8 +166,8 @@ ON_CONTROLLERS: Final[Mapping[ApiKey, Sequence[Need]]] = {
     ApiKey.ELECT_LEADERS: [Whole(ALTER)],
     ApiKey.ALTER_PARTITION_REASSIGNMENTS: [Whole(ALTER)],
     ApiKey.LIST_PARTITION_REASSIGNMENTS: [Whole(DESCRIBE)],
-    ApiKey.ALTER_CONFIGS: [Configs(ALTER_CONFIGS)],
-    ApiKey.INCREMENTAL_ALTER_CONFIGS: [Configs(ALTER_CONFIGS)],
+    ApiKey.ALTER_CONFIGS: [Configs(ALTER_CONFIGS), dead_letter_topics],
+    ApiKey.INCREMENTAL_ALTER_CONFIGS: [Configs(ALTER_CONFIGS), dead_letter_topics],
     # The cluster
     ApiKey.DESCRIBE_CLUSTER: [Whole(ALTER), describe_cluster],
     ApiKey.DESCRIBE_QUORUM: [Whole(DESCRIBE)],
