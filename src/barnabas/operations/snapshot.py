@@ -54,7 +54,8 @@ class Snapshot:
                 yield (topic.name, number), topic.partitions[number]
 
     @cached_property
-    def _numbers(self) -> Mapping[str, Collection[int]]:
+    def numbers(self) -> Mapping[str, Collection[int]]:
+        """The partitions of each topic."""
         return {topic.name: topic.partitions for topic in self.topics}
 
     def positions(self, group: str) -> Mapping[TopicPartition, int | None]:
@@ -63,7 +64,7 @@ class Snapshot:
             return {tp: at for tp, at in self.share_groups[group].start_offsets.items() if at is not None}
         committed = self.committed[group]
         topics = {*self.assigned.get(group, ()), *(topic for topic, _ in committed)}
-        unbegun = dict.fromkeys((topic, number) for topic in topics for number in self._numbers.get(topic, ()))
+        unbegun = dict.fromkeys((topic, number) for topic in topics for number in self.numbers.get(topic, ()))
         return unbegun | {tp: at for tp, at in committed.items() if tp in self.ends}
 
     def spans(self, group: str) -> dict[TopicPartition, Span]:

@@ -23,6 +23,7 @@ from barnabas.operations.doctor.controllers import ask_controllers
 from barnabas.operations.doctor.delayed import ask_for_overdue
 from barnabas.operations.doctor.finding import CertificateEnd, ControllerDoor, Examination, Unreachable
 from barnabas.operations.doctor.mirrors import ask_for_links
+from barnabas.operations.doctor.queues import with_queues
 from barnabas.operations.doctor.security import encrypted_ports
 from barnabas.operations.moving_topics import with_moves
 from barnabas.operations.snapshot import Snapshot, is_gone, offsets_of, take
@@ -95,6 +96,8 @@ async def _examine_once(admin: Admin, reads: bool) -> Examination:
     overdue = await ask_for_overdue(admin, snapshot, failures)
     backup = await ask_for_backup(admin, snapshot, failures)
     seen = await _examine_nodes(admin, snapshot, unreachable, topics, failures)
+    if seen.controllers is None and not seen.without_controller:  # otherwise requests queue behind unanswered ones
+        seen = await with_queues(admin, seen, reads=reads)
     return replace(seen, overdue=tuple(overdue), backup=backup)
 
 

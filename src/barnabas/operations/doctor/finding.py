@@ -101,3 +101,7 @@ class Examination:
     commit_seconds: float = 0.0
     """A group with members may have the lag of so many seconds' records, because it has yet to commit."""
     backup: BackupStatus | None = None
+    dead_letters: Mapping[str, int] = field(default_factory=dict)
+    """How many dead letters each topic of a queue has that were not replayed."""
+    unserved: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """The share groups without members whose jobs have waited long, each with the topics of these jobs."""

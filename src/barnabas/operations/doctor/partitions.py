@@ -196,12 +196,15 @@ def _queues_falling_behind(seen: Examination) -> Iterator[Finding]:
         progress, earlier = now.share_groups[group], before.share_groups[group]
         if progress.lag - earlier.lag < _LEAST_GROWTH or not now.follows(before, group):
             continue
-        if progress.lag <= (progress.in_flight or 0) and progress.start_offsets != earlier.start_offsets:
+        # One stuck record holds the start offset, while any number of others are finished.
+        written = sum(now.ends[tp] - before.ends[tp] for tp in now.spans(group))
+        finishes = progress.start_offsets != earlier.start_offsets or written > progress.lag - earlier.lag
+        if progress.lag <= (progress.in_flight or 0) and finishes:
             continue  # no record waits for a worker
         held = "" if progress.in_flight is None else f", with {progress.in_flight} records in flight"
         if not progress.has_members:
             advice = "it has no members: start its consumers"
-        elif progress.start_offsets == earlier.start_offsets:
+        elif not finishes:
             advice = "its oldest records stay unacknowledged: check that its consumers run and acknowledge"
         else:
             advice = "add more consumers, or speed them up"

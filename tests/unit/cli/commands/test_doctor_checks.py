@@ -131,6 +131,14 @@ def test_a_share_group_that_falls_behind(start, in_flight, has_members, problem,
     assert not list(partitions.check(Examination(look(7.0, start, 20), look(2.0, 0, 20))))
 
 
+def test_a_share_group_that_finishes_records_behind_a_stuck_one_does_not_fall_behind() -> None:
+    def look(taken, end, lag):
+        progress = ShareGroupProgress({("t", 0): 0}, lag, lag, True)
+        return Snapshot(taken, brokers(), (), {("t", 0): end}, share_groups={"q": progress})
+
+    assert not list(partitions.check(Examination(look(7.0, 5000, 3), look(2.0, 4000, 1))))
+
+
 def test_a_share_group_whose_whole_lag_is_being_worked_on_does_not_fall_behind() -> None:
     def look(taken, start, lag):
         progress = ShareGroupProgress({("t", 0): start}, lag, lag, True)
