@@ -17,6 +17,7 @@ from barnabas.client.blocking import Producer
 from barnabas.client.cluster import Bootstrap
 from barnabas.client.errors import ConfigurationError, SerializationError, unless_missing
 from barnabas.client.schemas import framing
+from barnabas.client.schemas.avro import AvroFormat
 from barnabas.client.schemas.blocking import blocking
 from barnabas.client.schemas.formats import format_of, written_with
 from barnabas.client.schemas.rest import SchemaRegistry
@@ -279,8 +280,9 @@ def _latest(registry: SchemaRegistry, subject: str) -> Encode | None:
 def _with_schema(registry: SchemaRegistry, subject: str, id: int) -> Encode:
     written = blocking(written_with)(registry.blocking, id, subject)
     check_rules(subject, written.schema)
-    format, prefix = format_of(written), framing.prefix(id)
     node = resolve(parsed_schema(written)) if written.schema.type == "AVRO" else None
+    format = format_of(written) if node is None else AvroFormat(written, is_padded=True)
+    prefix = framing.prefix(id)
 
     def encode(array: pa.Array) -> list[bytes | None]:
         try:
@@ -303,7 +305,7 @@ def _without_nulls(value: Any) -> Any:
 
 
 def _stored(array: pa.Array, node: Node | None, path: str) -> pa.Array:
-    """With times as Avro's counts. Avro's writer would cut them, and would leave out a column that it does not know."""
+    """With times as Avro's counts. Avro's writer would cut them."""
     if node is None or node.type in ("union", "cycle"):
         return array
     if types.is_floating(array.type) and node.type.startswith("int"):  # pandas makes floats of integers beside a null

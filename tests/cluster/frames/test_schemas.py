@@ -134,6 +134,19 @@ def test_numbers_as_keys(kafka, registry, topic, format, key):
     assert table.to_arrow().to_pylist() == [{"_key": "7" if format == "auto" else 7, "n": 2}]
 
 
+def test_a_row_may_have_null_but_no_value_where_its_avro_record_has_no_field(kafka, registry, topic):
+    def record(name, field, type):
+        return {"type": "record", "name": name, "fields": [{"name": field, "type": type}]}
+
+    schema = record("Order", "paid", [record("Card", "number", "long"), record("Cash", "coins", "long")])
+    registry.blocking.register(f"{topic}-value", Schema(json.dumps(schema)))
+    frame = pa.table({"paid": [{"number": 7}, {"coins": 3}], "empty": pa.nulls(2, pa.int64())})
+    write(frame, topic, kafka.bootstrap, registry=registry)
+    assert sorted(value[5:] for value in kafka.values(topic)) == [b"\0\x0e", b"\2\6"]
+    with pytest.raises(SerializationError, match=r"paid\.cions"):
+        write(pa.table({"paid": [{"number": 7, "cions": 3}]}), topic, kafka.bootstrap, registry=registry)
+
+
 @pytest.mark.parametrize("format", ["avro", "json", "string", "int64"])
 @pytest.mark.parametrize("is_session", [False, True])
 def test_keys_with_windows(kafka, registry, topic, format, is_session):

@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 import trio
 
-from barnabas.client.errors import ConfigurationError
+from barnabas.client.errors import ConfigurationError, SerializationError
 from barnabas.client.schemas.formats import format_of, written_with
 from barnabas.client.schemas.framing import prefix
 from barnabas.connect import DataError, Schema
@@ -332,10 +332,15 @@ def test_sql_names_a_column_whose_fraction_it_cuts(url, logs, language):
     assert [each["field"] for each in logs if "field" in each] == ["B"]
 
 
-def test_a_key_that_the_client_leaves_out_is_named_once(url, caplog):
-    write, _ = Parties(url, "AVRO", record("R", a="int")).client()
-    assert write({"a": 1, "b": 2}) == write({"a": 1, "b": 3})
-    assert caplog.messages.count("the schema R leaves out {'b'}") == 1
+@pytest.mark.parametrize("party", [Parties.client, Parties.streams])
+@pytest.mark.parametrize(
+    ("language", "schema"),
+    [("AVRO", record("R", a="int")), ("PROTOBUF", 'syntax = "proto3"; message R { int32 a = 1; }')],
+)
+def test_a_key_that_the_schema_lacks_is_refused(url, party, language, schema):
+    write, _ = party(Parties(url, language, schema))
+    with pytest.raises(SerializationError, match="misspelt"):
+        write({"a": 1, "misspelt": 2})
 
 
 def test_older_class_names_keep_their_meaning():

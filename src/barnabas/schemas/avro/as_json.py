@@ -112,7 +112,11 @@ def _of_union(value: Any, types: list[Any], named: Named) -> Any:
             return _chosen(content, each, named)
         except ValueError as error:
             errors.append(error)
-    raise errors[0] if errors else ValueError(f"{value!r} fits no type of {' | '.join(map(name_of, types))}")
+    if errors:
+        raise errors[0]
+    helps = [found for each in types if (found := _help(value, definition_of(each, named)))]
+    advice = helps[0] if len(helps) == 1 else ""
+    raise ValueError(f"{value!r} fits no type of {' | '.join(map(name_of, types))}{advice}")
 
 
 def _chosen(value: Any, schema: Any, named: Named) -> Any:

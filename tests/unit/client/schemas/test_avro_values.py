@@ -97,7 +97,7 @@ def test_a_union_takes_the_branch_that_keeps_the_value(branches, value):
         (["null", array("int")], (1, 2), [1, 2]),
         (["long", "double"], ("double", 2**60 + 1), 2.0**60),
         ([record("A", a="long"), record("n.B", a="double")], {"-type": "n.B", "a": 2**60 + 1}, {"a": 2.0**60}),
-        (record("R", a=["null", "int"]), {"other": 1}, {"a": None}),
+        (record("R", a=["null", "int"]), {}, {"a": None}),
     ],
 )
 def test_conversions_that_users_rely_on(type, value, read):

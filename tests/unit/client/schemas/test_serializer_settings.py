@@ -90,7 +90,7 @@ async def test_old_records_get_the_defaults_of_a_newer_schema(registry: SchemaRe
 
 
 async def test_a_value_that_does_not_fit(registry: SchemaRegistry) -> None:
-    with pytest.raises(SerializationError, match=r"orders-value: the value does not fit the schema: .*item"):
+    with pytest.raises(SerializationError, match=r"orders-value: the value does not fit the schema: itm: "):
         await write(AvroSerializer(registry, schema=OLD), {"itm": "tea"})
 
 
